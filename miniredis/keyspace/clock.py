@@ -20,6 +20,8 @@ class Statistics:
     def __init__(self) -> None:
         #: `Discarded.freed` when the statistics were last reset; that count is shared by all servers of a process.
         self.freed_before: int = 0
+        #: No database with this or a higher index has ever had a key.  Most servers use only the first of 16.
+        self.used_databases: int = 0
         self.reset()
 
     def reset(self) -> None:

@@ -217,7 +217,10 @@ class Database:
         """Store a value as `Table.put` does; with an expiry, overwriting a key is a use of it."""
         access = self.access
         stamps = access is not None and access.stamps_uses()
-        outcome = self.table.put(key, value, expiry_ms, now_ms, self._now() if stamps else None)
+        stamp = self._now() if stamps else None
+        if access is not None and access.counts and not self.table.contains(key):
+            stamp = access.first_counter()  # to add it later would move the record
+        outcome = self.table.put(key, value, expiry_ms, now_ms, stamp)
         if outcome == IS_DUE:
             return outcome
         # Most values are bytes, and testing for that is faster than testing for a class with subclasses.
@@ -227,8 +230,9 @@ class Database:
         if self.key_index is not None:
             self.key_index.stored(key, value)
         if outcome == ADDED:
-            if access is not None and not stamps:
-                access.created(key)
+            self.note_keys()
+            if access is not None and stamp is None:
+                access.modified(key)
             if self.slots is not None:
                 self.slots.add(key)
             if self.effects.records_all:
@@ -240,8 +244,13 @@ class Database:
             self.effects.note_dropped(self.index, key)
         return outcome
 
+    def note_keys(self) -> None:
+        """Have the memory of this database counted from now on: its table gets keys."""
+        if self.index >= self.statistics.used_databases:
+            self.statistics.used_databases = self.index + 1
+
     def takes_keys_unseen(self) -> bool:
-        """Whether new keys may be put directly into the table, because none has to be recorded or reported."""
+        """Whether new keys may be put directly into the table, after `note_keys`: none has to be reported."""
         return self.slots is None and not (self.notifies_overwriting or self.effects.records_all)
 
     def set_key(self, key: bytes, value: object, when_ms: int = -1) -> None:
@@ -319,6 +328,9 @@ class Database:
         self.access, other.access = other.access, self.access
         self.slots, other.slots = other.slots, self.slots
         self.key_index, other.key_index = other.key_index, self.key_index
+        for database in (self, other):
+            if database.size() > 0:
+                database.note_keys()
 
     # -- expiry
 

@@ -124,12 +124,13 @@ class Eviction:
         return None
 
     def _fill_pool(self) -> None:
+        databases = self.keyspace.databases[: self.keyspace.statistics.used_databases]
         largest = 0
-        for database in self.keyspace.databases:
+        for database in databases:
             largest = max(largest, self._candidates(database))
         self._served = BATCH if largest >= BATCHED_FROM else 1
         count = self.samples * self._served
-        for database in self.keyspace.databases:
+        for database in databases:
             size = self._candidates(database)
             if size > count:
                 self._sample(database, count)
@@ -152,9 +153,12 @@ class Eviction:
                 if drawn is not None:
                     self._offer(self._score_of(database, drawn), database.index, drawn)
             return
-        # If scores are negated times, the table can leave out the keys that a well filled pool has no use for.
-        is_timed = self._choice == BY_EXPIRY or (database.access is not None and not database.access.counts)
-        below = -self._pool[0].score if is_timed and len(self._pool) >= POOL - BATCH else -1
+        below = -1
+        if len(self._pool) >= POOL - BATCH:  # the table leaves out keys that a well filled pool has no use for
+            if self._choice == BY_EXPIRY:
+                below = -self._pool[0].score
+            elif database.access is not None:
+                below = database.access.stamp_of(self._pool[0].score)
         found = database.table.candidates(self.keyspace.random, count, self._choice, below)
         for at in range(0, len(found), 2):
             self._offer(self._score(database, cast(int, found[at + 1])), database.index, cast(bytes, found[at]))

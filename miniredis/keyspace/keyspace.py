@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from random import Random
 
+from mypy_extensions import i64
+
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.lzf import LzfCompressor
@@ -119,7 +121,7 @@ class Keyspace:
     def keys_memory(self) -> int:
         """The bytes of all keys and values."""
         total = 0
-        for database in self.databases:
-            if database.size() > 0:
-                total += database.memory()
+        count: i64 = self.statistics.used_databases
+        for index in range(count):
+            total += self.databases[index].memory()
         return total

@@ -241,6 +241,7 @@ class SnapshotLoader:
             return 0
         rules = None if database.access is None else database.access.rules()
         least_ms = self._keyspace.now_ms if self._drop_expired else 0
+        database.note_keys()
         keys = reader.load_into(database.table, most, least_ms, rules, database.volatile_keys.table)
         self.keys += keys
         return keys

@@ -68,11 +68,9 @@ class KeyUsage:
         if before != stamp:
             self.table.set_stamp(key, stamp)
 
-    def created(self, key: bytes) -> None:
-        if self.counts:
-            self.set_frequency(key, LFU_START)
-        else:
-            self.modified(key)
+    def first_counter(self) -> int:
+        """The stamp of a new key, if `counts`."""
+        return self._minute() * 256 + LFU_START
 
     def modified(self, key: bytes) -> None:
         """Record the present time for a key: after a use, or for LRM after a modification."""
@@ -94,6 +92,10 @@ class KeyUsage:
         if self.counts:
             return LFU_LIMIT - self._counter_of(stamp)
         return -stamp if stamp >= 0 else -self.since_ms
+
+    def stamp_of(self, coldness: int) -> int:
+        """A stamp that is higher than those of all keys with a higher rank for eviction."""
+        return self._minute() * 256 + LFU_LIMIT - coldness if self.counts else -coldness
 
     def _counter_of(self, stamp: int) -> int:
         if stamp < 0:

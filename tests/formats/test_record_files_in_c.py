@@ -248,7 +248,7 @@ def test_records_contain_idle_times_and_frequencies(new_records, counts):
         table.set(key, b"text")
         if number < 7:
             clock.now_ms = 10_000_000 + number * 90_000
-            usage.set_frequency(key, number) if counts else usage.created(key)
+            usage.set_frequency(key, number) if counts else usage.modified(key)
         records.put(key, b"text", None, None, table.stamp(key))
     clock.now_ms = 10_000_000 + 3 * 90_000 + 1
     labels = [(-1, usage.frequency(key)) if counts else (usage.idle_ms(key) // 1000, -1) for key in keys]

@@ -40,3 +40,25 @@ def test_candidates_that_were_used_after_the_sample_are_spared() -> None:
     server.connect().call(b"MGET", *COLD)
     assert eviction.evict_one()
     assert sum(map(database.exists, HOT)) == len(HOT) - 1
+
+
+def test_a_full_pool_still_takes_keys_that_are_used_less_often() -> None:
+    server = filled(b"allkeys-lfu")
+    eviction, database = server.engine.memory_limit.eviction, server.engine.keyspace.databases[0]
+    eviction.samples = 64
+    assert eviction.evict_one()
+    assert database.access is not None
+    for key in HOT:
+        database.access.set_frequency(key, 4)
+    assert all(eviction.evict_one() for _ in range(20))
+    assert sum(map(database.exists, HOT)) == len(HOT) - 17  # the first sample serves three more evictions
+
+
+@pytest.mark.parametrize("lines", ["SELECT 9, SET k v", "SET k v, MOVE k 9", "SET k v, SWAPDB 0 9"])
+def test_keys_of_any_database_are_counted_and_evicted(lines: str) -> None:
+    server = MemoryServer()
+    client = server.connect()
+    for line in ["CONFIG SET maxmemory-policy allkeys-lru", *lines.split(", ")]:
+        client.call(*line.encode().split())
+    assert server.engine.keyspace.keys_memory() == server.engine.keyspace.databases[9].memory() > 0
+    assert server.engine.memory_limit.eviction.evict_one()

@@ -211,3 +211,11 @@ def test_reads_do_not_count_as_use_in_data_loaded_beside_under_an_lrm_policy():
     database = keyspace.databases[0]
     assert database.lookup(b"k") == b"1"
     assert database.access is not None and database.access.idle_ms(b"k") == 1000
+
+
+def test_loaded_keys_count_as_memory_even_if_the_first_of_their_database_has_expired() -> None:
+    source, target = keyspace(), keyspace()
+    for number in range(100):
+        source.databases[3].set_key(b"%d" % number, b"v", 999_999 if number else -1)
+    load(b"".join(chunks_of(source)), target)
+    assert target.keys_memory() == target.databases[3].memory() > 0
