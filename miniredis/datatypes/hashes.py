@@ -352,7 +352,7 @@ class HashValue(Collection):
         pack = self._pack
         if pack[0] < EXPIRING:
             self._pack = items_widen(pack, EXPIRING if pack[0] == HASH_LISTPACK else EXPIRING_CONVERTED)
-            self._earliest_ms = _UNKNOWN
+            self._earliest_ms = NO_EXPIRY
 
     def set_expiry(self, field: bytes, at_ms: int) -> None:
         """Set the expiry of an existing field.  The encoding of a small hash becomes listpackex."""
