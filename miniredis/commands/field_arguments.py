@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.arguments import INT32_MAX, INT64_MAX, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.keys.expiry import ExpiryCondition
@@ -113,15 +115,7 @@ def _unknown(word: bytes) -> ReplyError:
     return error(b"unknown argument: " + printed(word))
 
 
-#: Option of a time -> (unit in ms, relative to now).
-TIME_WORDS: Final[dict[bytes, tuple[int, bool]]] = {
-    b"EX": (SECONDS, True),
-    b"PX": (MILLISECONDS, True),
-    b"EXAT": (SECONDS, False),
-    b"PXAT": (MILLISECONDS, False),
-}
-
-
+@mypyc_attr(acyclic=True, free_list_len=1)
 class ItemOptions:
     """The arguments of HSETEX, HGETEX and SADDEX after the key, in any order: conditions, a time and the list."""
 
@@ -137,8 +131,7 @@ class ItemOptions:
         self.condition: bytes = b""
         reads = command == b"hgetex"
         leaving = b"PERSIST" if reads else b"KEEPTTL"
-        letter = word[:1]
-        only_new, only_known = letter + b"NX", letter + b"XX"
+        only_new, only_known = (b"FNX", b"FXX") if word == FIELDS else (b"MNX", b"MXX")
         at = 2
         while at < len(argv):
             given = argv[at].upper()
@@ -153,7 +146,7 @@ class ItemOptions:
                     raise error(b"invalid number of " + word.lower())
                 self.items = _counted(argv, at + 1, width * count)
                 at += 1 + width * count
-            elif given in TIME_WORDS or given == leaving:
+            elif given in (b"EX", b"PX", b"EXAT", b"PXAT", leaving):
                 if self.leaves or self.when_ms != NO_EXPIRY:
                     raise error(b"Only one of EX, PX, EXAT, PXAT or " + leaving + b" arguments can be specified")
                 if given == leaving:
@@ -161,8 +154,8 @@ class ItemOptions:
                     continue
                 if at == len(argv):
                     raise error(b"missing expire time")
-                unit_ms, relative = TIME_WORDS[given]
-                self.when_ms = absolute_ms(ctx, argv[at], unit_ms, relative, command)
+                unit_ms = SECONDS if given in (b"EX", b"EXAT") else MILLISECONDS
+                self.when_ms = absolute_ms(ctx, argv[at], unit_ms, given in (b"EX", b"PX"), command)
                 at += 1
             elif given in (only_new, only_known) and not reads:
                 if self.condition:

@@ -60,12 +60,13 @@ def _with_room_for_expiries(ctx: Context, value: Collection) -> Collection:
 
 def set_expiries(ctx: Context, key: bytes, value: Collection, items: list[bytes], at_ms: int) -> Collection:
     """Set an expiry on existing items; returns the value at `key`, which may be a new object."""
+    is_scheduled = 0 <= value.next_expiry_ms() <= at_ms
     expiring = _with_room_for_expiries(ctx, value)
     for item in items:
         expiring.set_expiry(item, at_ms)
     if expiring is not value:
         ctx.db.put(key, expiring)  # also registers the key for active expiry
-    else:
+    elif not is_scheduled:
         ctx.db.volatile_keys.schedule(key, at_ms)
     return expiring
 
@@ -76,6 +77,9 @@ class ExpiryCommands:
     def __init__(self, kind: ItemKind) -> None:
         self._kind = kind
         self._keyword = FIELDS if kind.is_field else MEMBERS
+        # The names for errors and events.
+        self._expire_names = [kind.letter + name for name in (b"expire", b"pexpire", b"expireat", b"pexpireat")]
+        self._persist_name = kind.letter + b"persist"
 
     def read(self, ctx: Context, key: bytes, named: list[bytes]) -> Collection | None:
         raise AssertionError("a subclass must define ExpiryCommands.read")
@@ -94,7 +98,7 @@ class ExpiryCommands:
 
     def report_expiry(self, ctx: Context, key: bytes, items: list[bytes], at_ms: int) -> None:
         """Report and replay that the expiry of these items was set, or removed if it is NO_EXPIRY."""
-        self._report(ctx, key, self._kind.letter + (b"persist" if at_ms == NO_EXPIRY else b"expire"), items)
+        self._report(ctx, key, self._persist_name if at_ms == NO_EXPIRY else self._expire_names[0], items)
         self.replay_expiry(ctx, key, items, at_ms)
 
     def remove_past(self, ctx: Context, key: bytes, value: Collection, items: list[bytes]) -> None:
@@ -117,7 +121,7 @@ class ExpiryCommands:
     def _expire(self, ctx: Context, argv: list[bytes], unit_ms: int, relative: bool) -> object:
         key = argv[1]
         found = self.write(ctx, key, argv)
-        command = self._kind.letter + (b"expire" if unit_ms == SECONDS else b"pexpire") + (b"" if relative else b"at")
+        command = self._expire_names[(0 if unit_ms == SECONDS else 1) + (0 if relative else 2)]
         when_ms = absolute_ms(ctx, argv[2], unit_ms, relative, command)
         condition, items = fields_to_expire(argv) if self._kind.is_field else members_to_expire(argv)
         if found is None:
@@ -126,14 +130,16 @@ class ExpiryCommands:
         removes = is_past(ctx, when_ms)
         results: list[object] = []
         changed: list[bytes] = []
-        seen: set[bytes] = set()
+        seen: set[bytes] | None = set() if removes or condition.flags else None  # otherwise a repetition is harmless
         for item in items:
-            if not found.contains(item) or (removes and item in seen):
+            is_repeated = seen is not None and item in seen
+            if not found.contains(item) or (removes and is_repeated):
                 results.append(NO_ITEM)
-            elif not condition.allows(when_ms if item in seen else found.expiry_of(item), when_ms):
+            elif condition.flags and not condition.allows(when_ms if is_repeated else found.expiry_of(item), when_ms):
                 results.append(CONDITION_NOT_MET)
             else:
-                seen.add(item)
+                if seen is not None:
+                    seen.add(item)
                 changed.append(item)
                 results.append(REMOVED if removes else EXPIRY_CHANGED)
         if changed and removes:
@@ -147,12 +153,15 @@ class ExpiryCommands:
         """The expiries, counted from `base_ms`; rounded up, unlike those of keys, which TTL rounds."""
         value = self.read(ctx, argv[1], argv)
         results: list[object] = []
+        may_hide = ctx.db.expire_policy != EXPIRE_DELETE  # otherwise an item with an expiry exists
         for item in listed_items(argv, 2, self._keyword):
-            if value is None or not value.contains(item):
+            at_ms = NO_EXPIRY if value is None else value.expiry_of(item)
+            if value is None or ((at_ms == NO_EXPIRY or may_hide) and not value.contains(item)):
                 results.append(NO_ITEM)
-                continue
-            at_ms = value.expiry_of(item)
-            results.append(NOT_EXPIRING if at_ms == NO_EXPIRY else (max(at_ms - base_ms, 0) + unit_ms - 1) // unit_ms)
+            elif at_ms == NO_EXPIRY:
+                results.append(NOT_EXPIRING)
+            else:
+                results.append((max(at_ms - base_ms, 0) + unit_ms - 1) // unit_ms)
         return results
 
     def expire(self, ctx: Context, argv: list[bytes]) -> object:

@@ -59,6 +59,8 @@ def settle_fields(database: Database, key: bytes, value: Value, named: list[byte
 def delete_due_fields(database: Database, key: bytes, value: Value, limit: int) -> int:
     """Delete up to `limit` expired fields or members, and the key if none is left; return how many."""
     value.show_hidden()
+    if value.next_expiry_ms() > database.clock.now_ms:
+        return 0
     return _report(database, key, value, value.delete_due(database.clock.now_ms, limit))
 
 

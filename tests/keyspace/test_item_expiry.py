@@ -102,3 +102,9 @@ def test_a_command_about_one_item_leaves_most_expired_ones_to_active_expiry(comm
     assert client.call(count, key) == (
         b":1\r\n" if command.startswith(("HSET", "HINCR", "SADD", "ZADD", "ZINCR")) else b":0\r\n"
     )
+
+
+def test_a_condition_sees_the_expiry_that_a_repeated_field_has_just_got():
+    _, run = prepared()
+    run("HSET h a 1")
+    assert run("HEXPIRE h 100 NX FIELDS 2 a a") == b"*2\r\n:1\r\n:0\r\n"

@@ -77,13 +77,13 @@ def hgetex(ctx: Context, argv: list[bytes]) -> object:
     removes = is_past(ctx, options.when_ms)
     found: list[object] = []
     present: list[bytes] = []
-    gone: set[bytes] = set()
+    gone: set[bytes] | None = set() if removes else None
     for field in fields:
-        text = None if field in gone else value.get(field)
+        text = None if gone is not None and field in gone else value.get(field)
         found.append(text)
         if text is not None:
             present.append(field)
-            if removes:
+            if gone is not None:
                 gone.add(field)
     if options.leaves:
         persisted = [field for field in present if value.persist(field)]
@@ -114,7 +114,7 @@ def hsetex(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     options = ItemOptions(ctx, argv, FIELDS, 2, b"hsetex")
     pairs = options.items
-    fields = pairs[::2]
+    fields = [pairs[index] for index in range(0, len(pairs), 2)]  # compiled, faster than a slice with a step
     value = write_hash(ctx, key, argv)
     if options.key_condition and (options.key_condition == b"XX") != (value is not None):
         return 0

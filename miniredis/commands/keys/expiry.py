@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.arguments import INT64_MAX, INT64_MIN, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
@@ -36,6 +38,7 @@ EXPIRY_UNITS: Final[dict[bytes, tuple[bool, bool]]] = {
 }
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class ExpiryCondition:
     """NX, XX, GT or LT; XX may be combined with GT or LT, as in Valkey."""
 
