@@ -114,19 +114,19 @@ class Slice(GuardedBlock):
         self.dense = dense
         self.sparse = None
 
-    def items(self, first: int, last: int) -> list[tuple[int, bytes]]:
-        """Offsets and elements from `first` to `last`, in ascending order."""
+    def items(self, first: int, last: int, base: int = 0) -> list[tuple[int, bytes]]:
+        """Offsets plus `base`, and elements, from `first` to `last` in ascending order."""
         found: list[tuple[int, bytes]] = []
         last = min(last, self._top)
         if self.sparse is None or last - first < 2 * self.count:
             for offset in range(first, last + 1):
                 element = self.get(offset)
                 if element is not None:
-                    found.append((offset, element))
+                    found.append((base + offset, element))
             return found
         for offset in sorted(self.sparse):
             if first <= offset <= last:
-                found.append((offset, self.sparse[offset]))
+                found.append((base + offset, self.sparse[offset]))
         return found
 
     def stored_bytes(self) -> int:
@@ -247,8 +247,7 @@ class ArrayValue(Value):
         """Indexes and elements of one slice from `start` to `end`, in descending order if `start` is higher."""
         low, high = min(start, end), max(start, end)
         base = number << SLICE_BITS
-        items = self._slices[number].items(max(low - base, 0), min(high - base, SLICE_SIZE - 1))
-        found = [(base + offset, element) for offset, element in items]
+        found = self._slices[number].items(max(low - base, 0), min(high - base, SLICE_SIZE - 1), base)
         if start > end:
             found.reverse()
         return found

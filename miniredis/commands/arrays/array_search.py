@@ -222,12 +222,12 @@ def _bitwise(operation: bytes, elements: list[bytes]) -> int | None:
 
 
 def _aggregate(operation: bytes, elements: list[bytes]) -> bytes | None:
-    integers = [integer for integer in map(parse_int64, elements) if integer is not None]
+    integers = [integer for element in elements if (integer := parse_int64(element)) is not None]
     if integers and len(integers) == len(elements):
         result = min(integers) if operation == b"MIN" else max(integers) if operation == b"MAX" else sum(integers)
         if abs(result) < 10**SUM_DIGITS:
             return b"%d" % result
-    numbers = [number for number in map(_number_of, elements) if number is not None]
+    numbers = [number for element in elements if (number := _number_of(element)) is not None]
     if not numbers:
         return None
     if operation == b"MIN":

@@ -6,7 +6,7 @@ Scores are doubles and never NaN: a command that would store NaN fails.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
 
@@ -446,6 +446,11 @@ def zscan(ctx: Context, argv: list[bytes]) -> object:
     if value is None:
         return scan_reply(0, [])
     options = ScanOptions(argv, 3, b"NOSCORES")
+    if value.tree is None and options.pattern is None and not options.no_values:
+        pairs = value.pairs(0, value.size())  # a listpack is not split, and each look-up would search it
+        for at in range(1, len(pairs), 2):
+            pairs[at] = format_double(cast(float, pairs[at]))
+        return scan_reply(0, pairs)
     next_cursor, members = value.scan(cursor, options.count)
     found: list[object] = []
     for member in options.matching(members):
