@@ -1,5 +1,17 @@
 /* The larger functions of shortcuts.h, which are compiled once, with mypyc's runtime. */
 
+/* mypyc's function takes any number of pointers, which makes it four times as slow. */
+int
+take_two_arguments(PyObject *const *args, Py_ssize_t count, PyObject *names, CPyArg_Parser *parser, PyObject **first,
+                   PyObject **second)
+{
+    if (count != 2 || names != NULL)
+        return CPyArg_ParseStackAndKeywordsSimple(args, count, names, parser, first, second);
+    *first = args[0];
+    *second = args[1];
+    return 1;
+}
+
 #ifndef Py_GIL_DISABLED
 
 #include <string.h>
@@ -267,6 +279,8 @@ call_other(PyObject *callable, PyObject *const *args, size_t flagged_count, PyOb
             return Py_NewRef(args[0]);
         if (callable == (PyObject *)&PyBytes_Type && PyByteArray_CheckExact(args[0]))
             return PyBytes_FromStringAndSize(PyByteArray_AS_STRING(args[0]), PyByteArray_GET_SIZE(args[0]));
+        if (callable == (PyObject *)&PyByteArray_Type && PyBytes_CheckExact(args[0]))
+            return PyByteArray_FromStringAndSize(PyBytes_AS_STRING(args[0]), PyBytes_GET_SIZE(args[0]));
         if (callable == (PyObject *)&PyLong_Type && PyBytes_CheckExact(args[0])) {
             const long long number = plain_number(args[0]);
             if (number >= 0)

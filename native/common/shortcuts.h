@@ -6,6 +6,10 @@
  * and docs/tricks.rst has the gain of each.
  */
 
+/* tools/compiler/units.py puts this into the code, since a macro cannot choose by the number of its arguments. */
+int take_two_arguments(PyObject *const *args, Py_ssize_t count, PyObject *names, CPyArg_Parser *parser, PyObject **first,
+                       PyObject **second);
+
 #ifndef Py_GIL_DISABLED
 
 /* These are in shortcut_calls.h. */

@@ -101,11 +101,21 @@ times(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         CPyTagged_Multiply(CPyTagged_BorrowFromObject(args[0]), CPyTagged_BorrowFromObject(args[1])));
 }
 
+static PyObject *
+pair(PyObject *module, PyObject *const *args, Py_ssize_t nargs, PyObject *names)
+{
+    static const char *const keywords[] = {"first", "second", NULL};
+    static CPyArg_Parser parser = {"O|O:pair", keywords, 0};
+    PyObject *first, *second = Py_None;
+    return take_two_arguments(args, nargs, names, &parser, &first, &second) ? PyTuple_Pack(2, first, second) : NULL;
+}
+
 #define ENTRY(name) {#name, (PyCFunction)(void (*)(void))name, METH_FASTCALL, NULL}
 
 static PyMethodDef methods[] = {
     ENTRY(call), ENTRY(method), ENTRY(items), ENTRY(item), ENTRY(append), ENTRY(is_less), ENTRY(has),
-    ENTRY(put), ENTRY(delete), ENTRY(add), ENTRY(box), ENTRY(text), ENTRY(join), ENTRY(times), {0},
+    ENTRY(put), ENTRY(delete), ENTRY(add), ENTRY(box), ENTRY(text), ENTRY(join), ENTRY(times),
+    {"pair", (PyCFunction)(void (*)(void))pair, METH_FASTCALL | METH_KEYWORDS, NULL}, {0},
 };
 static struct PyModuleDef module = {PyModuleDef_HEAD_INIT, "shortcut_calls", NULL, -1, methods};
 

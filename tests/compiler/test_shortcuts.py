@@ -10,6 +10,7 @@ import sysconfig
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable
+from functools import partial
 from itertools import product
 from pathlib import Path
 from random import Random
@@ -169,3 +170,11 @@ def test_comparisons_and_products(calls: ModuleType) -> None:
     for left, right in product(numbers, repeat=2):
         assert calls.is_less(left, right) == (left < right)
         assert calls.times(left, right) == left * right
+
+
+def test_a_function_with_two_parameters_takes_its_arguments(calls: ModuleType) -> None:
+    def pair(first: object, second: object = None) -> object:
+        return first, second
+
+    for count, named in product(range(4), [{}, {"second": "b"}, {"other": "c"}]):
+        assert outcome(partial(calls.pair, **named), *range(count)) == outcome(partial(pair, **named), *range(count))

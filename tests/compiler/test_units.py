@@ -74,6 +74,7 @@ def test_a_new_literal_in_one_module_does_not_change_the_unit_of_another():
 
 def test_forms_and_calls_that_mypyc_no_longer_generates_are_named():
     code = TABLE % (1, 1) + 'CPy_AddTraceback("log.py", "write", 7, globals); CPyType_errors___ReplyError; Kept(1);'
+    code += "CPyArg_ParseStackAndKeywordsSimple(args, nargs, kwnames, &parser, &obj_ctx, &obj_argv)"
     shortcuts = "#define Kept faster\n#define Renamed quicker\n"
     assert missing_forms(code, shortcuts) == ["Renamed"]
     assert missing_forms(code.replace("CPyStatics[", "literals["), "") == [r"CPyStatics\[(\d+)\]"]

@@ -41,10 +41,12 @@ _LABEL = re.compile(r"__LL(\d+)")
 _TRACEBACK = re.compile(r'CPy_AddTraceback\(("[^"]*", "[^"]*"), (\d+), (\w+)\);')
 #: An error reply is no defect, and its traceback would take longer than most commands.
 _REPLY_ERROR = re.compile(r"CPyType_(?:resp___)?errors___ReplyError")
+#: How a function with two parameters, such as the code of a command, takes the arguments of a general call.
+_TWO_ARGUMENTS = re.compile(r"CPyArg_ParseStackAndKeywordsSimple(\(args, nargs, kwnames, &parser, &\w+, &\w+\))")
 #: Faster versions of mypyc's most frequent calls, from native/common.
 _SHORTCUTS = '#include "shortcuts.h"\n'
 #: What the rewriting looks for in mypyc's code.  If one is not found, the build would only be slower, unnoticed.
-_EXPECTED = (_OWN_INCLUDE, _FUNCTION, _LITERAL, _LABEL, _TRACEBACK, _REPLY_ERROR)
+_EXPECTED = (_OWN_INCLUDE, _FUNCTION, _LITERAL, _LABEL, _TRACEBACK, _REPLY_ERROR, _TWO_ARGUMENTS)
 
 
 @dataclass(frozen=True)
@@ -175,7 +177,7 @@ def arrange(
         table = f"literals_of_{unit.name}"
         code, literals = _renumber(_LITERAL, table + "[%d]", unit.text)
         code, _ = _renumber(_LABEL, "__LL%d", code)
-        code = shorten_tracebacks(code, untraced)
+        code = shorten_tracebacks(_TWO_ARGUMENTS.sub(r"take_two_arguments\1", code), untraced)
         definition = f"PyObject *{table}[{len(literals) or 1}];\n"
         shortcuts = ("#define HOT_UNIT\n" if unit.is_hot else "") + _SHORTCUTS
         units.append(Unit(unit.name, declarations.needed_by(code) + shortcuts + definition + code, unit.is_hot))
