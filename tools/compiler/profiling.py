@@ -71,9 +71,12 @@ def send_loads(port: int) -> None:
             time.sleep(0.5)  # seldom, so that INFO does not count as hot
         connection = redis.Connection("127.0.0.1", port, socket_timeout=600)  # type: ignore[no-untyped-call]
         for number, lines in enumerate([once, *[repeated] * ROUNDS]):
-            for line in lines:
-                connection.send_command(*request(line, number, random))  # type: ignore[no-untyped-call]
+            requests = [request(line, number, random) for line in lines]
+            connection.send_packed_command(connection.pack_commands(requests))  # type: ignore[no-untyped-call]
+            for _ in requests:
                 connection.read_response()
+            if lines[-1:] == ["QUIT"]:
+                connection.disconnect()  # type: ignore[no-untyped-call]
         connection.disconnect()  # type: ignore[no-untyped-call]
         if settings:
             control.config_set(*before)
