@@ -53,7 +53,7 @@ def name_address(address: Any) -> bytes:
 class Listener:
     """Accepts the connections of a listening socket, which `reactor` watches."""
 
-    #: Tells the hub that `doRead` needs no context for the log, which would cost a quarter of accepting.
+    #: Tells the hub that `doRead` needs no context for the log, which is slow to set up.
     is_quiet = True
 
     def __init__(self, reactor: Any, factory: Any) -> None:
