@@ -9,7 +9,6 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
-#include "../common/murmur.h"
 #include "vector_set_nodes.h"
 
 #define MAX_DIMENSIONS 65536
@@ -491,16 +490,23 @@ begin_loading(Graph *graph)
     return graph->is_loading = 1;
 }
 
-/* load_vector(label, vector) */
+/* load_vector(label, holder, offset=0, size=-1) */
 static PyObject *
 index_load_vector(Index *index, PyObject *args)
 {
     Graph *graph = &index->graph;
     Given vector;
-    Py_ssize_t label;
+    Py_ssize_t label, offset = 0, size = -1;
     Node *node;
-    if (!PyArg_ParseTuple(args, "nO&", &label, parse_given, &vector) || !begin_loading(graph)
-        || read_new_vector(graph, label, &vector) < 0)
+    if (!PyArg_ParseTuple(args, "nO&|nn", &label, parse_given, &vector, &offset, &size))
+        return NULL;
+    if (offset < 0 || (size_t)offset > vector.size || vector.offset + (size_t)offset > UINT16_MAX)
+        return PyErr_Format(PyExc_ValueError, "a vector must begin in the first 64 kB of its holder");
+    vector.offset += (size_t)offset;
+    vector.size -= (size_t)offset;
+    if (size >= 0 && (size_t)size < vector.size)
+        vector.size = (size_t)size;
+    if (!begin_loading(graph) || read_new_vector(graph, label, &vector) < 0)
         return NULL;
     if ((node = find_node(graph, (size_t)label)) != NULL)
         set_vector(graph, node, &graph->query, &vector);
@@ -532,17 +538,7 @@ index_finish_loading(Index *index, PyObject *unused)
     return begin_loading(&index->graph) ? finish_loading(&index->graph) : NULL;
 }
 
-/* vector_digest(vector) -> int */
-static PyObject *
-vector_digest(PyObject *module, PyObject *args)
-{
-    const unsigned char *start;
-    Given vector;
-    if (!PyArg_ParseTuple(args, "O&", parse_given, &vector))
-        return NULL;
-    start = (const unsigned char *)PyBytes_AS_STRING(vector.bytes) + vector.offset;
-    return PyLong_FromUnsignedLongLong(murmur64(start, (Py_ssize_t)vector.size, 0) >> 4 | 1);
-}
+#include "vector_bytes.h"
 
 /* project(matrix, vector) -> bytes: multiply each row of the matrix with the vector; all are 32-bit floats */
 static PyObject *
@@ -621,9 +617,12 @@ static PyTypeObject FlatIndexType = {
 };
 
 static PyMethodDef methods[] = {
+    METHOD("match_digests", match_digests, METH_VARARGS),
+    METHOD("offset_in", offset_in, METH_FASTCALL),
+    METHOD("packed_floats", packed_floats, METH_O),
     METHOD("project", project, METH_VARARGS),
     METHOD("read_node", read_node, METH_VARARGS),
-    METHOD("vector_digest", vector_digest, METH_VARARGS),
+    METHOD("vector_digest", vector_digest, METH_O),
     {NULL, NULL, 0, NULL},
 };
 

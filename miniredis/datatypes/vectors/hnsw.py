@@ -37,7 +37,7 @@ from miniredis.datatypes.vectors.flat_index import (
     Neighbour,
     nearest_first,
 )
-from miniredis.datatypes.vectors.vector_index import NOBODY
+from miniredis.datatypes.vectors.vector_bytes import NOBODY
 from miniredis.datatypes.vectors.vector_numbers import Array, Point, quietly
 
 HIGHEST_LEVEL: Final = 16
@@ -302,7 +302,8 @@ class VectorIndexInPython(FlatIndexInPython):
         return records.tobytes()
 
     @quietly
-    def load_vector(self, label: int, vector: bytes) -> None:
+    def load_vector(self, label: int, holder: bytes, offset: int = 0, size: int = -1) -> None:
+        vector = holder[offset:] if size < 0 else holder[offset : offset + size]
         self._put(label, self._space.read(vector), self._nodes.get(label, [[]]))
 
     def load_links(self, records: bytes | memoryview, labels: array[int]) -> None:

@@ -17,18 +17,13 @@ from array import array
 from collections.abc import Callable
 from functools import partial
 from importlib import import_module
-from typing import Final, Protocol, TypeAlias
+from typing import Final, Protocol
 
-from miniredis.datatypes.murmur import hash64_in_python
+from miniredis.datatypes.vectors.vector_bytes import Blob
 from miniredis.native import from_native, native_module
 
 #: The highest number of dimensions of a vector.
 MAX_DIMENSIONS: Final = 65536
-#: No label.
-NOBODY: Final = 0xFFFFFFFF
-
-#: A vector to add: bytes, or a view that begins in the first 64 kB of bytes.
-Blob: TypeAlias = bytes | memoryview
 
 
 class GraphSearch(Protocol):
@@ -136,8 +131,11 @@ class Graph(Vectors, Protocol):
         record has 32-bit numbers: the label, the number of levels, and for each level its count and its links.
         """
 
-    def load_vector(self, label: int, vector: Blob, /) -> None:
-        """Begin or go on to load a new graph: add a node without links, or replace the vector of a node."""
+    def load_vector(self, label: int, holder: Blob, offset: int = 0, size: int = -1, /) -> None:
+        """Begin or go on to load a new graph: add a node without links, or replace the vector of a node.
+
+        The vector is the part of `holder` with `size` bytes from `offset` on; by default all of it.
+        """
 
     def load_links(self, records: bytes | memoryview, labels: array[int], /) -> None:
         """Load a result of `save_links`, after the vectors.  Raises ValueError.
@@ -162,10 +160,6 @@ def _call_twin(module: str, name: str, *arguments: object) -> object:
     return getattr(import_module(f"miniredis.datatypes.vectors.{module}"), name)(*arguments)
 
 
-def vector_digest_in_python(vector: Blob) -> int:
-    return hash64_in_python(bytes(vector), 0) >> 4 | 1
-
-
 IS_NATIVE: Final = native_module("vectors") is not None
 #: (dimension, metric, storage, m=16, ef_construction=200, shares=False): a node has up to 2 * m links.
 VectorIndex: Final[Callable[..., Graph]] = from_native(
@@ -175,8 +169,6 @@ VectorIndex: Final[Callable[..., Graph]] = from_native(
 FlatIndex: Final[Callable[..., Vectors]] = from_native(
     "vectors", "FlatIndex", partial(_call_twin, "flat_index", "FlatIndexInPython")
 )
-#: A hash of a vector's bytes, with 60 bits; never 0.
-vector_digest: Final[Callable[[Blob], int]] = from_native("vectors", "vector_digest", vector_digest_in_python)
 #: (matrix, vector): multiply each row of the matrix with the vector; all are bytes of 32-bit floats.
 project: Final[Callable[[bytes, bytes], bytes]] = from_native(
     "vectors", "project", partial(_call_twin, "flat_index", "project_in_python")

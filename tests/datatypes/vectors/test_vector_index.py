@@ -14,7 +14,8 @@ import pytest
 from miniredis.datatypes.vectors import hnsw
 from miniredis.datatypes.vectors.flat_index import FlatIndexInPython, project_in_python
 from miniredis.datatypes.vectors.hnsw import VectorIndexInPython
-from miniredis.datatypes.vectors.vector_index import NOBODY, packed_node, vector_digest_in_python
+from miniredis.datatypes.vectors.vector_bytes import NOBODY
+from miniredis.datatypes.vectors.vector_index import packed_node
 from miniredis.datatypes.vectors.vector_numbers import VectorSpace
 from miniredis.formats.module_items import write_module_numbers
 from miniredis.formats.rdb_primitives import RdbSink
@@ -380,9 +381,15 @@ def test_a_graph_in_c_is_either_loaded_or_used(native: Any) -> None:
         graph.save_links(-1, 1)
 
 
-def test_digests_are_equal_in_c_and_python(native: Any) -> None:
-    for vector in map(random.Random(1).randbytes, range(40)):
-        assert native.vector_digest(vector) == vector_digest_in_python(vector) != 0
+def test_a_vector_is_loaded_from_a_part_of_its_holder(kinds: tuple[Any, Any]) -> None:
+    graph = kinds[0](2, b"L2", b"f32", 2, 10, True)
+    graph.load_vector(0, b"abc" + f32(1, 2) + b"d", 3, 8)
+    graph.load_vector(1, b"abc" + f32(3, 4), 3)
+    for offset, size in ((0, 7), (5, 8), (13, 8), (-1, 8)):
+        with pytest.raises(ValueError, match="vector"):
+            graph.load_vector(2, bytes(12), offset, size)
+    graph.finish_loading()
+    assert [graph.vector(label) for label in range(3)] == [f32(1, 2), f32(3, 4), None]
 
 
 @pytest.mark.parametrize("metric", [b"COSINE", b"L2", b"IP"])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from miniredis.datatypes.discarded import DISCARDED, LARGE
-from miniredis.datatypes.vectors.vector_index import Blob
+from miniredis.datatypes.vectors.vector_bytes import Blob
 from miniredis.modules.search.analysis.document_terms import FIELD_PLACES, DocumentTerms
 from miniredis.modules.search.analysis.tokenizer import (
     STOPWORDS,

@@ -7,15 +7,8 @@ from array import array
 from itertools import islice
 from typing import Final
 
-from miniredis.datatypes.vectors.vector_index import (
-    IS_NATIVE,
-    Blob,
-    FlatIndex,
-    Graph,
-    VectorIndex,
-    Vectors,
-    vector_digest,
-)
+from miniredis.datatypes.vectors.vector_bytes import Blob, vector_digest
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE, FlatIndex, Graph, VectorIndex, Vectors
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import SQ8, VectorOptions
 from miniredis.modules.search.base.sorted_runs import Merge
@@ -78,10 +71,11 @@ class VectorField:
         self.index: Vectors = self._new_index()
         self.has_several = has_several
         self._bytes_per_vector: int = _bytes_per_vector(options, has_several)
+        self._blob_bytes: int = options.vector_bytes()
         #: The document of each label; 0: none.
         self._owners = array("I", [0])
         self._free_labels = array("I")
-        #: The digest of the vector of each label in the graph, by which saved links find it; 0: none.
+        #: The digest of the vector of each label, by which saved links find it; 0: none, or the index is flat.
         self.digests = array("Q", [0])
         #: For each label: 1 if its vector is a part of a hash, which counts that memory; and how many are.
         self._is_borrowed = bytearray(1)
@@ -120,11 +114,10 @@ class VectorField:
         """All labels are lower than this."""
         return len(self._owners)
 
-    def adopt(self, graph: Graph, digests: array[int], waiting: WaitingVectors) -> None:
+    def adopt(self, graph: Graph, waiting: WaitingVectors) -> None:
         """Replace the empty graph by one that has the waiting vectors, except those that go on `waiting`."""
         self.graph = graph
         self.index = graph
-        self.digests = digests
         self.waiting = waiting
 
     def insert_waiting(self) -> Steps:
@@ -135,7 +128,7 @@ class VectorField:
             vector = self.waiting.get(label)
             if vector is not None:
                 self.waiting.discard(label)
-                self._add_to_index(label, vector)
+                self.index.add(label, vector)
                 self.changes += 1
             if vector is not None or label % MAX_AT_ONCE == 0:
                 yield
@@ -150,7 +143,7 @@ class VectorField:
     def memory(self) -> int:
         """The bytes for the present vectors, without those that are shared with hashes."""
         count = len(self._owners) - 1 - len(self._free_labels)
-        return count * self._bytes_per_vector - self._borrowed * self.options.vector_bytes()
+        return count * self._bytes_per_vector - self._borrowed * self._blob_bytes
 
     def _stored(self, vector: bytes) -> bytes:
         """Convert a vector to the type that the index stores."""
@@ -170,27 +163,27 @@ class VectorField:
 
     def _insert(self, number: int, vector: Blob) -> int:
         """Store a vector under a free label and return that."""
-        label = self._free_labels.pop() if len(self._free_labels) else len(self._owners)
-        if label == len(self._owners):
-            self._owners.append(0)
-            self.digests.append(0)
-            self._is_borrowed.append(0)
+        is_new = len(self._free_labels) == 0
+        label: int = len(self._owners) if is_new else self._free_labels[-1]
         stored = self._stored(vector) if isinstance(vector, bytes) else vector
         if self.holds_back:
             self.waiting.add(label, stored)
         else:
-            self._add_to_index(label, stored)
-        if not isinstance(vector, bytes):
-            self._is_borrowed[label] = 1
-            self._borrowed += 1
+            self.index.add(label, stored)
+        digest = 0 if self.graph is None else vector_digest(stored)
+        borrowed = 0 if isinstance(vector, bytes) else 1
+        if is_new:
+            self._owners.append(number)
+            self.digests.append(digest)
+            self._is_borrowed.append(borrowed)
+        else:
+            self._free_labels.pop()
+            self._owners[label] = number
+            self.digests[label] = digest
+            self._is_borrowed[label] = borrowed
+        self._borrowed += borrowed
         self.changes += 1
-        self._owners[label] = number
         return label
-
-    def _add_to_index(self, label: int, vector: Blob) -> None:
-        self.index.add(label, vector)
-        if self.graph is not None:
-            self.digests[label] = vector_digest(vector)
 
     def remove(self, number: int) -> int:
         """Remove the vectors of a document; returns how many there were."""

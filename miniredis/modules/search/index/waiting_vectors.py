@@ -5,8 +5,8 @@ from __future__ import annotations
 from array import array
 from typing import cast
 
-from miniredis.datatypes.hashes import offset_in
-from miniredis.datatypes.vectors.vector_index import Blob, vector_digest
+from miniredis.datatypes.vectors.vector_bytes import Blob, offset_in
+from miniredis.datatypes.vectors.vector_index import Graph
 
 
 class WaitingVectors:
@@ -18,24 +18,25 @@ class WaitingVectors:
         #: For each label: the bytes that contain its vector, and where that begins.
         self._holders: list[bytes | None] = []
         self._offsets = array("H")
-        #: Computed at once, while the vector is in the processor's cache.
-        self._digests = array("Q")
-
-    def end(self) -> int:
-        """All labels are lower than this."""
-        return len(self._holders)
 
     def add(self, label: int, vector: Blob) -> None:
-        while label >= len(self._holders):
-            self._holders.append(None)
-            self._offsets.append(0)
-            self._digests.append(0)
         holder = vector if isinstance(vector, bytes) else cast(bytes, vector.obj)
         self._size = len(vector)
-        self._holders[label] = holder
-        self._offsets[label] = 0 if len(holder) == self._size else offset_in(holder, bytes(vector))
-        self._digests[label] = vector_digest(vector)
+        offset = 0 if len(holder) == self._size else offset_in(holder, vector)
+        missing = label - len(self._holders)
+        if missing > 0:
+            self._holders += [None] * missing
+            self._offsets += array("H", [0]) * missing
+        if label == len(self._holders):
+            self._holders.append(holder)
+            self._offsets.append(offset)
+        else:
+            self._holders[label] = holder
+            self._offsets[label] = offset
         self.count += 1
+
+    def has(self, label: int) -> bool:
+        return label < len(self._holders) and self._holders[label] is not None
 
     def get(self, label: int) -> Blob | None:
         holder = self._holders[label] if label < len(self._holders) else None
@@ -44,20 +45,15 @@ class WaitingVectors:
         offset = self._offsets[label]
         return memoryview(holder)[offset : offset + self._size]
 
-    def digest(self, label: int) -> int:
-        """0 if no vector has this label, which must be below `end`."""
-        return 0 if self._holders[label] is None else self._digests[label]
+    def load_into(self, graph: Graph, first: int, end: int, skipped: WaitingVectors) -> None:
+        """Give a new graph a node for each vector from the label `first` to before `end`, except those of `skipped`."""
+        load_vector = graph.load_vector
+        for label in range(first, min(end, len(self._holders))):
+            holder = self._holders[label]
+            if holder is not None and not skipped.has(label):
+                load_vector(label, holder, self._offsets[label], self._size)
 
     def discard(self, label: int) -> None:
-        if label < len(self._holders) and self._holders[label] is not None:
+        if self.has(label):
             self._holders[label] = None
             self.count -= 1
-
-    def copy(self) -> WaitingVectors:
-        other = WaitingVectors()
-        other.count = self.count
-        other._size = self._size
-        other._holders = self._holders.copy()
-        other._offsets = self._offsets[:]
-        other._digests = self._digests[:]
-        return other

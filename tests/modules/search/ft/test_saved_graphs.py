@@ -131,6 +131,19 @@ def test_a_graph_that_changes_while_it_is_saved_is_used_whole(tmp_path: Path, mo
     assert database.restart() == COUNT
 
 
+def test_links_are_not_used_if_a_vector_changes_while_they_are_loaded(tmp_path: Path) -> None:
+    database = Database(tmp_path)
+    saved = database.field()
+    field = VectorField(saved.options, has_several=False)
+    field.holds_back = True
+    for number in range(COUNT):
+        field.add(number + 1, [vector(number)])
+    restoring = graph_file.Restoring(field, [memoryview(part) for part in links.save_parts(saved)])
+    for _ in restoring.run():
+        field.remove(1)
+    assert (restoring.kept, len(field.index), field.waiting.count) == (0, 0, COUNT - 1)
+
+
 def with_links(change: Callable[[bytes], bytes]) -> Callable[[bytes], bytes]:
     """Changes the links in a file, and gives it a valid checksum."""
 

@@ -6,9 +6,11 @@ from array import array
 from collections.abc import Iterable
 from typing import Final
 
-from miniredis.datatypes.vectors.vector_index import IS_NATIVE, NOBODY, Blob, Graph
+from miniredis.datatypes.vectors.vector_bytes import Blob, match_digests
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE, Graph
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.index.vector import VectorField
+from miniredis.modules.search.index.waiting_vectors import WaitingVectors
 
 #: If more than one in so many saved vectors is gone, a new graph is built: a repaired one would find less.
 MANY_GONE: Final = 5
@@ -22,81 +24,58 @@ class Restoring:
     def __init__(self, field: VectorField, parts: list[memoryview]) -> None:
         self._field = field
         self._parts = parts
-        self._vectors = field.waiting.copy()
-        #: The present label of each saved one.  Nodes whose vector is gone get those from `_end` on.
-        self._labels = array("I")
+        self._vectors = field.waiting
+        #: Nodes whose vector is gone get the labels from here on.
         self._end = field.label_end()
-        self._gone = 0
-        #: By label, for the vectors that have a saved node; and the other vectors.
-        self._digests = array("Q", [0]) * self._end
-        self._unmatched = field.waiting.copy()
         #: The number of vectors that got their links.
         self.kept = 0
 
     def run(self) -> Steps:
-        """Raises ValueError if the links are invalid; the field is then unchanged."""
+        """Raises ValueError if the links are invalid; the field is then unchanged.  Gives up if the field changes."""
+        changes = self._field.changes
+        for _ in self._steps():
+            yield
+            if self._field.changes != changes:
+                return
+
+    def _steps(self) -> Steps:
         field = self._field
-        changes = field.changes
         if not self._parts:
             raise ValueError("the links are incomplete")
-        yield from self._match()
-        kept = self._vectors.count - self._unmatched.count
-        if not kept or self._gone * MANY_GONE > kept + self._gone:
+        labels, gone, new_labels = match_digests(self._parts[-1], field.digests)
+        kept = self._vectors.count - len(new_labels)
+        if not kept or gone * MANY_GONE > kept + gone:
             return
+        unmatched = WaitingVectors()
+        for label in new_labels:
+            unmatched.add(label, self._first_vector([label], b""))
+            if unmatched.count % NODES_AT_ONCE == 0:
+                yield
         graph = field.new_graph()
-        yield from self._load(graph)
-        for label in range(self._end, self._end + self._gone):
+        yield from self._load(graph, array("I", labels), gone, unmatched)
+        for label in range(self._end, self._end + gone):
             graph.remove(label)
             yield
-        if field.changes == changes:
-            field.adopt(graph, self._digests, self._unmatched)
-            self.kept = kept
-            if not self._gone and not field.waiting.count:
-                field.saved_changes = changes
+        field.adopt(graph, unmatched)
+        self.kept = kept
+        if not gone and not unmatched.count:
+            field.saved_changes = field.changes
 
-    def _match(self) -> Steps:
-        """Find a present vector for each saved node."""
-        by_digest: dict[int, int] = {}
-        #: For a label, the previous one with an equal vector.
-        previous = array("I", [NOBODY]) * self._end
-        for label in range(self._vectors.end()):
-            digest = self._vectors.digest(label)
-            if digest:
-                previous[label] = by_digest.get(digest, NOBODY)
-                by_digest[digest] = label
-            if label % NODES_AT_ONCE == 0:
-                yield
-        saved = array("Q")
-        saved.frombytes(self._parts[-1])
-        for count in range(len(saved)):
-            digest = saved[count]
-            label = by_digest.get(digest, NOBODY)
-            if label != NOBODY:
-                by_digest[digest] = previous[label]
-                self._digests[label] = digest
-                self._unmatched.discard(label)
-            elif digest:
-                label = self._end + self._gone
-                self._gone += 1
-            self._labels.append(label)
-            if count % NODES_AT_ONCE == 0:
-                yield
-
-    def _load(self, graph: Graph) -> Steps:
-        vectors = self._vectors
+    def _load(self, graph: Graph, labels: array[int], gone: int, unmatched: WaitingVectors) -> Steps:
+        for first in range(0, self._end, NODES_AT_ONCE):
+            self._vectors.load_into(graph, first, first + NODES_AT_ONCE, unmatched)
+            yield
         any_vector = self._first_vector(range(self._end), b"")
-        load_vector = graph.load_vector
-        for label in range(self._end + self._gone):
-            if label >= self._end or self._digests[label]:
-                load_vector(label, vectors.get(label) or any_vector)
+        for label in range(self._end, self._end + gone):
+            graph.load_vector(label, any_vector)
             if label % NODES_AT_ONCE == 0:
                 yield
         for records in self._parts[:-1]:
-            graph.load_links(records, self._labels)
+            graph.load_links(records, labels)
             yield
         # Until it is removed, a node whose vector is gone has that of a neighbour: repairs then link near nodes.
-        for label in range(self._end, self._end + self._gone):
-            load_vector(label, self._first_vector(graph.links(label)[0], any_vector))
+        for label in range(self._end, self._end + gone):
+            graph.load_vector(label, self._first_vector(graph.links(label)[0], any_vector))
             yield
         graph.finish_loading()
 
