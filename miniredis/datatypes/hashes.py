@@ -42,18 +42,12 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.list_packs import pack_count, pack_get, pack_reply
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection
+from miniredis.datatypes.vectors.vector_bytes import offset_in
 
 HASH_CONVERTED: Final = HASH_LISTPACK + CONVERTED
 _EMPTY: Final = pack_of(HASH_LISTPACK, [])
 _OBJECT_BYTES: Final = 120  # the object, and the header and rounding of its `bytes`
 _UNKNOWN: Final = -2
-_SEARCHED_BYTES: Final = 8
-
-
-def offset_in(whole: bytes, part: bytes) -> int:
-    """As `whole.index(part)`, which first spends a nanosecond on each byte of `part`."""
-    at = whole.index(part[:_SEARCHED_BYTES])
-    return at if whole[at : at + len(part)] == part else whole.index(part)
 
 
 @mypyc_attr(acyclic=True, free_list_len=1)

@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
-from miniredis.datatypes.hashes import HashValue, offset_in
+from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.item_packs import ITEM_LIMIT
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import IS_FLAT
@@ -373,9 +373,3 @@ def test_expiries_and_hidden_fields_move_to_the_table(now_ms: int) -> None:
     value.show_hidden()
     assert value.copy().delete_due(8, 9) == [b"field:1", b"field:2"]
     assert value.expiries() == {b"field:1": 7, b"field:2": 8}
-
-
-def test_the_offset_of_a_value_is_that_of_all_its_bytes() -> None:
-    whole = bytes(20) + b"a" + bytes(20) + b"b"
-    for part in (bytes(9), bytes(12) + b"a", bytes(12) + b"b", b"b"):
-        assert offset_in(whole, part) == whole.index(part)
