@@ -462,14 +462,14 @@ def _digest(definition: Definition, values: list[Value], score: float, language:
     """Changes with all that a document is made of, apart from the options of its fields; 62 bits, a short integer."""
     analysis = definition.analysis
     settings = (definition.synonym_digest, analysis.min_stemmed, analysis.min_phonetic, analysis.between_texts)
-    parts = [b"%d %d %d %d" % settings]
+    parts: list[bytes | memoryview] = [b"%d %d %d %d" % settings]
     _spell([values, score, language, payload], parts)
     return crc64(b"".join(parts)) >> 2
 
 
-def _spell(value: object, parts: list[bytes]) -> None:
+def _spell(value: object, parts: list[bytes | memoryview]) -> None:
     """Append bytes that no other value has."""
-    if isinstance(value, bytes):
+    if isinstance(value, (bytes, memoryview)):
         parts.append(b"$%d:" % len(value))
         parts.append(value)
     elif isinstance(value, list):
@@ -478,8 +478,6 @@ def _spell(value: object, parts: list[bytes]) -> None:
             _spell(each, parts)
     elif value is None:
         parts.append(b"_")
-    elif isinstance(value, memoryview):
-        _spell(value.tobytes(), parts)
     elif isinstance(value, AfterNull):
         parts.append(b"!")
         _spell(value.values, parts)

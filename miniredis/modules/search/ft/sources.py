@@ -7,6 +7,7 @@ from array import array
 from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
+from miniredis.datatypes.vectors.vector_bytes import packed_floats
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.modules.json.path import path_of
@@ -298,6 +299,9 @@ def _blob(field: Field, nodes: Json) -> bytes:
         raise CannotIndex(field, b"Invalid vector length. Expected %d, got 0" % field.vector.dimension)
     if len(nodes) != field.vector.dimension:
         raise CannotIndex(field, b"Invalid vector length. Expected %d, got %d" % (field.vector.dimension, len(nodes)))
+    packed = packed_floats(nodes) if field.vector.data_type == b"FLOAT32" else None
+    if packed is not None:
+        return packed
     numbers: list[float] = []
     for index, node in enumerate(nodes):
         if isinstance(node, bool) or not isinstance(node, (int, float)):
