@@ -11,7 +11,7 @@ from typing import Final, cast
 POLYNOMIAL: Final = 0xAD93D23594C935A9
 REFLECTED_POLYNOMIAL: Final = 0x95AC9329AC4BC9B5
 
-Crc64 = Callable[[bytes, int], int]
+Crc64 = Callable[[bytes | memoryview, int], int]
 
 
 def _build_table() -> list[int]:
@@ -27,7 +27,7 @@ def _build_table() -> list[int]:
 _TABLE: Final = _build_table()
 
 
-def table_crc64(data: bytes, crc: int) -> int:
+def table_crc64(data: bytes | memoryview, crc: int) -> int:
     """Continue the checksum `crc` with `data`, byte by byte."""
     table = _TABLE
     for byte in data:
@@ -47,6 +47,6 @@ def find_implementation() -> Crc64:
 _implementation: Final = find_implementation()
 
 
-def crc64(data: bytes, crc: int = 0) -> int:
+def crc64(data: bytes | memoryview, crc: int = 0) -> int:
     """The checksum of `data`, from 0 to 2**64 - 1; `crc` is the checksum of preceding data."""
     return _implementation(data, crc)

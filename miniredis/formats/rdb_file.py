@@ -15,7 +15,7 @@ from miniredis.formats import compressed_stream
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.module_items import MODULE_UNSIGNED, read_module_items, skip_module_items, write_module_items
-from miniredis.formats.rdb_primitives import RdbSink, RdbSource
+from miniredis.formats.rdb_primitives import Incompressible, RdbSink, RdbSource
 from miniredis.formats.rdb_versions import RDB_VERSION, VALKEY_RDB_VERSION, is_known_version
 from miniredis.formats.registry import ValueLoader, ValueRegistry, module_name_id, module_type_name
 
@@ -376,7 +376,7 @@ class RdbWriter:
     ) -> None:
         self._registry: ValueRegistry = registry
         self._version: int = version
-        self._sink: RdbSink = RdbSink(compress)
+        self._sink: RdbSink = RdbSink(compress, Incompressible())
         self._checksum: bool = checksum
         self._crc: int = 0
         self._sink.write_bytes((b"VALKEY%03d" if version >= VALKEY_RDB_VERSION else b"REDIS%04d") % version)

@@ -32,6 +32,13 @@ INTEGER_TEXT_LIMIT: Final = 11  # length of "-2147483648"
 COMPRESS_FROM: Final = 21
 #: Parts of at least this average size are checked and copied one by one; shorter ones are joined first.
 LARGE_PART: Final = 4096
+#: Strings with a length in this range may be embeddings; see `Incompressible`.
+VECTOR_FROM: Final = 256
+VECTOR_TO: Final = 1 << 15
+#: After so many strings of one length in a row were not compressible, only one in so many is tried.
+FUTILE_TRIES: Final = 32
+#: Longer lists of strings are encoded in one call, which tries to compress each.
+FEW_STRINGS: Final = 32
 _BYTES: Final = [bytes([value]) for value in range(256)]
 _DOUBLE: Final = struct.Struct("<d")
 _FLOAT: Final = struct.Struct("<f")
@@ -99,7 +106,7 @@ class RdbSource:
         position = self.position
         if position > 0:
             if self._checksum:
-                self._crc = crc64(self._data[:position], self._crc)
+                self._crc = crc64(memoryview(self._data)[:position], self._crc)
             self._data = self._data[position:]
             self._end -= position
             self._dropped += position
@@ -250,11 +257,41 @@ class RdbSource:
         return int.from_bytes(self.read_bytes(size), "little")
 
 
-class RdbSink:
-    """Writes RDB items; `take` returns the encoded bytes."""
+class Incompressible:
+    """The lengths of strings that LZF has failed to shorten.
 
-    def __init__(self, compress: bool = True) -> None:
+    Embeddings all have one length and are never compressible, and trying takes longer than all else in saving them.
+    """
+
+    def __init__(self) -> None:
+        #: By length: the strings since the last that became shorter.
+        self._failures: dict[int, int] = {}
+
+    def compress(self, text: bytes) -> bytes | None:
+        """As `lzf.compress`, but mostly None for a length with many failures."""
+        length = len(text)
+        if not VECTOR_FROM <= length <= VECTOR_TO:
+            return lzf.compress(text)
+        failures = self._failures.get(length, 0)
+        packed = lzf.compress(text) if failures < FUTILE_TRIES or failures % FUTILE_TRIES == 0 else None
+        self._failures[length] = failures + 1 if packed is None else 0
+        return packed
+
+    def may_skip(self, texts: list[bytes]) -> bool:
+        """Whether these strings should be written one by one, so that `compress` sees them."""
+        if len(texts) <= FEW_STRINGS:
+            for text in texts:
+                if VECTOR_FROM <= len(text) <= VECTOR_TO:
+                    return True
+        return False
+
+
+class RdbSink:
+    """Writes RDB items; `take` returns the encoded bytes.  Without `incompressible` it compresses as Redis does."""
+
+    def __init__(self, compress: bool = True, incompressible: Incompressible | None = None) -> None:
         self._parts: list[bytes] = []
+        self._incompressible = incompressible
         self.compress: bool = compress
         self.size: int = 0  # approximate number of bytes not taken yet
 
@@ -304,7 +341,7 @@ class RdbSink:
             if number is not None and self._write_integer(number):
                 return
         elif length >= COMPRESS_FROM and self.compress:
-            packed = lzf.compress(text)
+            packed = lzf.compress(text) if self._incompressible is None else self._incompressible.compress(text)
             if packed is not None:
                 self._parts.append(b"\xc3")
                 self.write_length(len(packed))
@@ -317,7 +354,8 @@ class RdbSink:
 
     def write_strings(self, texts: list[bytes]) -> None:
         """Write several strings."""
-        if encode_strings is not None:
+        may_skip = self.compress and self._incompressible is not None and self._incompressible.may_skip(texts)
+        if encode_strings is not None and not may_skip:
             self.write_bytes(encode_strings(texts, self.compress))
             return
         for text in texts:

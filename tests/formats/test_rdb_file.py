@@ -1,5 +1,7 @@
 """RDB files: writing, reading in parts, and items that only other servers write."""
 
+from random import Random
+
 import pytest
 
 from miniredis.datatypes.hashes import HashValue
@@ -9,7 +11,7 @@ from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.module_aux import ModuleAux
 from miniredis.formats.rdb_file import RdbReader, RdbWriter
-from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.rdb_primitives import FUTILE_TRIES, RdbSink
 from miniredis.formats.rdb_values import build_registry
 
 REGISTRY = build_registry(EncodingLimits())
@@ -259,3 +261,29 @@ def test_finish_may_be_called_before_reading() -> None:
 
 def test_module_data_needs_no_preparation_by_default() -> None:
     assert not ModuleAux().prepare()
+
+
+@pytest.mark.parametrize("in_hash", [False, True])
+def test_after_many_incompressible_strings_of_one_length_only_a_few_more_are_tried(in_hash: bool) -> None:
+    writer = RdbWriter(REGISTRY)
+    chunks = [writer.take()]
+
+    def is_compressed(text: bytes) -> bool:
+        value = HashValue(EncodingLimits())
+        value.fill([b"title", b"t" * 100, b"vector", text])
+        writer.entry(b"%d" % len(chunks), value if in_hash else text)
+        chunks.append(writer.take())
+        assert b"t" * 100 not in chunks[-1]
+        return text not in chunks[-1]
+
+    chance = Random(1)
+    for _ in range(FUTILE_TRIES - 1):
+        assert not is_compressed(chance.randbytes(600))
+    assert is_compressed(bytes(600))
+    for _ in range(FUTILE_TRIES + 1):
+        assert not is_compressed(chance.randbytes(600))
+    assert is_compressed(bytes(601))
+    later = [is_compressed(bytes(600)) for _ in range(FUTILE_TRIES + 1)]
+    assert later == [False] * (FUTILE_TRIES - 1) + [True, True]
+    events, _ = read(b"".join(chunks) + writer.finish())
+    assert len(events) == len(chunks) + 1
