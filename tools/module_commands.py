@@ -31,6 +31,6 @@ def text() -> str:
 
 
 if __name__ == "__main__":
-    written = PATH.with_suffix(f".{os.getpid()}")
+    written = Path(PATH).with_suffix(f".{os.getpid()}")
     written.write_text(text(), "utf-8")
     written.replace(PATH)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from pathlib import Path
+from contextlib import suppress
 
 from miniredis import operating_system
 from miniredis.config.reader import ConfigError
@@ -28,14 +28,16 @@ def write_users(path: str, text: bytes) -> None:
             operating_system.sync_file(file.fileno())
         operating_system.replace_file(beside, path)
     except OSError:
-        Path(beside).unlink(missing_ok=True)
+        with suppress(FileNotFoundError):
+            os.unlink(beside)
         raise
 
 
 def read_users(path: str) -> bytes:
     """The text of the file.  Raises `OSError`, and `AclError` if the file is not text."""
     try:
-        return plain_text(Path(path).read_bytes())
+        with open(path, "rb") as file:
+            return plain_text(file.read())
     except NotText as problem:
         raise AclError(f"The file '{path}' cannot be read: {problem}".encode("utf-8", "surrogateescape")) from problem
 

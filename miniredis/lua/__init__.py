@@ -6,12 +6,13 @@ process has given up its rights or the package was replaced.
 
 from __future__ import annotations
 
-from pathlib import Path
+import os
 from typing import Final
 
 
 def _source(name: str) -> bytes:
-    return Path(__file__).with_name(name).read_bytes()
+    with open(os.path.join(os.path.dirname(__file__), name), "rb") as file:
+        return file.read()
 
 
 API: Final = _source("api.lua")

@@ -7,14 +7,14 @@ second.  The build writes commands.json (tools/module_commands.py); if the file 
 from __future__ import annotations
 
 import json
+import os
 from functools import cache
-from pathlib import Path
 from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import FLAG_BITS, HIDDEN_FLAG_BITS, MODULE, Command
 
-PATH: Final = Path(__file__).with_name("commands.json")
+PATH: Final = os.path.join(os.path.dirname(__file__), "commands.json")
 
 
 def _cannot_run(ctx: Context, argv: list[bytes]) -> object:
@@ -36,7 +36,8 @@ def stored(command: Command) -> list[object]:
 def _all_stored() -> dict[bytes, list[Command]]:
     """The commands of each module.  All servers share them, since they are only listed."""
     try:
-        found: dict[str, list[list[object]]] = json.loads(PATH.read_text("utf-8"))
+        with open(PATH, encoding="utf-8") as file:
+            found: dict[str, list[list[object]]] = json.load(file)
     except OSError:
         return {}
     return {name.encode(): _commands_of(name.encode(), rows) for name, rows in found.items()}
