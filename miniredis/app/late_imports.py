@@ -102,8 +102,12 @@ def is_coroutine(value: object) -> bool:
 
 def load_unused_late() -> None:
     """Delay the modules that a server seldom uses.  Call this before Twisted is imported; later it has no effect."""
-    for name in ("http.cookiejar", "pickle", "twisted.persisted.sob"):
+    for name in ("http.cookiejar", "ipaddress", "pickle", "pty", "tokenize"):
         load_late(name)
+    for name in ("twisted.internet.udp", "twisted.internet.unix", "twisted.persisted.sob"):
+        load_late(name)
+    load_at_call("twisted.python.filepath", "_asFilesystemBytes", "_coerceToFilesystemEncoding")
+    load_at_call("urllib.parse", "quote", "unquote")
     # Twisted uses the two classes in annotations only.
     load_late("asyncio", iscoroutine=is_coroutine, Future=Awaitable, AbstractEventLoop=object)
     if sys.implementation.name == "cpython":

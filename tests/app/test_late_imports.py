@@ -27,18 +27,23 @@ UNUSED = (
     "http.cookiejar",
     "importlib.metadata",
     "importlib.resources",
+    "ipaddress",
     "lupa",
     "numpy",
+    "pathlib",
     "pickle",
     "platform",
     "prometheus_client",
+    "pty",
     "secrets",
     "shapely",
     "ssl",
     "subprocess",
     "tempfile",
+    "tokenize",
     "tomllib",
     "unittest",
+    "urllib.parse",
     "uuid",
     "xxhash",
     "miniredis.app.programs.gencert",
@@ -57,6 +62,9 @@ UNUSED = (
     "miniredis.web.site",
     "twisted.internet.endpoints",
     "twisted.internet.ssl",
+    "twisted.internet.udp",
+    "twisted.internet.unix",
+    "twisted.python.filepath",
     "twisted.python.modules",
     "twisted.python.usage",
     "twisted.web",
@@ -166,6 +174,15 @@ from twisted.python.compat import platform
 assert is_late("twisted.logger._json") and is_late("platform")
 assert logger.eventFromJSON(eventText=logger.eventAsJSON({"a": 1})) == {"a": 1}
 assert platform.python_version_tuple()[0] == "3" and platform.python_implementation() == "CPython"
+""",
+    "Unix sockets of Twisted": """
+from miniredis.app.reactor import import_reactor
+reactor = import_reactor()
+from twisted.internet.protocol import Factory
+assert is_late("twisted.internet.unix") and is_late("twisted.python.filepath")
+import os
+os.chdir(sys.argv[1])
+assert reactor.listenUNIX("socket", Factory()).getHost().name == b"socket"
 """,
     "all names": """
 from http.cookiejar import *
