@@ -126,31 +126,83 @@ load_links(Graph *graph, Numbers records, Numbers labels)
     Py_RETURN_NONE;
 }
 
-/* Whether the links of a node at a level are unique, lead to other nodes of that level, and, for higher labels, have a
- * link back.  `balance` counts links to higher labels less those to lower ones: if it is 0 for the whole graph, the
- * latter are all such links back.
+/* -- checking
+ *
+ * Each link to a higher label must have a link back.  `balance` counts these links less those to lower labels: if it is
+ * 0 for the whole graph, the latter are all such links back.
+ *
+ * Links lead anywhere in memory, so those to higher labels are collected, and their targets prefetched while earlier
+ * ones are checked.  No branch depends on the direction of a link or on the place of its link back, which the processor
+ * could not predict.
  */
+
+#define PENDING_LINKS 256
+#define LINKS_AHEAD 16
+
+typedef struct {
+    uint32_t from, to;
+    int level;
+} Link;
+
+typedef struct {
+    Link pending[PENDING_LINKS]; /* to higher labels below the graph's end; not checked for a link back yet */
+    size_t count;
+    int64_t balance;
+} LinkCheck;
+
 static int
-are_links_valid(Graph *graph, uint32_t label, int level, int64_t *balance)
+has_link_back(const Graph *graph, Link link)
+{
+    Node *node = find_node(graph, link.to);
+    const uint32_t *links;
+    uint32_t at, is_found = 0;
+    if (node == NULL || node->level < link.level)
+        return 0;
+    links = links_at(graph, node, link.level);
+    for (at = 0; at < links[0]; at++)
+        is_found |= links[(size_t)at + 1] == link.from;
+    return (int)is_found;
+}
+
+/* Whether all pending links have a link back; if so, none is pending any more. */
+static int
+check_pending(const Graph *graph, LinkCheck *check)
+{
+    size_t at;
+    for (at = 0; at < check->count + LINKS_AHEAD; at++) {
+        if (at < check->count && graph->blocks[check->pending[at].to >> graph->block_bits] != NULL) {
+            const char *record = (const char *)node_at(graph, check->pending[at].to);
+            prefetch_to_read(record);
+            prefetch_to_read(record + graph->vector_at / 2);
+            prefetch_to_read(record + graph->vector_at - 1);
+        }
+        if (at >= LINKS_AHEAD && !has_link_back(graph, check->pending[at - LINKS_AHEAD]))
+            return 0;
+    }
+    check->count = 0;
+    return 1;
+}
+
+/* Whether the links of a node at a level are unique and lead to other labels; some may stay pending. */
+static int
+check_links(Graph *graph, uint32_t label, int level, LinkCheck *check)
 {
     const uint32_t *links = links_at(graph, node_at(graph, label), level);
     uint32_t at;
     begin_visit(graph);
     graph->visited[label] = graph->epoch;
     for (at = 1; at <= links[0]; at++) {
-        if (links[at] >= graph->end || graph->visited[links[at]] == graph->epoch)
+        const uint32_t other = links[at];
+        if (other >= graph->end || graph->visited[other] == graph->epoch)
             return 0;
-        graph->visited[links[at]] = graph->epoch;
-        if (links[at] > label && graph->blocks[links[at] >> graph->block_bits] != NULL)
-            prefetch_to_read(node_at(graph, links[at])->links);
-        *balance += links[at] > label ? 1 : -1;
+        graph->visited[other] = graph->epoch;
+        assert(check->count < PENDING_LINKS);
+        check->pending[check->count] = (Link){label, other, level};
+        check->count += other > label;
+        check->balance += 2 * (other > label) - 1;
+        if (check->count == PENDING_LINKS && !check_pending(graph, check))
+            return 0;
     }
-    for (at = 1; at <= links[0]; at++)
-        if (links[at] > label) {
-            Node *other = find_node(graph, links[at]);
-            if (other == NULL || other->level < level || !is_linked(links_at(graph, other, level), label))
-                return 0;
-        }
     return 1;
 }
 
@@ -158,16 +210,16 @@ are_links_valid(Graph *graph, uint32_t label, int level, int64_t *balance)
 static PyObject *
 finish_loading(Graph *graph)
 {
-    int64_t balance = 0;
+    LinkCheck check = {0};
     uint32_t label;
     for (label = 0; label < graph->end; label++) {
         const Node *node = find_node(graph, label);
         int level;
         for (level = 0; node != NULL && level <= node->level; level++)
-            if (!are_links_valid(graph, label, level, &balance))
+            if (!check_links(graph, label, level, &check))
                 return refuse_links();
     }
-    if (balance != 0)
+    if (!check_pending(graph, &check) || check.balance != 0)
         return refuse_links();
     graph->entry = highest_but(graph, NOBODY);
     graph->draws = graph->count;

@@ -6,6 +6,7 @@ import random
 import struct
 import sys
 from array import array
+from contextlib import nullcontext
 from math import inf, nan, sqrt
 from typing import Any
 
@@ -367,6 +368,21 @@ def test_damaged_records_of_links_are_refused_alike_or_give_a_usable_graph(nativ
         assert results[0] == results[1]
         refused += results[0] is None
     assert 300 < refused < 500
+
+
+def test_a_link_without_a_link_back_is_found_at_any_place_in_a_long_chain(native: Any) -> None:
+    count = 600  # links are checked in batches of 256
+    for wrong in (None, 0, 1, 15, 16, 255, 256, 257, 511, 512, 590):
+        links = [[other for other in (label - 1, label + 1) if 0 <= other < count] for label in range(count)]
+        if wrong is not None:
+            links[wrong][-1] += 1  # as many links as before lead upwards
+        graph = native.VectorIndex(1, b"L2", b"f32", 2, 10)
+        for label in range(count):
+            graph.load_vector(label, f32(label))
+        records = array("I", [word for label, own in enumerate(links) for word in (label, 1, len(own), *own)])
+        graph.load_links(records.tobytes(), array("I", range(count)))
+        with nullcontext() if wrong is None else pytest.raises(ValueError, match="corrupt"):
+            graph.finish_loading()
 
 
 def test_a_graph_in_c_is_either_loaded_or_used(native: Any) -> None:
