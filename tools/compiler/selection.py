@@ -56,8 +56,8 @@ INTERPRETED = """
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 #: All functions of these modules are hot: they need a replica, a cluster or a restart, which the profile lacks.
 ALL_HOT = """
-    dispatch.clients.reply_barrier dispatch.routing keyspace.slots replication.*
-    modules.search.index.waiting_vectors
+    dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
+    modules.search.index.waiting_vectors replication.*
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 
 
