@@ -115,6 +115,7 @@ def take_spare(seed: int, variant: Variant) -> MemoryServer | None:
             database.clear()
     keyspace.random.seed(Random(seed).getrandbits(64))
     keyspace.statistics.reset()
+    keyspace.statistics.used_databases = 0
     keyspace.effects.dirty = 0
     engine.stats.command_log.renew()
     engine.clients.renew()
