@@ -93,8 +93,13 @@ LARGE: dict[str, tuple[list[Words | str], list[str]]] = {
 #: Values that are read in steps, during which their writers wait.
 LIVE: dict[str, tuple[list[Words | str], list[str]]] = {
     "long document": (
-        [[b"JSON.SET", b"k", b"$", b'{"a":[%b],"b":"%b"}' % (b",".join(numbered(b'{"n":#}')), b"x" * 70_000)]],
+        [[b"JSON.SET", b"k", b"$", b'{"a":[%b],"b":"%b"}' % (b",".join(numbered(b'{"n":#}')), b"x" * 70_000)],
+         *["JSON.GET k $..none"] * 8],  # these unpack it
         ["JSON.SET k $.a[#] 1", "JSON.GET k $.a[#]"],
+    ),
+    "long packed document": (
+        [[b"JSON.SET", b"k", b"$", b'{"a":[%b],"b":"%b"}' % (b",".join(numbered(b'{"n":#}')), b"x" * 270_000)]],
+        ["JSON.SET k $.a[#] 1", "JSON.GET k $..none"],
     ),
     "long filter": (["BF.RESERVE k 0.001 30000", "BF.ADD k x"], ["BF.ADD k #", "BF.EXISTS k #"]),
     "cuckoo filter": (["CF.RESERVE k 60000", "CF.ADD k x"], ["CF.ADD k #", "CF.DEL k #"]),
