@@ -240,7 +240,7 @@ def _load_compressed(series: SeriesData, items: ItemReader) -> None:
     try:
         for _ in range(items.count(2)):
             # The other fields follow from the bits, which are checked anyway.
-            _, count, _, first_value, first_ms, *_ = items.unsigned_many(10)
+            _, count, _, first_value, first_ms, *_ = [items.unsigned() for _ in range(10)]
             data = items.string()
             if count > 0:
                 chunks.append(chunk_load(data, count, first_ms, first_value))
