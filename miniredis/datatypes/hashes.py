@@ -42,7 +42,7 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.list_packs import pack_count, pack_get, pack_reply
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection
-from miniredis.datatypes.vectors.vector_bytes import offset_in
+from miniredis.datatypes.vectors.vector_bytes import offset_of_part
 
 HASH_CONVERTED: Final = HASH_LISTPACK + CONVERTED
 _EMPTY: Final = pack_of(HASH_LISTPACK, [])
@@ -139,7 +139,7 @@ class HashValue(Collection):
         if self._table is not None:
             return memoryview(value) if len(value) > FLAT_LIMIT else value
         self._is_lent = True
-        at = offset_in(self._pack, value)
+        at = offset_of_part(self._pack, value)
         return memoryview(self._pack)[at : at + len(value)]
 
     def contains(self, field: bytes) -> bool:

@@ -17,9 +17,9 @@ vector_digest(PyObject *module, PyObject *vector)
     return PyLong_FromUnsignedLongLong(hash >> 4 | 1);
 }
 
-/* offset_in(whole, part) -> int */
+/* offset_of_part(whole, part) -> int */
 static PyObject *
-offset_in(PyObject *module, PyObject *const *args, Py_ssize_t count)
+offset_of_part(PyObject *module, PyObject *const *args, Py_ssize_t count)
 {
     Py_buffer part;
     const char *whole;

@@ -618,7 +618,7 @@ static PyTypeObject FlatIndexType = {
 
 static PyMethodDef methods[] = {
     METHOD("match_digests", match_digests, METH_VARARGS),
-    METHOD("offset_in", offset_in, METH_FASTCALL),
+    METHOD("offset_of_part", offset_of_part, METH_FASTCALL),
     METHOD("packed_floats", packed_floats, METH_O),
     METHOD("project", project, METH_VARARGS),
     METHOD("read_node", read_node, METH_VARARGS),

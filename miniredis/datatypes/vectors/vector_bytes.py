@@ -21,7 +21,7 @@ def vector_digest_in_python(vector: Blob) -> int:
     return hash64_in_python(bytes(vector), 0) >> 4 | 1
 
 
-def offset_in_python(whole: bytes, part: Blob) -> int:
+def offset_of_part_in_python(whole: bytes, part: Blob) -> int:
     """Where a part first occurs.  Raises ValueError.  `index` first spends a nanosecond on each byte of the part."""
     return whole.index(part)
 
@@ -58,7 +58,7 @@ def match_digests_in_python(saved: Blob, present: array[int]) -> tuple[bytes, in
 
 
 vector_digest: Final[Callable[[Blob], int]] = from_native("vectors", "vector_digest", vector_digest_in_python)
-offset_in: Final[Callable[[bytes, Blob], int]] = from_native("vectors", "offset_in", offset_in_python)
+offset_of_part: Final[Callable[[bytes, Blob], int]] = from_native("vectors", "offset_of_part", offset_of_part_in_python)
 packed_floats: Final[Callable[[list[Any]], bytes | None]] = from_native(
     "vectors", "packed_floats", packed_floats_in_python
 )

@@ -25,7 +25,7 @@ def functions(request: pytest.FixtureRequest) -> Any:
     if request.param == "C":
         return request.getfixturevalue("native")
     return SimpleNamespace(
-        offset_in=vector_bytes.offset_in_python,
+        offset_of_part=vector_bytes.offset_of_part_in_python,
         packed_floats=vector_bytes.packed_floats_in_python,
         match_digests=vector_bytes.match_digests_in_python,
     )
@@ -40,10 +40,14 @@ def test_digests_are_equal_in_c_and_python(native: Any) -> None:
 def test_the_offset_of_a_part_is_that_of_all_its_bytes(functions: Any) -> None:
     whole = bytes(20) + b"a" + bytes(20) + b"b"
     for part in (b"", bytes(9), bytes(12) + b"a", bytes(12) + b"b", b"b", whole):
-        assert functions.offset_in(whole, part) == functions.offset_in(whole, memoryview(part)) == whole.index(part)
+        assert (
+            functions.offset_of_part(whole, part)
+            == functions.offset_of_part(whole, memoryview(part))
+            == whole.index(part)
+        )
     for part in (b"c", b"ab", b"b\0", bytes(21), whole + b"c"):
         with pytest.raises(ValueError, match="not found"):
-            functions.offset_in(whole, part)
+            functions.offset_of_part(whole, part)
 
 
 def test_only_floats_and_integers_are_packed(functions: Any) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from array import array
 from typing import cast
 
-from miniredis.datatypes.vectors.vector_bytes import Blob, offset_in
+from miniredis.datatypes.vectors.vector_bytes import Blob, offset_of_part
 from miniredis.datatypes.vectors.vector_index import Graph
 
 
@@ -22,7 +22,7 @@ class WaitingVectors:
     def add(self, label: int, vector: Blob) -> None:
         holder = vector if isinstance(vector, bytes) else cast(bytes, vector.obj)
         self._size = len(vector)
-        offset = 0 if len(holder) == self._size else offset_in(holder, vector)
+        offset = 0 if len(holder) == self._size else offset_of_part(holder, vector)
         missing = label - len(self._holders)
         if missing > 0:
             self._holders += [None] * missing
