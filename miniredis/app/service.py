@@ -67,7 +67,11 @@ LEVELS = {
 GC_THRESHOLDS = (3_000, 2, 1_000_000)
 
 
-wall_us = Microseconds(real_time.clock.time_ns).read
+_read_wall_us = Microseconds(real_time.clock.time_ns).read
+
+
+def wall_us() -> int:
+    return _read_wall_us()
 
 
 class MiniRedisService(Service):
@@ -85,7 +89,7 @@ class MiniRedisService(Service):
         self.config = config
         self.reactor = reactor
         self._log = Logger(namespace="miniredis")
-        source = source or TimeSource(wall_us, monotonic_ns, reactor.callLater, real_time.clock.sleep)
+        source = source or TimeSource(_read_wall_us, monotonic_ns, reactor.callLater, real_time.clock.sleep)
         self.engine = build_engine(config, source, random or SystemRandom(), self.log)
         self.engine.log.write_event = self.log_event
         keep_users_in_file(
