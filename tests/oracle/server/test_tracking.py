@@ -135,6 +135,7 @@ def test_redirection_to_a_subscriber_agrees_with_real_servers(peer: Peer) -> Non
             for number, version in resp.items():
                 clients[number](b"HELLO", b"%d" % version)
             receiver = clients[2](b"CLIENT", b"ID")[1:-2]
+            anonymous = (b":%b\r\n" % receiver, b":ID\r\n")  # its digits alone may also be those of a length
             received = [clients[2](b"SUBSCRIBE", b"__redis__:invalidate")]
             received.append(clients[0](b"CLIENT", b"TRACKING", b"ON", b"REDIRECT", receiver))
             assert clients[0](b"CLIENT", b"GETREDIR")[1:-2] == receiver
@@ -143,14 +144,14 @@ def test_redirection_to_a_subscriber_agrees_with_real_servers(peer: Peer) -> Non
             backend.settle()
             received += [frame for client in clients for frame in client.drain()]
             info = clients[0](b"CLIENT", b"TRACKINGINFO")
-            received.append(info.replace(receiver, b"ID"))
+            received.append(info.replace(*anonymous))
             clients[2].close()
             backend.settle()
             clients[0](b"GET", b"k")
             clients[1](b"SET", b"k", b"3")
             backend.settle()
-            received += [frame.replace(receiver, b"ID") for frame in clients[0].drain()]
-            received.append(clients[0](b"CLIENT", b"TRACKINGINFO").replace(receiver, b"ID"))
+            received += [frame.replace(*anonymous) for frame in clients[0].drain()]
+            received.append(clients[0](b"CLIENT", b"TRACKINGINFO").replace(*anonymous))
             listed = clients[0](b"CLIENT", b"LIST")
             received += re.findall(rb"flags=t\w*", listed)
             connections.append(received)
