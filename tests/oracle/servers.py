@@ -34,6 +34,18 @@ def free_port() -> int:
         return port
 
 
+def reserved_port() -> int:
+    """A port that the system gives to no other socket for a minute, but that a server with SO_REUSEADDR can take.
+
+    A server needs a moment to start, in which a connection of another test could get a port that is merely free.  So
+    this leaves a connection of the port in the state TIME_WAIT.
+    """
+    with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()):
+        listener.accept()[0].close()
+        port: int = listener.getsockname()[1]
+        return port
+
+
 def valkey_binary() -> str:
     """The program of Valkey 9.1."""
     return reference_servers.command("valkey")[0]
@@ -62,7 +74,7 @@ class ServerProcess:
     """
 
     def __init__(self, command: Sequence[str], *, env: dict[str, str] | None = None) -> None:
-        self.port = free_port()
+        self.port = reserved_port()
         self.folder = Path(tempfile.mkdtemp(prefix="server-"))
         self.output_path = self.folder / "output.log"
         self._output = self.output_path.open("wb")

@@ -17,7 +17,7 @@ import redis
 
 from bench_rows import Row
 
-from oracle.servers import ServerProcess, free_port
+from oracle.servers import ServerProcess, free_port, reserved_port
 from system.conftest import program
 from system.crowds import compare_p99, open_files, p99
 from system.nodes import free_node_port, until
@@ -28,7 +28,7 @@ class TlsProcess(ServerProcess):
 
     def __init__(self, files: Path, command: list[str], *words: str, port: int = 0) -> None:
         self.files = files
-        self.tls_port = port or free_port()
+        self.tls_port = port or reserved_port()
         super().__init__(
             [
                 *command,
@@ -59,7 +59,8 @@ class TlsProcess(ServerProcess):
         return done.stdout.decode()
 
     def wait_ready(self) -> None:
-        until(lambda: "PONG" in self.cli("PING", check=False), f"no answer:\n{self.output[-2000:]}")
+        until(lambda: self.process.poll() is not None or "PONG" in self.cli("PING", check=False), "no answer")
+        assert self.process.poll() is None, f"the server has ended:\n{self.output[-2000:]}"
 
     def client(self, **words: Any) -> Any:
         given = {"ssl_certfile": str(self.files / "client.crt"), "ssl_keyfile": str(self.files / "client.key")}
