@@ -211,7 +211,7 @@ def test_a_document_with_many_values_stays_packed_after_a_use(command: str) -> N
     [
         "JSON.GET k $.last", "JSON.MGET k $.none", "JSON.GET k $..none", "JSON.ARRLEN k $.items",
         "JSON.NUMINCRBY k $.last 1", "JSON.DEL k $..none", "FT.SEARCH i * RETURN 1 $.last",
-        "FT.AGGREGATE i * LOAD 1 $.last",
+        "FT.AGGREGATE i * LOAD 1 $.last", "FT.CREATE other{n} ON JSON SCHEMA $.last AS last NUMERIC",
     ],
 )  # fmt: skip
 def test_a_document_with_many_values_is_unpacked_and_counted_when_paths_have_cost_enough(command: str) -> None:
@@ -220,9 +220,9 @@ def test_a_document_with_many_values_is_unpacked_and_counted_when_paths_have_cos
     call(client, "FT.CREATE i ON JSON SCHEMA $.id AS id NUMERIC")
     client.call(b"JSON.SET", b"k", b"$", json.dumps(ORDERS).encode())
     before = server.engine.keyspace.keys_memory()
-    for _ in range(2 * ALLOWED_SCANS):
+    for number in range(2 * ALLOWED_SCANS):
         server.engine.keyspace.keys_memory()
-        assert not call(client, command).startswith(b"-")
+        assert not call(client, command.format(n=number)).startswith(b"-")
     assert not stored(client).packed and server.engine.keyspace.keys_memory() > 4 * before
 
 
