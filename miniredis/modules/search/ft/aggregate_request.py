@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Final
+
+from mypy_extensions import mypyc_attr
 
 from miniredis.config.config import Config
 from miniredis.modules.search.base.errors import Code, search_error
@@ -23,47 +24,48 @@ class Clause:
     """A requested step."""
 
 
-@dataclass
 class LoadClause(Clause):
     """LOAD; `fields` is None for `LOAD *`."""
 
-    fields: list[ReturnField] | None
+    def __init__(self, fields: list[ReturnField] | None) -> None:
+        self.fields = fields
 
 
-@dataclass
 class ApplyClause(Clause):
     """APPLY; FILTER if `name` is None."""
 
-    expression: bytes
-    name: bytes | None
+    def __init__(self, expression: bytes, name: bytes | None) -> None:
+        self.expression = expression
+        self.name = name
 
 
-@dataclass
 class ReduceClause:
     """REDUCE"""
 
-    function: bytes
-    arguments: list[bytes]
-    name: bytes
+    def __init__(self, function: bytes, arguments: list[bytes], name: bytes) -> None:
+        self.function = function
+        self.arguments = arguments
+        self.name = name
 
 
-@dataclass
 class GroupClause(Clause):
     """GROUPBY"""
 
-    properties: list[bytes]
-    reducers: list[ReduceClause]
+    def __init__(self, properties: list[bytes], reducers: list[ReduceClause]) -> None:
+        self.properties = properties
+        self.reducers = reducers
 
 
-@dataclass
 class OrderClause(Clause):
     """SORTBY, LIMIT, or both.  There is at most one such step before each GROUPBY and one at the end."""
 
-    keys: list[tuple[bytes, bool]] | None = None
-    offset: int = 0
-    count: int = -1
+    def __init__(self, keys: list[tuple[bytes, bool]] | None = None, offset: int = 0, count: int = -1) -> None:
+        self.keys = keys
+        self.offset = offset
+        self.count = count
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class AggregateRequest(SearchRequest):
     """The steps and options of an aggregation."""
 

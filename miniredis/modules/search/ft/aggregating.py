@@ -5,6 +5,8 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.context import Context
 from miniredis.modules.search.aggregation.pipeline import MatchedRows, Pipeline
 from miniredis.modules.search.base.ast import VectorQuery
@@ -41,6 +43,7 @@ from miniredis.resp.replies import Double, EncodedItems, MapReply, Preencoded, S
 ALL: Final = 1 << 60
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class Aggregation(SlicedQuery):
     """One reply with rows.  A cursor is read with several of them."""
 
@@ -145,6 +148,7 @@ def _with_scores(rows: list[object], scores: list[Double], resp: int) -> list[ob
     return found
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class CursorRead(Aggregation):
     """One part of the rows.  The cursor stays open while there may be more."""
 
