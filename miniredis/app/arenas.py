@@ -19,7 +19,7 @@ from miniredis.resp.bytework import free_spare_requests
 
 #: The interval between two checks.
 EVERY_NS: Final = 2_000_000_000
-#: The used memory must have fallen by this many bytes, and by a quarter.
+#: The used memory must have fallen by this many bytes, and by an eighth.
 MIN_FALL_BYTES: Final = 4 << 20
 #: The number of checks that release arenas after a fall: indexes free some objects later than they stop counting them.
 REPEATS: Final = 3
@@ -70,13 +70,12 @@ class ArenaRelease:
 
     def check(self) -> None:
         """Called in each round of upkeep."""
-        now_ns = self._monotonic_ns()
+        now_ns, used_bytes = self._monotonic_ns(), self._used_bytes()
+        self._peak_bytes = max(self._peak_bytes, used_bytes)
         if now_ns < self._next_ns or DISCARDED.pending > 0:
             return
         self._next_ns = now_ns + EVERY_NS
-        used_bytes = self._used_bytes()
-        self._peak_bytes = max(self._peak_bytes, used_bytes)
-        if self._peak_bytes - used_bytes >= max(MIN_FALL_BYTES, self._peak_bytes // 4):
+        if self._peak_bytes - used_bytes >= max(MIN_FALL_BYTES, self._peak_bytes // 8):
             self._peak_bytes = used_bytes
             self._repeats = REPEATS
         if self._repeats > 0:

@@ -2,11 +2,12 @@
 
 glibc keeps freed memory of large values for the next ones, which makes them fast: SET of a megabyte takes three times
 as long if each value is mapped separately.  But after a flush of a gigabyte the process would keep most of that
-memory.  So every few seconds the free memory is measured, and returned if there is much of it.
+memory.  So every few seconds the free memory is measured, and returned if there is much of it.  It is also returned
+after the data has shrunk (arenas.py).
 
 glibc's own ways to return memory hold its lock for 70 ms or more a gigabyte, and every command needs that lock.  So the
-server first takes the large free blocks for itself, a few between two commands, and releases their pages.  A thread
-then lets glibc return the small rest.
+server first takes the free blocks for itself, a few between two commands, and releases their pages.  A thread then
+lets glibc return the small rest, unless the heap has too many holes for that.
 """
 
 from __future__ import annotations
@@ -23,6 +24,8 @@ EVERY_NS: Final = 5_000_000_000
 WORTH_BYTES: Final = 64 << 20
 #: Free memory below this fraction (1/4) of the process is kept as well: a busy server reuses it.
 WORTH_SHARE: Final = 4
+#: glibc holds its lock for about 4 microseconds for each hole in the heap.
+MAX_TRIMMED_HOLES: Final = 1000
 
 
 def growth_switch() -> Callable[[bool], object]:
@@ -76,14 +79,26 @@ class MemoryReturn:
         """Return all free memory, however little, for MEMORY PURGE."""
         self.in_thread(self.allocator.give_back)
 
+    def return_freed(self) -> None:
+        """Return all free memory in steps, unless that is under way."""
+        if self._steps is None:
+            self.in_thread(lambda: self._begin(self.allocator.free_bytes()))
+
     def _measure(self) -> None:
         free_bytes, rss_bytes = self.allocator.free_bytes(), self.rss_bytes()
         self._returned_bytes = min(self._returned_bytes, free_bytes)
         # glibc still counts returned memory as free, so check that more was freed, or that the process has grown.
         new_bytes = max(free_bytes - self._returned_bytes, rss_bytes - self._left_bytes)
         if new_bytes > WORTH_BYTES and free_bytes > max(WORTH_BYTES, rss_bytes // WORTH_SHARE):
-            self._steps = self.allocator.release_blocks(free_bytes)
-            self.in_reactor(self._release_some)
+            self._begin(free_bytes)
+
+    def _begin(self, free_bytes: int) -> None:
+        def in_reactor() -> None:
+            if self._steps is None:
+                self._steps = self.allocator.release_blocks(free_bytes)
+                self._release_some()
+
+        self.in_reactor(in_reactor)
 
     def _release_some(self) -> None:
         steps, self._steps = self._steps, None
@@ -94,5 +109,6 @@ class MemoryReturn:
         self.in_thread(self._give_back_rest)
 
     def _give_back_rest(self) -> None:
-        self.allocator.give_back()
+        if self.allocator.holes <= MAX_TRIMMED_HOLES:
+            self.allocator.give_back()
         self._left_bytes, self._returned_bytes = self.rss_bytes(), self.allocator.free_bytes()

@@ -99,11 +99,11 @@ class MiniRedisService(Service):
         self.upkeep = Upkeep(self.engine, self.engine.own_session(ClientConnection()))
         figures = ProcessFigures()
         self.persistence = PersistenceService(self.engine, reactor, disk or TimedDisk(figures.syncs))
-        memory = MemoryReturn(
+        self._memory = MemoryReturn(
             Allocator(), self.engine.platform.rss_bytes, source.monotonic_ns, self._in_thread, self._in_reactor
         )
-        self.engine.platform.give_back_memory = memory.purge
-        self.upkeep.rounds.append(memory.return_unused)
+        self.engine.platform.give_back_memory = self._memory.purge
+        self.upkeep.rounds.append(self._memory.return_unused)
         self.upkeep.rounds.append(self.persistence.persistence.poll)
         writers = self.persistence.persistence.snapshots.writers
         self.replication = ReplicationService(
@@ -205,17 +205,17 @@ class MiniRedisService(Service):
 
     def _watch_arenas(self) -> None:
         engine = self.engine
-        give_back = engine.platform.give_back_memory
 
         def purge() -> None:
             release_arenas(engine.commands, engine.stats)
-            give_back()
+            self._memory.purge()
+
+        def release() -> None:
+            release_arenas(engine.commands, engine.stats)
+            self._memory.return_freed()
 
         engine.platform.give_back_memory = purge
-        release = ArenaRelease(
-            engine.memory.used, engine.time.monotonic_ns, lambda: release_arenas(engine.commands, engine.stats)
-        )
-        self.upkeep.rounds.append(release.check)
+        self.upkeep.rounds.append(ArenaRelease(engine.memory.used, engine.time.monotonic_ns, release).check)
 
     def _ready(self) -> None:
         if not self.config.sentinel:

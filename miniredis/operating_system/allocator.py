@@ -44,9 +44,9 @@ MMAP_THRESHOLD: Final = -3
 MAPPED_BYTES: Final = 32 << 20
 #: The threshold with which glibc never shortens the heap by itself.
 NEVER: Final = -1
-#: The size of the free blocks whose pages are released, and their number in one step of about half a millisecond.
-BLOCK_BYTES: Final = 256 << 10
-BLOCKS_AT_ONCE: Final = 8
+#: The most bytes and blocks whose pages are released in one step of about half a millisecond.
+STEP_BYTES: Final = 2 << 20
+BLOCKS_AT_ONCE: Final = 64
 FREED_AT_ONCE: Final = 256
 MADV_DONTNEED: Final = 4
 
@@ -60,6 +60,8 @@ class Allocator:
         self._information: Any = c_function("mallinfo2")
         if self._information is not None:
             self._information.restype = Information
+        #: The free blocks below `STEP_BYTES` that were found last; `give_back` makes a system call for each.
+        self.holes = 0
 
     def free_bytes(self) -> int:
         """Bytes that were freed but not returned to the system."""
@@ -76,21 +78,31 @@ class Allocator:
             self._set(MMAP_THRESHOLD, MAPPED_BYTES)
 
     def release_blocks(self, free_bytes: int) -> Iterator[None]:
-        """Release the pages of large free blocks, in steps.  Call it in the reactor: each thread has its own heap."""
+        """Release the pages of free blocks, in steps.  Call it in the reactor: each thread has its own heap.
+
+        glibc does not list its free blocks, so they are allocated, in falling sizes: each is then taken nearly whole.
+        A size is used up when a block comes from the end of the heap.
+        """
         if self._trim is None:
             return
-        allocate, free, advise = c_function("malloc"), c_function("free"), c_function("madvise")
-        allocate.restype = ctypes.c_void_p
-        blocks: list[int] = []
+        allocate, free, advise, sbrk = map(c_function, ("malloc", "free", "madvise", "sbrk"))
+        allocate.restype = sbrk.restype = ctypes.c_void_p
+        blocks = array("Q")
+        size, step_bytes, self.holes = STEP_BYTES, 0, 0
         try:
-            for number in range(free_bytes // BLOCK_BYTES):
-                block = allocate(ctypes.c_size_t(BLOCK_BYTES))
-                if block is None:
-                    break
-                blocks.append(block)
-                first, end = -(-block // PAGESIZE) * PAGESIZE, (block + BLOCK_BYTES) // PAGESIZE * PAGESIZE
+            while size > PAGESIZE and free_bytes > 0 and (block := allocate(ctypes.c_size_t(size))):
+                first, end = -(-block // PAGESIZE) * PAGESIZE, (block + size) // PAGESIZE * PAGESIZE
                 advise(ctypes.c_void_p(first), ctypes.c_size_t(end - first), MADV_DONTNEED)
-                if number % BLOCKS_AT_ONCE == 0:
+                step_bytes += max(size, STEP_BYTES // BLOCKS_AT_ONCE)
+                if block < sbrk(ctypes.c_ssize_t(0)) < block + size + STEP_BYTES + PAGESIZE:
+                    free(ctypes.c_void_p(block))  # it leaves room for the next try, so the heap need not grow
+                    size -= size // 16
+                else:
+                    blocks.append(block)
+                    free_bytes -= size
+                    self.holes += size < STEP_BYTES
+                if step_bytes + size > STEP_BYTES:
+                    step_bytes = 0
                     yield
             while blocks:
                 free(ctypes.c_void_p(blocks.pop()))

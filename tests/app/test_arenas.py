@@ -24,6 +24,17 @@ def test_arenas_are_released_only_after_a_large_fall(megabytes: list[int], relea
     assert len(calls) == releases
 
 
+def test_a_fall_by_a_seventh_from_a_short_peak_is_noticed() -> None:
+    DISCARDED.free(1 << 60)
+    now_ns = used = 0
+    calls: list[None] = []
+    release = ArenaRelease(lambda: used << 20, lambda: now_ns, lambda: calls.append(None))
+    for used in (70, 60):  # noqa: B007  # the first function reads it
+        now_ns += EVERY_NS // 2
+        release.check()
+    assert len(calls) == 1
+
+
 def test_the_slow_log_and_latencies_are_copied_unchanged(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(gc, "unfreeze", lambda: None)  # the tests keep their own old objects frozen
     server = MemoryServer()

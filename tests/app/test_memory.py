@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.app.memory import EVERY_NS, MemoryReturn
+from miniredis.app.memory import EVERY_NS, MAX_TRIMMED_HOLES, MemoryReturn
 from miniredis.operating_system.allocator import (
     IN_MEMORY,
     IN_SWAP,
@@ -135,6 +135,22 @@ def test_large_blocks_are_released_in_turns_of_the_reactor_before_the_rest(world
     assert (world.heap.given, turns) == (1, [])
 
 
+def test_little_memory_is_returned_on_request_and_one_return_runs_at_a_time(world: World) -> None:
+    world.heap.free = 5 * MEGABYTE
+    world.memory.return_freed()
+    world.memory.return_freed()
+    while world.threads:
+        world.threads.pop(0)()
+    assert (world.heap.steps, world.heap.given) == (3, 1)
+
+
+def test_a_heap_with_many_holes_is_released_only_in_steps(world: World) -> None:
+    world.heap.holes = MAX_TRIMMED_HOLES + 1
+    world.memory.return_freed()
+    world.pass_time()
+    assert (world.heap.steps, world.heap.given) == (3, 0)
+
+
 def test_memory_purge_always_returns_memory(world: World) -> None:
     world.memory.purge()
     world.threads.pop()()
@@ -189,6 +205,31 @@ def test_freed_memory_leaves_the_process_in_small_steps() -> None:
     used = pages[0] - empty
     assert pages[-1] - empty < used / 8
     assert max(before - after for before, after in pairwise(pages)) < used / 50
+
+
+SCATTERED_VALUES = """
+from miniredis.operating_system.allocator import Allocator
+def pages():
+    return open("/proc/self/statm").read().split()[:2]
+def value(number):
+    return bytes([number % 251]) * (10_000 + 7 * number)
+allocator = Allocator()
+allocator.keep_ready()
+print(*pages())
+kept = [value(number) for number in range(3000)][3::4]
+for _ in range(12):
+    print(*pages())
+    list(allocator.release_blocks(allocator.free_bytes()))
+assert kept == [value(number) for number in range(3, 3000, 4)]
+assert 750 <= allocator.holes < 1500
+"""
+
+
+def test_holes_between_values_leave_the_process_and_the_heap_does_not_keep_growing() -> None:
+    figures = list(map(int, subprocess.check_output([sys.executable, "-c", SCATTERED_VALUES]).split()))
+    mapped, (empty, full, released, *_) = figures[::2], figures[1::2]
+    assert released - empty < (full - empty) * 0.4
+    assert mapped[-1] - mapped[2] < (full - empty) * 0.1
 
 
 GROWING_LISTS = """

@@ -15,6 +15,7 @@ import pytest
 from oracle.servers import ServerProcess, free_port
 from oracle.wire import Connection
 from system.conftest import program
+from system.crowds import resident_bytes, until
 
 Start = Callable[..., ServerProcess]
 SERVER = "miniredis-server"
@@ -215,6 +216,17 @@ def test_a_new_server_needs_less_than_45_megabytes(start: Start) -> None:
     resident = re.search(r"VmRSS:\s+(\d+) kB", status)
     assert resident is not None
     assert int(resident[1]) < 45_000
+
+
+def test_the_process_shrinks_after_a_part_of_little_data_was_deleted(start: Start) -> None:
+    server = start()
+    client = server.connect()
+    keys = [b"key:%d" % number for number in range(30_000)]
+    for key in keys:
+        client(b"SET", key, b"x" * 1000)
+    full = resident_bytes(server)
+    assert client(b"DEL", *keys[::2]) == b":15000\r\n"
+    until(lambda: resident_bytes(server) < full - 10_000_000, "the memory of the deleted keys is returned")
 
 
 def test_it_daemonizes(tmp_path: Path) -> None:
