@@ -181,7 +181,10 @@ class MemberLink(LinkGuard):
             if not self.fetches_for and int(argument) > self.barrier.committed:
                 self.barrier.commit(int(argument))
         elif self.ledger.group and (roster := parse_roster(argument)) is not None:
-            self.ledger.learn(roster)
+            reign = parse_reign(self.history.id)
+            # A roster from before the term may be a former group's, whose versions could outrank all of this one.
+            if reign is None or offset >= reign.start:
+                self.ledger.learn(roster)
         log = self.engine.replying.log_buffer
         if log is None or not self.ledger.group or not self.ledger.is_durable():
             self.link.acknowledge()

@@ -380,6 +380,23 @@ def test_a_forced_primary_may_restart_before_its_replicas_are_back(world: World)
     assert serves(primary, *(Server(world, 7002 + at, files[at], primary.options) for at in range(2)))
 
 
+def test_a_lagging_member_does_not_take_the_former_groups_roster_into_a_forced_group(world: World):
+    primary, lost, behind = with_key(world, 3)
+    primary = restart(primary, Restart.STOP)  # its term is now above the first one of any group
+    assert serves(primary, lost, behind)
+    files = behind.end(Restart.STOP)
+    lost.call("CLIENT", "KILL", "TYPE", "master")  # its return puts the roster into the stream
+    world.run(1.5)
+    lost.crash()
+    world.run(0.2)
+    assert Client(primary).call("SYNCGROUP FORCE") == OK
+    behind = Server(world, 7003, files, behind.options)
+    world.run_until(primary.is_leading, 5)
+    world.run(1)
+    assert behind.said("Successful partial resynchronization")
+    assert behind.replication.group.ledger.roster == primary.replication.group.ledger.roster
+
+
 def test_a_missing_password_is_named(world: World):
     primary, witness, candidate = with_key(world, 3)
     witness.call("CONFIG", "SET", "requirepass", "secret")
