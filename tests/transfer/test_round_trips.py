@@ -36,7 +36,7 @@ DELICATE = [
     *("1", "2", "007", "-0", "1.50", "0.5", "1e5", "1,5", "1,234", "1.234", "$5", "(7.00)", "9" * 20, "N/A", "True"),
     *("total", "id", "ID", "key", "a", "b"),
 ]
-TEXTS = st.sampled_from(DELICATE) | st.text(max_size=3)
+TEXTS = st.sampled_from(DELICATE) | st.text(max_size=3).filter(lambda text: text != "_as")  # a reserved name
 PLAIN = st.sampled_from(["a", "b", "1", "2", "id"])
 NAMES = (PLAIN | TEXTS).filter(bool)
 HASHES = st.dictionaries(NAMES, PLAIN | TEXTS, min_size=1, max_size=3)
