@@ -18,6 +18,7 @@ from miniredis.embedded.channel import Launch
 from miniredis.embedded.folder import Folder
 from miniredis.embedded.launch import launch
 from miniredis.embedded.membership import Membership
+from miniredis.persistence.history.restore import main as restore
 
 
 def stored(folder: Path) -> bytes:
@@ -34,6 +35,18 @@ def test_keywords_that_shape_the_data_are_remembered_until_others_are_given(tmp_
         assert db.client(db=20).get("key") == b"1"
         found = db.client().config_get("appendfilename", "maxmemory", "maxmemory-policy", "hz")
     assert found == {"appendfilename": "my.aof", "maxmemory": "0", "maxmemory-policy": "allkeys-lru", "hz": "10"}
+
+
+def test_a_flush_by_a_program_without_keywords_can_be_undone(tmp_path: Path) -> None:
+    folder = tmp_path / "data"
+    with miniredis.open(folder, aof_history_seconds=1000, aof_history_dir=tmp_path / "far") as db:
+        db.client().mset({"key": 1, "large": os.urandom(3_000_000)})  # the close after the flush then rewrites the log
+    with miniredis.open(folder) as db:
+        assert db.client().config_get("aof-history-dir") == {"aof-history-dir": ""}
+        db.client().flushall()
+    assert restore([str(folder), "--before-flush", str(tmp_path / "earlier")]) == 0
+    with miniredis.open(tmp_path / "earlier") as db:
+        assert db.client().get("key") == b"1"
 
 
 @pytest.mark.parametrize("text", ['{"databases": [["3', '{"databases": 3}', '{"databases": [["many"]]}', "[]", ""])

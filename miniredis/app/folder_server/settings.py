@@ -31,9 +31,17 @@ DEFAULTS: Final[Directives] = {
     "auto-aof-rewrite-min-size": [["8mb"]],
 }
 SECRET_BYTES: Final = 24
-#: The keywords that tell where the data is and how much of it there may be.  None of them runs code or opens a port,
-#: since a folder may come from somebody else.
-REMEMBERED: Final = ("databases", "dbfilename", "appendfilename", "appenddirname", "maxmemory", "maxmemory-policy")
+#: The keywords that tell where the data is and how much of it and of its history is kept.  None of them runs code,
+#: opens a port or names another place, since a folder may come from somebody else.
+REMEMBERED: Final = (
+    "databases",
+    "dbfilename",
+    "appendfilename",
+    "appenddirname",
+    "maxmemory",
+    "maxmemory-policy",
+    "aof-history-seconds",
+)
 SETTINGS_FILE: Final = "settings.json"
 #: The entry of that file that covers the others.  A file that was written by hand needs none.
 CHECKSUM: Final = "checksum"
