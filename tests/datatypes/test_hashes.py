@@ -7,6 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from miniredis.datatypes.flat_forms import FLAT_LIMIT
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.item_packs import ITEM_LIMIT
 from miniredis.datatypes.limits import EncodingLimits
@@ -373,3 +374,20 @@ def test_expiries_and_hidden_fields_move_to_the_table(now_ms: int) -> None:
     value.show_hidden()
     assert value.copy().delete_due(8, 9) == [b"field:1", b"field:2"]
     assert value.expiries() == {b"field:1": 7, b"field:2": 8}
+
+
+def test_a_small_hash_lends_a_part_of_its_pack_and_is_no_longer_stored_flat() -> None:
+    value = hash_of(3)
+    pack = value.flat()
+    lent = value.lend(b"value:1")
+    assert isinstance(lent, memoryview) and lent.obj is pack and lent == b"value:1"
+    assert value.flat() is None
+
+
+def test_a_large_hash_lends_a_view_only_of_a_long_value() -> None:
+    value, short, long = hash_of(600), b"s" * FLAT_LIMIT, b"l" * (FLAT_LIMIT + 1)
+    value.set(b"short", short)
+    value.set(b"long", long)
+    assert value.lend(short) is short
+    lent = value.lend(long)
+    assert isinstance(lent, memoryview) and lent.obj is value.get(b"long") and lent == long

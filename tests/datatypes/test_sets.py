@@ -398,3 +398,19 @@ def test_a_large_set_encodes_its_members_for_a_reply() -> None:
     members = numbers(300, b"m")
     pieces = set_of(members).replies()
     assert pieces is not None and sorted(b"".join(pieces).split()[1::2]) == sorted(members)
+
+
+def test_a_set_with_expiries_has_no_flat_form_that_would_lose_them() -> None:
+    plain, expiring = set_of([b"a", b"b"]), ExpiringSet(EncodingLimits())
+    assert plain.flat() is not None
+    expiring.take_from(plain)
+    expiring.set_expiry(b"a", 1000)
+    assert expiring.flat() is None
+
+
+@pytest.mark.parametrize("limit", [1, 7, 100, 101])
+def test_an_intersection_of_large_sets_stops_at_its_limit(limit: int) -> None:
+    members = numbers(1700, b"m")
+    found = intersection([set_of(members[:900]), set_of(members[:1000]), set_of(members[800:])], limit)
+    assert len(found) == len(set(found)) == min(limit, 100)
+    assert set(found) <= set(members[800:900])

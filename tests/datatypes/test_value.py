@@ -25,3 +25,7 @@ def test_a_collection_has_no_table_and_no_expiries_by_default() -> None:
     for method, arguments in ((collection.contains, []), (collection.remove, []), (collection.set_expiry, [1])):
         with pytest.raises(AssertionError):
             method(b"a", *arguments)
+
+
+def test_a_value_has_no_flat_form_by_default() -> None:
+    assert Value().flat() is None

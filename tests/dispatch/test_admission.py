@@ -250,3 +250,17 @@ def test_clients_that_use_monitor_cannot_use_keys_and_channels(command: bytes) -
     assert client.call(b"PING").startswith(b"+PONG\r\n")
     client.call(b"RESET")
     assert client.call(b"GET", b"k") == b"$-1\r\n"
+
+
+def test_a_change_of_a_consumer_group_is_a_modification_under_an_lrm_policy() -> None:
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"CONFIG", b"SET", b"maxmemory-policy", b"allkeys-lrm")
+    client.call(b"XADD", b"s", b"1-1", b"f", b"v")
+    client.call(b"XGROUP", b"CREATE", b"s", b"g", b"0")
+    client.call(b"XREADGROUP", b"GROUP", b"g", b"c", b"STREAMS", b"s", b">")
+    server.advance(10)
+    assert client.call(b"XACK", b"s", b"g", b"2-2") == b":0\r\n"
+    assert client.call(b"OBJECT", b"IDLETIME", b"s") == b":10\r\n"
+    assert client.call(b"XACK", b"s", b"g", b"1-1") == b":1\r\n"
+    assert client.call(b"OBJECT", b"IDLETIME", b"s") == b":0\r\n"

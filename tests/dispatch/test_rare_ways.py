@@ -7,6 +7,7 @@ from twisted.internet.task import Clock
 
 from miniredis.config.config import Config
 from miniredis.datatypes.discarded import DISCARDED
+from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.freeing import PAUSE_SECONDS, Freeing
 from miniredis.dispatch.gates import GATE_BUSY
@@ -199,3 +200,25 @@ def test_copies_of_a_command_table_are_renamed_and_counted_separately():
     own.calls += 1
     assert one.find([b"CLIENT", b"ID"]) is own
     assert other.find([b"CLIENT", b"ID"]).calls == 0
+
+
+def test_a_write_that_waits_for_a_held_key_is_dropped_if_its_client_was_killed():
+    server = MemoryServer()
+    killed, staying = server.connect(), server.connect()
+    server.engine.held_keys.hold(0, [b"k"])
+    assert killed.call(b"INCRBY", b"k", b"10") == staying.call(b"INCR", b"k") == b""
+    assert server.connect().call(b"CLIENT", b"KILL", b"ID", b"%d" % killed.session.id) == b":1\r\n"
+    server.engine.held_keys.release(0, [b"k"])
+    server.run_woken()
+    assert staying.received() == b":1\r\n"
+
+
+def test_blocked_clients_stay_ready_if_a_delivery_has_nobody_to_serve_them():
+    server = MemoryServer()
+    engine, blocked = server.engine, server.connect()
+    waiting = engine.clients.waiting
+    blocked.call(b"BLPOP", b"k", b"0")
+    waiting.key_changed(0, b"k")
+    delivery = Delivery(engine.keyspace, waiting, engine.role, engine.timer, engine.time)
+    delivery.deliver(blocked.session, [b"PING"], False)
+    assert waiting.has_ready() and blocked.received() == b""

@@ -23,7 +23,7 @@ from miniredis.formats.compact import listpack
 from miniredis.formats.compact.listpack import encode_in_python
 from miniredis.formats.dump import dump_value, restore_value
 from miniredis.formats.errors import FormatError
-from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_values import build_registry
 from miniredis.formats.rdb_versions import RDB_VERSION
 from native_build import build_native
@@ -176,3 +176,21 @@ def test_damaged_stream_nodes_are_left_to_python(native: ModuleType) -> None:
         assert native.decode_node(written[:place], 5, 0) is None
     with pytest.raises(TypeError):
         native.decode_node(bytearray(written), 5, 0)
+
+
+def test_short_entries_are_read_together_and_a_long_one_alone(
+    native: ModuleType, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(rdb_primitives, "decode_strings", native.decode_strings, raising=False)
+    items = [b"a", b"1", b"b", b"2", b"c", b"x" * 3000, b"d", b"4"]
+    source = RdbSource(native.encode_strings(items, False))
+    assert [source.read_entries(4, 2) for _ in range(3)] == [items[:4], items[4:6], items[6:]]
+    assert source.at_end()
+
+
+def test_short_streams_are_loaded_flat_where_c_can_check_them(
+    native: ModuleType, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(stream_codec, "check_short_stream", native.check_short_stream, raising=False)
+    loaders = stream_codec.StreamCodec(EncodingLimits()).flat_loaders()
+    assert {code: loader.__name__ for code, loader in loaders.items()} == dict.fromkeys((19, 21), "check_short_stream")

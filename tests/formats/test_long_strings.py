@@ -6,7 +6,13 @@ from random import Random
 
 import pytest
 
-from miniredis.formats.long_strings import CACHE_BYTES, STEP_BYTES, write_long_string, write_module_items_in_steps
+from miniredis.formats.long_strings import (
+    CACHE_BYTES,
+    STEP_BYTES,
+    write_long_string,
+    write_module_items_in_steps,
+    write_pieces,
+)
 from miniredis.formats.module_items import MODULE_STRING, MODULE_UNSIGNED, read_module_items
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 
@@ -40,3 +46,11 @@ def test_many_items_of_a_module_take_several_steps() -> None:
     chunks = [sink.take() for _ in write_module_items_in_steps(items, sink)]
     assert len(chunks) > 1
     assert read_module_items(source_of(b"".join(chunks) + sink.take())) == items
+
+
+@pytest.mark.parametrize("text", [b"", b"123", b"text"])
+def test_a_single_piece_is_written_as_an_ordinary_string_without_a_pause(text: bytes) -> None:
+    sink, ordinary = RdbSink(), RdbSink()
+    ordinary.write_string(text)
+    assert list(write_pieces([text], sink)) == []
+    assert sink.take() == ordinary.take()

@@ -3,7 +3,7 @@
 import pytest
 
 from miniredis.formats.errors import FormatError
-from miniredis.formats.manifest import Manifest, ManifestEntry, parse_manifest
+from miniredis.formats.manifest import Manifest, ManifestEntry, guess_manifest, parse_manifest
 
 TYPICAL = (
     b"file appendonly.aof.2.base.rdb seq 2 type b\n"
@@ -101,3 +101,10 @@ def test_the_checksum_of_a_manifest_covers_all_lines() -> None:
         with pytest.raises(FormatError):
             parse_manifest(text[:place])
     assert parse_manifest(text.replace(b"type i", b"type h"), False).increments == []
+
+
+def test_no_manifest_is_guessed_for_two_base_files() -> None:
+    names = [b"log.1.base.rdb", b"log.1.incr.aof"]
+    guessed = guess_manifest(b"log", names)
+    assert guessed is not None and [entry.name for entry in guessed.files()] == names
+    assert guess_manifest(b"log", [*names, b"log.2.base.aof"]) is None

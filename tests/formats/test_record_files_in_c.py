@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from budget import examples
 from miniredis.datatypes.flat_forms import CONVERTED, FLAT_LIMIT, HASH_LISTPACK, SET_LISTPACK, FlatForms
+from miniredis.datatypes.frozen import FrozenTable, HeldBytes
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import END
@@ -360,3 +361,36 @@ def test_other_and_damaged_streams_are_left_to_python(new_records, load_streams)
             end, count = load_streams(records, damaged)
             if count:
                 assert described({b"k": records.get(b"k")}) == described(read_by_python(damaged[:end], 10))
+
+
+def loaded_by_codec(code, body):
+    source, loader = RdbSource(body), REGISTRY.loader(code, 12)
+    assert loader.advance(source, ROOM) and source.at_end()
+    return loader.value
+
+
+def test_a_small_hash_or_set_that_was_saved_as_a_table_is_loaded_as_a_pack():
+    fields = loaded_by_codec(hash_codec.TYPE_HASH, b"\x01\x01f\x01v")
+    assert (fields.encoding(), fields.items()) == (b"listpack", [b"f", b"v"])
+    members = loaded_by_codec(set_codec.TYPE_SET, b"\x01\x01m")
+    assert (members.encoding(), members.members()) == (b"listpack", [b"m"])
+
+
+def test_the_expiry_of_a_loaded_field_does_not_count_as_a_long_value():
+    limits = EncodingLimits()
+    limits.hash_max_listpack_value = 4
+    at_ms = 1_900_000_000_000
+    loader = build_registry(limits).loader(hash_codec.TYPE_EXPIRY, 12)
+    assert loader.advance(RdbSource(at_ms.to_bytes(8, "little") + b"\x01\x01\x01f\x01v"), ROOM)
+    value = loader.value
+    assert (value.encoding(), value.items(), value.expiry_of(b"f")) == (b"listpackex", [b"f", b"v"], at_ms)
+
+
+def test_a_table_loads_no_keys_past_a_snapshot_or_without_forms(new_records):
+    data = b"head" + by_python([(b"k", b"v", -1)]) + b"\xff" * 9
+    table = Table(FORMS)
+    table._records = new_records()
+    frozen = FrozenTable(table, HeldBytes())
+    assert table.load(data, 4, 10, 0, None, None) == Table().load(data, 4, 10, 0, None, None) == (4, 0)
+    frozen.close()
+    assert table.load(data, 4, 10, 0, None, None) == (len(data) - 9, 1)

@@ -735,3 +735,7 @@ def test_the_base_classes_are_abstract(registry: ValueRegistry) -> None:
         with pytest.raises(AssertionError):
             call()
     assert not ValueLoader().is_empty()
+
+
+def test_a_codec_writes_its_values_at_once_by_default() -> None:
+    assert ValueCodec().large_value(Value(), REDIS) is None

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from unittest.mock import Mock
+
 import pytest
 
 from miniredis.datatypes.sorted_sets.score_tree import ScoreTree
@@ -66,3 +68,10 @@ def test_prefetching_changes_nothing(database: Database) -> None:
         before = database.table.get(key)
         database.fetch([[b"COMMAND", key, b"member:1"], [b"COMMAND", key, b"x", b"y"], [b"PING"]])
         assert database.table.get(key) is before
+
+
+def test_a_tree_of_scores_lets_its_pairs_prefetch_the_members() -> None:
+    tree, requests = ScoreTree(), [[b"ZADD", b"zset", b"1", b"member:1"]]
+    tree.pairs = Mock(spec=tree.pairs)
+    tree.fetch(requests, 3)
+    tree.pairs.fetch.assert_called_once_with(requests, 3)

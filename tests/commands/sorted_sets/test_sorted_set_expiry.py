@@ -231,3 +231,11 @@ def test_corrupt_expiries_are_refused(server, client, extension) -> None:
     writer.entry(b"y", value_of(server))
     with pytest.raises(FormatError, match="in key 'y'"):
         load(server, writer.finish())
+
+
+def test_a_replayed_removal_of_a_range_is_not_taken_for_an_expiry():
+    replica = CommandServer().replaying_client()
+    replica.run("ZADD z 0 A 0 a 0 b")
+    assert replica(b"ZREMRANGEBYLEX", b"z", b"[OTHERWORDS %d a" % LATER, b"-") == b":0\r\n"
+    assert replica.run("ZPEXPIRETIME z MEMBERS 1 a") == integers(-1)
+    assert replica(b"ZREMRANGEBYLEX", b"z", b"[ZPEXPIREAT %d a" % LATER, b"+") == b":2\r\n"

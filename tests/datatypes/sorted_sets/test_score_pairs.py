@@ -218,3 +218,17 @@ def test_wrong_arguments_are_refused(new_pairs):
         with pytest.raises(error):
             getattr(pairs, name)(*arguments)
     pairs.check()
+
+
+def test_a_snapshot_continues_after_the_pairs_that_c_has_encoded(new_pairs):
+    tree, found = ScoreTree(), []
+    tree.pairs = new_pairs()
+    old = filled(tree, 100).pairs.read(0, 100, BOTH)
+    frozen = FrozenScores(tree, HeldBytes())
+    source = RdbSource(frozen.read_encoded(False, 2000))
+    while not source.at_end():
+        found.append((source.read_string(), source.read_double()))
+    assert 0 < len(found) < 100
+    assert found + frozen.read() == list(zip(old[::2], old[1::2], strict=True))
+    assert frozen.read() == [] and frozen.is_read()
+    frozen.close()

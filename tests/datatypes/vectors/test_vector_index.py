@@ -712,3 +712,11 @@ def test_a_beam_finds_the_nearest_vectors_while_the_graph_changes(metric, storag
             pass
         hits += len(set(search.found(5)) & set(index.search(query, 5, -1, None)))
     assert hits >= 95
+
+
+@pytest.mark.parametrize(("first", "end"), [(-1, 1), (1, 0)])
+def test_the_links_of_an_impossible_range_of_labels_are_not_saved(kinds: tuple[Any, Any], first: int, end: int) -> None:
+    graph = kinds[0](1, b"L2", b"f32", 2, 10)
+    graph.add(0, f32(1))
+    with pytest.raises(ValueError, match="no such part"):
+        graph.save_links(first, end)

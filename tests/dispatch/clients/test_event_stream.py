@@ -193,3 +193,13 @@ def test_events_are_dropped_with_one_warning_while_the_stream_cannot_be_written(
     assert len(lines) == 1
     assert ("slot" if is_in_cluster else "not a stream") in lines[0]
     assert server.engine.keyspace.databases[0].size() == (0 if is_in_cluster else 1)
+
+
+def test_the_newest_entry_stays_even_if_it_alone_is_too_large(server, client):
+    client.run("SET a 1 EX 1")
+    client.run("SET b 2 EX 3")
+    client.run("CONFIG SET maxmemory 1000")
+    expire_actively(server, client)
+    expire_actively(server, client)
+    assert server.engine.keyspace.databases[0].table.get(b"__events__").memory() > 1000 // 10
+    assert entries(client) == ["expired b 2"]
