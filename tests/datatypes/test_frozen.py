@@ -42,3 +42,13 @@ def test_closed_blocks_keep_neither_guards_nor_copies() -> None:
     assert held.count > 0
     frozen.close()
     assert (held.count, [each.guards for each in slices]) == (0, [None, None])
+
+
+def test_a_frozen_table_tells_which_keys_have_changed() -> None:
+    table, keys = Table(), [b"same", b"replaced", b"new"]
+    table.set_all(keys[:2], [1, 2])
+    frozen = FrozenTable(table, HeldBytes())
+    assert frozen.changed_among(keys) == []
+    table.set_all(keys[1:], [3, 4])
+    assert frozen.changed_among(keys) == keys[1:]
+    frozen.close()

@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
-from miniredis.datatypes.records import END
+from miniredis.datatypes.records import ADDED, END, REPLACED_BYTES, REPLACED_OBJECT
 from miniredis.datatypes.table import Table, position_of
 
 
@@ -290,3 +290,9 @@ def test_fetch_changes_nothing() -> None:
         table.set(key, True)
     table.fetch([[b"GET", keys[0]], [b"GET", b"another"], [b"PING"]], 1)
     assert table.size() == len(keys) and table.get(keys[0]) is True and table.get(b"another") is None
+
+
+def test_storing_tells_what_was_replaced() -> None:
+    table = Table()
+    assert [table.store(b"k", value) for value in (b"a", [1], b"b")] == [ADDED, REPLACED_BYTES, REPLACED_OBJECT]
+    assert table.get(b"k") == b"b"

@@ -6,6 +6,7 @@ import pytest
 
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats import rdb_file
+from miniredis.formats.codecs.path_hash_codec import PathHashCodec
 from miniredis.formats.compact.listpack import encode
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.dump import dump_value, payload_version, restore_value
@@ -335,3 +336,7 @@ def test_keys_are_not_loaded_in_c_between_a_prefix_and_its_key() -> None:
     assert reader.next_event(1) == rdb_file.HEADER
     assert reader.next_event(1) == rdb_file.UNDER_WAY
     assert reader.load_into(server.engine.keyspace.databases[0].table, 10, 0, None) == 0
+
+
+def test_the_codec_of_path_hashes_claims_only_the_type_code_of_valkey() -> None:
+    assert PathHashCodec(EncodingLimits()).codes() == [23]
