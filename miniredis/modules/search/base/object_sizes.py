@@ -13,7 +13,7 @@ from miniredis.native import native_module
 _IS_COMPILED: Final = native_module("postings") is not None
 
 #: An index without documents, and each of its fields.
-INDEX_BYTES: Final = 3000
+INDEX_BYTES: Final = 4800
 FIELD_BYTES: Final = 800
 #: A document without its key and values; its key, and its entry in the table of keys; its payload.
 DOCUMENT_BYTES: Final = 64 if _IS_COMPILED else 130
