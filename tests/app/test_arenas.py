@@ -29,9 +29,10 @@ def test_a_fall_by_a_seventh_from_a_short_peak_is_noticed() -> None:
     now_ns = used = 0
     calls: list[None] = []
     release = ArenaRelease(lambda: used << 20, lambda: now_ns, lambda: calls.append(None))
-    for used in (70, 60):  # noqa: B007  # the first function reads it
-        now_ns += EVERY_NS // 2
-        release.check()
+    now_ns, used = EVERY_NS // 2, 70
+    release.check()
+    now_ns, used = EVERY_NS, 60
+    release.check()
     assert len(calls) == 1
 
 
