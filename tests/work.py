@@ -6,6 +6,7 @@ runs no line: `allocated_bytes` shows those that copy, and bench/targets.py time
 
 from __future__ import annotations
 
+import gc
 import operator
 import sys
 import tracemalloc
@@ -30,11 +31,15 @@ def counting_lines(in_thread: Callable[[Callable[[], Any]], Any] = operator.call
     """Count the lines of this thread, or of the one in which `in_thread` calls a function."""
     counter = LineCounter()
     before = in_thread(sys.gettrace)
+    collects = gc.isenabled()
+    gc.disable()  # the finalizers of what other tests have left would count
     in_thread(lambda: sys.settrace(counter))
     try:
         yield counter
     finally:
         in_thread(lambda: sys.settrace(before))
+        if collects:
+            gc.enable()
 
 
 def executed_lines(call: Callable[[], object]) -> int:
