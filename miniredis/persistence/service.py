@@ -7,8 +7,10 @@ import socket
 import threading
 from collections.abc import Callable
 from functools import partial
+from queue import Queue
 from typing import Any, Final
 
+from twisted.logger import Logger
 from twisted.python.threadpool import ThreadPool
 
 from miniredis.dispatch.executor import Engine
@@ -27,6 +29,37 @@ SLICE_NS: Final = 10_000_000
 PROGRESS_EVERY_NS: Final = 5_000_000_000
 
 
+class Worker:
+    """A thread that runs functions in order; it starts with the first.
+
+    All run in one task of Twisted's pool, because each task ends as a reference cycle.  Those that a garbage collection
+    has seen are hardly ever freed, and each would keep an arena of deleted data.
+    """
+
+    def __init__(self, name: str) -> None:
+        self._pool = ThreadPool(0, 1, name)
+        self._queue: Queue[Callable[[], None] | None] = Queue()
+
+    def run(self, work: Callable[[], None]) -> None:
+        if not self._pool.started and not self._pool.joined:
+            self._pool.start()
+            self._pool.callInThread(self._serve)
+        self._queue.put(work)
+
+    def stop(self) -> None:
+        """Wait for the remaining functions, and end the thread.  Later ones do not run."""
+        self._queue.put(None)
+        self._pool.stop()
+
+    def _serve(self) -> None:
+        while (work := self._queue.get()) is not None:
+            try:
+                work()
+            except BaseException:
+                Logger(namespace="miniredis").failure("work in a thread failed")
+            del work  # it may refer to much data
+
+
 class PersistenceService:
     """Starts and stops the persistence of one server."""
 
@@ -34,13 +67,13 @@ class PersistenceService:
         self.engine = engine
         self.reactor = reactor
         # A single thread, so that operations on the log's files run in order.
-        self._pool = ThreadPool(0, 1, "persistence")
+        self._worker = Worker("persistence")
         # Another one for snapshots without a fork, so that the syncs of the log do not wait for them.
-        self._snapshot_pool = ThreadPool(0, 1, "persistence-snapshots")
-        self._is_pool_running = False
-        self.persistence = Persistence(engine, disk or Disk(), partial(self._in_thread, self._pool))
+        self._snapshot_worker = Worker("persistence-snapshots")
+        self._uses_threads = False
+        self.persistence = Persistence(engine, disk or Disk(), partial(self._in_thread, self._worker))
         writers = self.persistence.snapshots.writers
-        writers.in_thread = partial(self._in_thread, self._snapshot_pool)
+        writers.in_thread = partial(self._in_thread, self._snapshot_worker)
         writers.has_other_threads = has_other_threads
         self.persistence.files.lock = LogLock(self._describe)
         provide_info(self.persistence)
@@ -54,8 +87,8 @@ class PersistenceService:
         port = config.int("port") or config.int("tls-port")
         return f"the server with PID {os.getpid()} on {socket.gethostname()}" + (f", port {port}" if port else "")
 
-    def _in_thread(self, pool: ThreadPool, work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
-        if self.is_stopped or not self._is_pool_running:
+    def _in_thread(self, worker: Worker, work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
+        if self.is_stopped or not self._uses_threads:
             # The reactor does not call back any more, so run it here.
             done(_outcome(work))
             return
@@ -64,15 +97,13 @@ class PersistenceService:
             problem = _outcome(work)
             self.reactor.callFromThread(done, problem)
 
-        pool.callInThread(run)
+        worker.run(run)
 
     # -- start
 
     def start(self, on_loaded: Callable[[], None], on_failed: Callable[[str], None]) -> None:
         """Load the data; clients get LOADING replies until `on_loaded` is called."""
-        self._pool.start()
-        self._snapshot_pool.start()
-        self._is_pool_running = True
+        self._uses_threads = True
         self._on_loaded = on_loaded
         self._on_failed = on_failed
         self.persistence.on_fatal = on_failed
@@ -156,9 +187,9 @@ class PersistenceService:
             ("dropping delayed commands", forkless_snapshots(self.engine).forget_delayed),
             ("unlocking the append only files", self.persistence.files.release),
         ]
-        if self._is_pool_running:
-            self._is_pool_running = False
-            steps += [("ending a thread", pool.stop) for pool in (self._pool, self._snapshot_pool)]
+        if self._uses_threads:
+            self._uses_threads = False
+            steps += [("ending a thread", worker.stop) for worker in (self._worker, self._snapshot_worker)]
         run_stop_steps(self.engine, steps)
 
 

@@ -1,0 +1,31 @@
+"""The thread for file operations."""
+
+import gc
+from functools import partial
+
+from twisted.logger import capturedLogs
+
+from miniredis.persistence.service import Worker
+
+
+def test_functions_run_in_order_before_the_stop_also_after_a_failure():
+    worker, done = Worker("test"), []
+    with capturedLogs() as events:
+        for work in (partial(done.append, 1), lambda: 1 / 0, partial(done.append, 2)):
+            worker.run(work)
+        worker.stop()
+    assert done == [1, 2]
+    assert [event["log_failure"].type for event in events if "log_failure" in event] == [ZeroDivisionError]
+
+
+def test_functions_leave_no_reference_cycles():
+    worker = Worker("test")
+    gc.collect(0)
+    gc.disable()
+    try:
+        for _ in range(200):
+            worker.run(int)
+        worker.stop()
+        assert gc.collect(0) < 100
+    finally:
+        gc.enable()
