@@ -374,6 +374,8 @@ class Database:
     def side_memory(self) -> int:
         """The part of `memory` for the lists of certain keys."""
         total = 0 if self.slots is None else self.table.size() * SLOT_KEY_BYTES
+        if self.key_index is not None:
+            total += self.key_index.memory()
         if self.volatile_keys.size() > 0:
             total += self.volatile_keys.table.contents_memory()
         return total + self.kept.contents_memory() if self.kept.size() > 0 else total

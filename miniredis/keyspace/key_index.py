@@ -14,3 +14,7 @@ class KeyIndex:
 
     def removed(self, key: bytes) -> None:
         raise NotImplementedError
+
+    def memory(self) -> int:
+        """Its bytes, in constant time."""
+        raise NotImplementedError

@@ -131,6 +131,20 @@ def test_used_memory_is_the_same_with_and_without_a_limit(name: str) -> None:
     assert server.engine.memory.used() == pytest.approx(without, rel=0.02)
 
 
+def test_the_index_of_labels_counts_until_its_series_are_deleted() -> None:
+    server, client = limited()
+    run(client, "SET other value")
+    empty = server.engine.memory.counted()
+    for number in range(50):
+        run(client, "TS.CREATE k{n} LABELS 1~own {n}~{text} common a", number)
+    unindexed = server.engine.memory.counted()
+    run(client, "TS.QUERYINDEX common=a")
+    assert server.engine.memory.counted() > unindexed + 50 * 2 * len(TEXT)
+    for number in range(50):
+        run(client, "TS.ALTER k{n} LABELS common b|DEL k{n}", number)
+    assert server.engine.memory.counted() == empty
+
+
 @pytest.mark.parametrize("command", ["SET k v", f"FUNCTION LOAD {LIBRARY}"])
 def test_a_limit_of_one_byte_refuses_the_first_write(command: str) -> None:
     _, client = limited(b"1")

@@ -2,66 +2,109 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from typing import cast
+
+from miniredis.datatypes.table import Table
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.key_index import KeyIndex
 from miniredis.modules.timeseries.label_options import LabelFilter
 from miniredis.modules.timeseries.series import Series
 
 
+def _pair(name: bytes, text: bytes) -> bytes:
+    return b"%d %d %b%b" % (len(name), len(text), name, text)
+
+
+def _split(pairs: bytes) -> Iterator[bytes]:
+    start = 0
+    while start < len(pairs):
+        head_end = pairs.index(b" ", pairs.index(b" ", start) + 1) + 1
+        end = head_end + sum(map(int, pairs[start:head_end].split()))
+        yield pairs[start:end]
+        start = end
+
+
 class LabelIndex(KeyIndex):
-    """The first query creates it, so a database without such queries pays nothing for it."""
+    """The first query creates it, so a database without such queries pays nothing for it.
+
+    It shares no object with the series, since defragmentation could not move that.
+    """
 
     def __init__(self) -> None:
-        self.labels: dict[bytes, dict[bytes, bytes]] = {}
-        # Many values belong to a single series, and a set would take several times the memory of its key.
-        self._keys: dict[bytes, dict[bytes, bytes | set[bytes]]] = {}
+        #: By key: its pairs of name and value, joined.
+        self._pairs = Table()
+        #: By pair: a table of keys, or the only key.  Many values belong to a single series.
+        self._keys = Table()
+        self._table_bytes = 0
+
+    def memory(self) -> int:
+        return self._pairs.contents_memory() + self._keys.contents_memory() + self._table_bytes
 
     def stored(self, key: bytes, value: object) -> None:
-        labels = value.labels if isinstance(value, Series) else None
-        if labels is self.labels.get(key):
-            return
         self.removed(key)
-        if not labels:
+        if not isinstance(value, Series) or not value.labels:
             return
-        self.labels[key] = labels
-        for name, text in labels.items():
-            by_value = self._keys.setdefault(name, {})
-            known = by_value.get(text)
-            if isinstance(known, set):
-                known.add(key)
+        pairs = [_pair(name, text) for name, text in value.labels.items()]
+        self._pairs.set(key, b"".join(pairs))
+        for pair in pairs:
+            known = self._keys.get(pair)
+            if known is None:
+                self._keys.set(pair, key)
+                continue
+            if isinstance(known, Table):
+                table = known
+                self._table_bytes -= table.memory()
             else:
-                by_value[text] = key if known is None else {known, key}
+                table = Table()
+                table.set(cast(bytes, known), b"")
+                self._keys.set(pair, table)
+            table.set(key, b"")
+            self._table_bytes += table.memory()
 
     def removed(self, key: bytes) -> None:
-        if key not in self.labels:
+        pairs = self._pairs.pop(key)
+        if pairs is None:
             return
-        for name, text in self.labels.pop(key).items():
-            by_value = self._keys[name]
-            known = by_value[text]
-            if isinstance(known, set) and len(known) > 1:
-                known.remove(key)
-            elif len(by_value) > 1:
-                del by_value[text]
+        for pair in _split(cast(bytes, pairs)):
+            known = self._keys.get(pair)
+            if not isinstance(known, Table):
+                self._keys.discard(pair)
+                continue
+            self._table_bytes -= known.memory()
+            known.discard(key)
+            if known.size() > 1:
+                self._table_bytes += known.memory()
             else:
-                del self._keys[name]
+                self._keys.set(pair, known.keys()[0])
 
     def candidates(self, filters: list[LabelFilter]) -> list[bytes]:
-        """The keys that pass the most selective of the filters that require values; all keys without one."""
-        fewest: list[bytes | set[bytes]] | None = None
-        least = 0
+        """All keys that pass the filters that require values, and maybe others; all keys without such a filter."""
+        choices: list[list[object]] = []
         for each in filters:
             if each.requires_values:
-                by_value = self._keys.get(each.name, {})
-                parts = [by_value[text] for text in each.values if text is not None and text in by_value]
-                count = sum([len(part) if isinstance(part, set) else 1 for part in parts])
-                if fewest is None or count < least:
-                    fewest, least = parts, count
-        if fewest is None:
-            return list(self.labels)
+                found = [self._keys.get(_pair(each.name, text)) for text in each.values if text is not None]
+                choices.append([part for part in found if part is not None])
+        if not choices:
+            return self._pairs.keys()
+        if len(choices) > 1:
+            choices.sort(key=_count)
         keys: list[bytes] = []
-        for part in fewest:
-            keys.extend(part if isinstance(part, set) else [part])
+        for part in choices[0]:
+            keys.extend(part.keys() if isinstance(part, Table) else [cast(bytes, part)])
+        for parts in choices[1:]:
+            only = parts[0] if len(parts) == 1 else None
+            if isinstance(only, Table):
+                keys = only.choose(keys, wanted=True)
         return keys
+
+
+def _count(parts: list[object]) -> int:
+    return sum([part.size() if isinstance(part, Table) else 1 for part in parts])
+
+
+def _passes(series: Series, filters: list[LabelFilter]) -> bool:
+    return all((series.labels.get(each.name) in each.values) != each.differs for each in filters)
 
 
 def matching(db: Database, filters: list[LabelFilter]) -> list[tuple[bytes, Series]]:
@@ -72,13 +115,9 @@ def matching(db: Database, filters: list[LabelFilter]) -> list[tuple[bytes, Seri
         for key, value in db.table.items():
             index.stored(key, value)
         db.key_index = index
-    keys = index.candidates(filters)
-    for each in filters:
-        name, values, differs = each.name, each.values, each.differs
-        keys = [key for key in keys if (index.labels[key].get(name) in values) != differs]
     found: list[tuple[bytes, Series]] = []
-    for key in sorted(keys):
+    for key in sorted(index.candidates(filters)):
         value = db.table.get(key)
-        if isinstance(value, Series) and not db.is_expired(key):
+        if isinstance(value, Series) and _passes(value, filters) and not db.is_expired(key):
             found.append((key, value))
     return found
