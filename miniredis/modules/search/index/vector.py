@@ -50,6 +50,8 @@ MERGED_AT_ONCE: Final = 256
 ALLOWED_AT_ONCE: Final = 1024
 #: When the last vector is deleted, an index with at least this many records is replaced, to free them.
 MIN_FREED_LABELS: Final = 64
+#: The translation between the label of a vector and its document.
+LABEL_BYTES: Final = 68
 
 
 class VectorField:
@@ -72,6 +74,7 @@ class VectorField:
         self.has_several = has_several
         self._bytes_per_vector: int = _bytes_per_vector(options, has_several)
         self._blob_bytes: int = options.vector_bytes()
+        self._record_bytes: int = _record_bytes(options)
         #: The document of each label; 0: none.
         self._owners = array("I", [0])
         self._free_labels = array("I")
@@ -141,9 +144,10 @@ class VectorField:
             pass
 
     def memory(self) -> int:
-        """The bytes for the present vectors, without those that are shared with hashes."""
+        """The bytes for the vectors, without those that are shared with hashes, and for the records of free labels."""
         count = len(self._owners) - 1 - len(self._free_labels)
-        return count * self._bytes_per_vector - self._borrowed * self._blob_bytes
+        room = len(self._free_labels) * self._record_bytes if count > 0 else 0
+        return room + count * self._bytes_per_vector - self._borrowed * self._blob_bytes
 
     def _stored(self, vector: bytes) -> bytes:
         """Convert a vector to the type that the index stores."""
@@ -284,13 +288,19 @@ class VectorField:
 
 def _bytes_per_vector(options: VectorOptions, has_several: bool) -> int:
     """The memory of a vector with its record, its links and the translation of its label."""
-    size = 208 if has_several else 68
+    size = 208 if has_several else LABEL_BYTES
     links = 0 if options.algorithm == b"FLAT" else 2 * min(options.m, MAX_M) + 2
     if options.compression == SQ8:
         return size + options.dimension + (32 + 4 * links if IS_NATIVE else 500 + 8 * links)
     if not IS_NATIVE:
         return size + 500 + 6 * options.dimension + 8 * links
     return size + 32 + 4 * links + (4 * options.dimension if options.data_type in WHOLE else options.vector_bytes())
+
+
+def _record_bytes(options: VectorOptions) -> int:
+    """The part of that which stays for the next vector when one is removed."""
+    freed = LABEL_BYTES + (options.vector_bytes() if options.is_shared() else 0)
+    return _bytes_per_vector(options, has_several=False) - freed if IS_NATIVE else 0
 
 
 class VectorSearch:

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.index.doc_table import PAGE
 from miniredis.native import native_module
@@ -65,7 +66,8 @@ def test_a_structure_counts_with_about_its_size(served: tuple[MemoryServer, Memo
     assert taken / 2 < counted < taken * 2
     if undo:
         run(client, undo, numbers)
-        assert server.engine.memory.counted() == before
+        kept = (COUNT - 1) * (32 + 16 * 4) if name == "vectors" and IS_NATIVE else 0  # records for the next vectors
+        assert server.engine.memory.counted() == before + kept
     call(client, "FLUSHALL")
     assert catalog_of(client.session.context).memory.total() == 0
     assert server.engine.keyspace.memory.reported() == 0
@@ -116,3 +118,17 @@ def test_deleting_the_documents_frees_their_postings_and_vectors(served: tuple[M
     server.advance(1)
     index = catalog_of(client.session.context).entries[b"i"].index
     assert (index.terms.size(), index.numbers[1].count, index.vectors[2].index.end()) == (0, 0, 0)
+
+
+def test_the_records_of_deleted_vectors_count_until_they_are_used_again() -> None:
+    server = MemoryServer()
+    client, reported = server.connect(), server.engine.keyspace.memory.reported
+    client.call(*b"FT.CREATE i SCHEMA v VECTOR HNSW 8 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2 M 200".split())
+    client.call(b"HSET", b"a", b"v", b"1111")
+    one = reported()
+    client.call(b"HSET", b"b", b"v", b"2222")
+    two = reported()
+    client.call(b"DEL", b"b")
+    assert one + 400 * 4 < reported() < two if IS_NATIVE else reported() == one  # plain Python frees them
+    client.call(b"HSET", b"c", b"v", b"3333")
+    assert reported() == two
