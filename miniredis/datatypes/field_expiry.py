@@ -14,10 +14,12 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.guards import ExpiryGuard
+from miniredis.datatypes.records import IS_FLAT
 from miniredis.datatypes.table import Table
 
 NO_EXPIRY: Final = -1
 _OBJECT_BYTES: Final = 128
+_FIRST_CHUNK_BYTES: Final = 180 if IS_FLAT else 0  # the arrays that a table allocates for its first record
 _HIDDEN_BYTES: Final = 130  # an entry of the dict, the number and a short name
 
 
@@ -58,7 +60,8 @@ class FieldExpiry:
 
     def memory(self) -> int:
         """The bytes beside those of a shared table."""
-        return _OBJECT_BYTES + _HIDDEN_BYTES * len(self.hidden) + (0 if self._is_shared else self._table.memory())
+        own = 0 if self._is_shared else _FIRST_CHUNK_BYTES + self._table.memory()
+        return _OBJECT_BYTES + _HIDDEN_BYTES * len(self.hidden) + own
 
     def get(self, field: bytes) -> int:
         """The expiry in Unix milliseconds, or -1."""

@@ -19,7 +19,7 @@ from miniredis.datatypes.value import Value
 from miniredis.resp.numbers import parse_int64
 
 #: A path hash without its table and its order.
-OBJECT_BYTES: Final = 400
+OBJECT_BYTES: Final = 280
 BATCH: Final = 1024
 
 
@@ -51,6 +51,8 @@ def fields_of(record: HashValue) -> Iterator[tuple[bytes, bytes]]:
 
 class PathHash(Value):
     """Every path has at least one field."""
+
+    __slots__ = ("_bytes", "_limits", "_order", "_records", "field_count")
 
     def __init__(self, limits: EncodingLimits) -> None:
         self._limits = limits

@@ -30,7 +30,7 @@ RANK: Final = 3
 NO_ROW: Final[Row] = ()
 
 #: Memory in bytes: a group, a consumer, a pending entry, and what it takes more if it is ordered by time or released.
-GROUP_BYTES: Final = 700
+GROUP_BYTES: Final[int] = 1000 if IS_COMPACT else 700
 CONSUMER_BYTES: Final[int] = 390 if IS_COMPACT else 600
 PENDING_BYTES: Final[int] = 68 if IS_COMPACT else 230
 AGE_BYTES: Final[int] = 36 if IS_COMPACT else 200
@@ -71,9 +71,9 @@ class PendingMap:
     """Reads the pending entries that have their IDs in one map and their rows in another, or in the same."""
 
     def __init__(self, ids: Any, rows: Any, owners: dict[int, Consumer]) -> None:
-        self._ids: Final[Any] = ids
-        self._rows: Final[Any] = rows
-        self._owners: Final = owners
+        self._ids: Any = ids
+        self._rows: Any = rows
+        self._owners = owners
 
     def size(self) -> int:
         return int(self._ids.size())
@@ -117,12 +117,12 @@ class Consumer:
     """A consumer.  `seen_ms` is its last attempt to read; `active_ms` its last successful one, or -1."""
 
     def __init__(self, name: bytes, now_ms: int, number: int, rows: Any) -> None:
-        self.name: Final[bytes] = name
+        self.name: bytes = name
         self.seen_ms: int = now_ms
         self.active_ms: int = -1
         self.number: Final[int] = number
-        self.ids: Final[Any] = IdMap(0)
-        self._rows: Final[Any] = rows
+        self.ids: Any = IdMap(0)
+        self._rows: Any = rows
 
     @property
     def pending(self) -> PendingMap:
@@ -136,12 +136,12 @@ class ConsumerGroup:
         self.last_id: int = last_id
         self.entries_read: int = entries_read
         self.consumers: dict[bytes, Consumer] = {}
-        self._owners: Final[dict[int, Consumer]] = {}
+        self._owners: dict[int, Consumer] = {}
         self._last_owner: int = 0
-        self._rows: Final[Any] = IdMap(4)
-        self.pending: Final[PendingMap] = PendingMap(self._rows, self._rows, self._owners)
+        self._rows: Any = IdMap(4)
+        self.pending: PendingMap = PendingMap(self._rows, self._rows, self._owners)
         #: Pending entries without a consumer, by ID, in the order in which they were released.
-        self.released: Final[OrderedDict[int, Pending]] = OrderedDict()
+        self.released: OrderedDict[int, Pending] = OrderedDict()
         self._by_age: Any = None  # age key -> the halves of the ID
         self._last_rank: int = 0
         self._bytes: int = GROUP_BYTES

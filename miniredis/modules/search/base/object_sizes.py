@@ -36,7 +36,7 @@ SHARED_SORT_BYTES: Final = 130
 SHAPE_BYTES: Final = 400
 CORNER_BYTES: Final = 24
 #: A suggestion without its text, which is stored twice.
-SUGGESTION_BYTES: Final = 260 if _IS_COMPILED else 310
+SUGGESTION_BYTES: Final = 300 if _IS_COMPILED else 310
 #: An empty dictionary, and a word of a dictionary or synonym group without its text.
 DICTIONARY_BYTES: Final = 300
 WORD_BYTES: Final = 100

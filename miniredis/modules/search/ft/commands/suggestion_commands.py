@@ -29,11 +29,13 @@ TOO_MANY_CHARACTERS: Final = 100
 #: TRIM leaves out suggestions whose score is so many times lower than the best.
 TRIM_FACTOR: Final = 10
 #: The objects of a value without its suggestions.
-LIST_BYTES: Final = 680
+LIST_BYTES: Final = 480
 
 
 class SuggestionValue(SteppedValue):
     """The value of a suggestion key; RDB files store it in RediSearch's format."""
+
+    __slots__ = ("suggestions",)
 
     TYPE = "trietype0"
     CHANGES_ON_READ = False
