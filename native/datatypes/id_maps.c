@@ -18,6 +18,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "../common/parts.h"
 #include "../common/stream_ids.h"
 #include "../formats/rdb_reading.h"
 
@@ -411,6 +412,19 @@ static PyMethodDef id_map_methods[] = {
     METHOD(load_owned, METH_VARARGS), {NULL, NULL, 0, NULL},
 };
 
+/* See common/parts.h.  A piece is a block. */
+static size_t
+id_map_visit_piece(PyObject *self, size_t cursor, Visitor *visitor)
+{
+    IdMap *map = (IdMap *)self;
+    if (cursor == 0)
+        VISIT_BLOCK(visitor, map->blocks, (size_t)map->block_room * sizeof(Block *), MEM);
+    if (cursor >= (size_t)map->block_count)
+        return 0;
+    VISIT_BLOCK(visitor, map->blocks[cursor], sizeof(Block) + (size_t)(map->blocks[cursor]->room * map->row_words) * 8, MEM);
+    return cursor + 1;
+}
+
 static PyTypeObject IdMapType = {
     PyVarObject_HEAD_INIT(NULL, 0)
     .tp_name = "miniredis.native._id_maps.IdMap",
@@ -428,7 +442,7 @@ static struct PyModuleDef module = {
 PyMODINIT_FUNC
 PyInit__id_maps(void)
 {
-    PyObject *created = PyModule_Create(&module);
+    PyObject *created = ready_container(&IdMapType, id_map_visit_piece) < 0 ? NULL : PyModule_Create(&module);
     if (created != NULL && PyModule_AddType(created, &IdMapType) < 0)
         Py_CLEAR(created);
     return created;

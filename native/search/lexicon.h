@@ -7,6 +7,7 @@
 #ifndef MINIREDIS_LEXICON_H
 #define MINIREDIS_LEXICON_H
 
+#include "../common/parts.h"
 #include "../common/private_names.h"
 #include "posting_lists.h"
 
@@ -219,6 +220,38 @@ drop_term(Lexicon *lexicon, Postings *postings)
     if (lexicon->free_count == lexicon->id_count)
         close_buckets(lexicon);
     return 0;
+}
+
+/* See common/parts.h.  A piece is a term with its blocks. */
+static size_t
+visit_term(PyObject *self, size_t id, Visitor *visitor)
+{
+    Lexicon *lexicon = (Lexicon *)self;
+    Postings *postings;
+    uint32_t at;
+    if (id >= lexicon->id_count)
+        return 0;
+    if (id == 0) {
+        VISIT_BLOCK(visitor, lexicon->buckets, lexicon->bucket_room * sizeof(Postings *), MEM);
+        VISIT_BLOCK(visitor, lexicon->by_id, lexicon->id_room * sizeof(Postings *), MEM);
+        VISIT_BLOCK(visitor, lexicon->free_ids, lexicon->free_room * sizeof(uint32_t), MEM);
+    }
+    if ((postings = lexicon->by_id[id]) == NULL)
+        return id + 1;
+    if (Py_REFCNT(postings) == 1) {
+        Postings **link = bucket_of(lexicon, postings->hash);
+        while (*link != postings)
+            link = &(*link)->next;
+        /* PyType_GenericAlloc has added one item. */
+        postings = lexicon->by_id[id] = VISIT_BLOCK(visitor, *link, (size_t)(PostingsType.tp_basicsize + Py_SIZE(postings) + 1), OBJ);
+    }
+    list_changes++;
+    visit_reference(visitor, &postings->stem);
+    VISIT_BLOCK(visitor, postings->list.blocks, postings->list.block_room * sizeof(Block), MEM);
+    VISIT_BLOCK(visitor, postings->list.tail.data, postings->list.tail_room, MEM);
+    for (at = 0; at < postings->list.block_count; at++)
+        VISIT_BLOCK(visitor, postings->list.blocks[at].data, postings->list.blocks[at].size, MEM);
+    return id + 1;
 }
 
 /* Frees up to `most` terms and blocks, the newest first; returns whether more are left. */

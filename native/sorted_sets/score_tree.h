@@ -667,6 +667,47 @@ tree_free(Tree *tree, size_t steps)
     return tree->unfreed != NULL || tree->index.places > 0;
 }
 
+/* Show a node to defragmentation; returns its place afterwards. */
+static Node *
+tree_visit_node(Tree *tree, Node *node, Visitor *visitor)
+{
+    Node **link = node->parent == NULL ? &tree->root : &node->parent->children[node_place(node)];
+    int at;
+    node = VISIT_BLOCK(visitor, *link, node->is_leaf ? ((Leaf *)node)->allocated : sizeof(Branch), RAW);
+    if (node->is_leaf)
+        tree->leaves[((Leaf *)node)->number].leaf = (Leaf *)node;
+    for (at = 0; at < node->count; at++) {
+        if (!node->is_leaf)
+            ((Branch *)node)->children[at]->parent = (Branch *)node;
+        else if (((Leaf *)node)->tags[at] & TREE_LONG)
+            visit_reference(visitor, ((Leaf *)node)->pairs + ((Leaf *)node)->starts[at] + sizeof(double));
+    }
+    return node;
+}
+
+/* See common/parts.h.  A piece is one segment of the index or, after these, a leaf with the branches that it begins. */
+static size_t
+tree_visit_piece(PyObject *self, size_t cursor, Visitor *visitor)
+{
+    Tree *tree = (Tree *)self;
+    Node *node;
+    Spot spot;
+    if (tree->root == NULL || cursor >= tree->index.places + tree->index.count)
+        return 0;
+    if (cursor == 0)
+        VISIT_BLOCK(visitor, tree->leaves, tree->leaf_capacity * sizeof(LeafEntry), RAW);
+    if (cursor < tree->index.places) {
+        index_visit(&tree->index, cursor, visitor);
+        return cursor + 1;
+    }
+    spot = tree_at(tree, cursor - tree->index.places);
+    node = tree_visit_node(tree, &spot.leaf->node, visitor);
+    cursor += (size_t)(node->count - spot.at);
+    while (node->parent != NULL && node_place(node) == 0)
+        node = tree_visit_node(tree, &node->parent->node, visitor);
+    return cursor;
+}
+
 /* The unused slots of segments are taken at their average. */
 static size_t
 tree_memory(const Tree *tree)

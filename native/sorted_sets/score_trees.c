@@ -538,7 +538,7 @@ static struct PyModuleDef module = {
 PyMODINIT_FUNC
 PyInit__score_trees(void)
 {
-    PyObject *created = PyType_Ready(&PairsType) < 0 ? NULL : PyModule_Create(&module);
+    PyObject *created = ready_container(&PairsType, tree_visit_piece) < 0 ? NULL : PyModule_Create(&module);
     prepare_decimals();
     tree_hash = PyHash_GetFuncDef()->hash;
     if (created != NULL && PyModule_AddObjectRef(created, "Pairs", (PyObject *)&PairsType) < 0)

@@ -24,6 +24,7 @@
 #ifndef MINIREDIS_RECORD_INDEX_H
 #define MINIREDIS_RECORD_INDEX_H
 
+#include "../common/parts.h"
 #include "../common/prefetch.h"
 
 #define INDEX_END ((uint64_t)1 << 32) /* the position after the last */
@@ -266,6 +267,16 @@ index_remove(Index *index, Slot *slot)
         segment_fit(segment, segment->count);
     if (--index->count < INDEX_MERGE_LOAD * index_segment_count(index) && index->places > 2)
         index_merge(index);
+}
+
+/* Show the segment at a place to defragmentation. */
+static void
+index_visit(Index *index, size_t place, Visitor *visitor)
+{
+    if (place == 0)
+        VISIT_BLOCK(visitor, index->segments, index->places * sizeof(Segment), RAW);
+    if (place < index->places)
+        VISIT_BLOCK(visitor, index->segments[place].slots, index->segments[place].capacity * sizeof(Slot), RAW);
 }
 
 /* A walk through the slots from one position to before another; the index must not change meanwhile. */

@@ -7,6 +7,7 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 #include <assert.h>
+#include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -833,6 +834,40 @@ METHOD(free)
     return parse_number(args[0], &steps) < 0 ? NULL : PyBool_FromLong(free_some(table, steps));
 }
 
+/* See common/parts.h.  The cursor is a ref; the first piece of each chunk also has some segments of the index. */
+static size_t
+records_visit_piece(PyObject *self, size_t cursor, Visitor *visitor)
+{
+    Table *table = (Table *)self;
+    Chunks *all = &table->chunks;
+    const size_t number = cursor / CHUNK_RECORDS, first = cursor % CHUNK_RECORDS;
+    size_t at;
+    if (table->is_busy)
+        return 0;
+    if (cursor == 0) {
+        VISIT_BLOCK(visitor, all->chunks, all->capacity * sizeof(Chunk), RAW);
+        VISIT_BLOCK(visitor, all->last, all->classes * sizeof(uint32_t), RAW);
+        VISIT_BLOCK(visitor, all->heap, all->heap_capacity * sizeof(uint32_t), RAW);
+    }
+    for (at = 0; first == 0 && at < PIECE_ITEMS; at++)
+        index_visit(&table->index, number * PIECE_ITEMS + at, visitor);
+    if (number < all->count) {
+        Chunk *chunk = &all->chunks[number];
+        if (first == 0)
+            VISIT_BLOCK(visitor, chunk->records, (size_t)chunk->capacity * chunk->record_size, RAW);
+        for (at = first; chunk->has_objects && at < chunk->count; at++) {
+            const Record *record = chunk_record(chunk, at);
+            if (at == first + PIECE_ITEMS)
+                return cursor + PIECE_ITEMS;
+            if (record->key_size == RECORD_LONG_KEY)
+                visit_reference(visitor, record_key_at(record));
+            if (record->kind == KIND_OBJECT)
+                visit_reference(visitor, record_value_at(record) + offsetof(Held, object));
+        }
+    }
+    return number + 1 < all->count || (number + 1) * PIECE_ITEMS < table->index.places ? (number + 1) * CHUNK_RECORDS : 0;
+}
+
 /* Assertions of all invariants, for tests. */
 METHOD(check)
 {
@@ -978,7 +1013,7 @@ static struct PyModuleDef module = {
 PyMODINIT_FUNC
 PyInit__records(void)
 {
-    PyObject *created = PyType_Ready(&RecordsType) < 0 ? NULL : PyModule_Create(&module);
+    PyObject *created = ready_container(&RecordsType, records_visit_piece) < 0 ? NULL : PyModule_Create(&module);
     hash_function = PyHash_GetFuncDef()->hash;
     return created == NULL || PyModule_AddObjectRef(created, "Records", (PyObject *)&RecordsType) < 0 ? failed(created) : created;
 }

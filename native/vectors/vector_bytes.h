@@ -109,8 +109,8 @@ chains_fill(Chains *chains, uint32_t end)
     while (room < 2 * (size_t)end)
         room *= 2;
     chains->mask = room - 1;
-    chains->slots = malloc(room * sizeof(Chain));
-    chains->previous = malloc(((size_t)end + 1) * sizeof(uint32_t));
+    chains->slots = PyMem_RawMalloc(room * sizeof(Chain));
+    chains->previous = PyMem_RawMalloc(((size_t)end + 1) * sizeof(uint32_t));
     if (chains->slots == NULL || chains->previous == NULL)
         return -1;
     memset(chains->slots, 0xFF, room * sizeof(Chain));
@@ -182,8 +182,8 @@ match_digests(PyObject *module, PyObject *args)
         result = PyErr_NoMemory();
     else
         result = match_chains(&chains, (uint32_t)(present.len / 8), saved.buf, (uint32_t)(saved.len / 8));
-    free(chains.slots);
-    free(chains.previous);
+    PyMem_RawFree(chains.slots);
+    PyMem_RawFree(chains.previous);
     PyBuffer_Release(&saved);
     PyBuffer_Release(&present);
     return result;

@@ -17,6 +17,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "../common/parts.h"
 #include "../common/prefetch.h"
 #include "vector_kernels.h"
 
@@ -92,7 +93,7 @@ static int
 reserve(Heap *heap, size_t room)
 {
     if (room > heap->room) {
-        Near *items = realloc(heap->items, room * sizeof(Near));
+        Near *items = PyMem_RawRealloc(heap->items, room * sizeof(Near));
         if (items == NULL)
             return -1;
         heap->items = items;
@@ -213,7 +214,7 @@ make_room(Graph *graph, size_t label)
     size_t block = label >> graph->block_bits, full = (size_t)1 << graph->block_bits;
     if (block >= graph->block_count) {
         size_t wanted = block + 1 + block / 2;
-        char **blocks = realloc(graph->blocks, wanted * sizeof(char *));
+        char **blocks = PyMem_RawRealloc(graph->blocks, wanted * sizeof(char *));
         if (blocks == NULL)
             return -1;
         memset(blocks + graph->block_count, 0, (wanted - graph->block_count) * sizeof(char *));
@@ -226,7 +227,7 @@ make_room(Graph *graph, size_t label)
         char *records;
         if (wanted > full)
             wanted = full;
-        records = realloc(graph->blocks[0], wanted * graph->record_bytes);
+        records = PyMem_RawRealloc(graph->blocks[0], wanted * graph->record_bytes);
         if (records == NULL)
             return -1;
         memset(records + graph->first * graph->record_bytes, 0, (wanted - graph->first) * graph->record_bytes);
@@ -234,7 +235,7 @@ make_room(Graph *graph, size_t label)
         graph->blocks[0] = records;
         graph->first = wanted;
     } else if (graph->blocks[block] == NULL) {
-        if ((graph->blocks[block] = calloc(full, graph->record_bytes)) == NULL)
+        if ((graph->blocks[block] = PyMem_RawCalloc(full, graph->record_bytes)) == NULL)
             return -1;
         graph->bytes += full * graph->record_bytes;
     }
@@ -242,12 +243,12 @@ make_room(Graph *graph, size_t label)
         return -1; /* every label below the end whose block exists has a record */
     if (graph->has_graph && label >= graph->visited_room) {
         size_t wanted = (label + label / 2 + 64) / 64 * 64, more = wanted - graph->visited_room;
-        uint64_t *changed = realloc(graph->changed, wanted / 8);
+        uint64_t *changed = PyMem_RawRealloc(graph->changed, wanted / 8);
         uint16_t *visited;
         if (changed == NULL)
             return -1;
         graph->changed = changed;
-        if ((visited = realloc(graph->visited, wanted * sizeof(uint16_t))) == NULL)
+        if ((visited = PyMem_RawRealloc(graph->visited, wanted * sizeof(uint16_t))) == NULL)
             return -1;
         memset(changed + graph->visited_room / 64, 0, more / 8);
         memset(visited + graph->visited_room, 0, more * sizeof(uint16_t));
@@ -267,20 +268,20 @@ free_nodes(Graph *graph)
     for (label = 0; label < graph->end; label++) {
         Node *node = find_node(graph, label);
         if (node != NULL) {
-            free(node->upper);
+            PyMem_RawFree(node->upper);
             Py_XDECREF(node->shared);
         }
     }
     for (label = 0; label < graph->block_count; label++)
-        free(graph->blocks[label]);
-    free(graph->blocks);
-    free(graph->visited);
-    free(graph->changed);
-    free(graph->open.items);
-    free(graph->found.items);
-    free(graph->spare.items);
-    free(graph->query.vector);
-    free(graph->numbers);
+        PyMem_RawFree(graph->blocks[label]);
+    PyMem_RawFree(graph->blocks);
+    PyMem_RawFree(graph->visited);
+    PyMem_RawFree(graph->changed);
+    PyMem_RawFree(graph->open.items);
+    PyMem_RawFree(graph->found.items);
+    PyMem_RawFree(graph->spare.items);
+    PyMem_RawFree(graph->query.vector);
+    PyMem_RawFree(graph->numbers);
 }
 
 /* -- distances */

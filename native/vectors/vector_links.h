@@ -183,10 +183,10 @@ set_level(Graph *graph, Node *node, int level)
 {
     size_t level_bytes = (graph->upper_room + 1) * sizeof(uint32_t);
     uint32_t *upper = NULL;
-    if (level > 0 && (upper = calloc((size_t)level, level_bytes)) == NULL)
+    if (level > 0 && (upper = PyMem_RawCalloc((size_t)level, level_bytes)) == NULL)
         return -1;
     graph->bytes = graph->bytes + (size_t)level * level_bytes - node->level * level_bytes;
-    free(node->upper);
+    PyMem_RawFree(node->upper);
     node->upper = upper;
     node->level = (uint8_t)level;
     return 0;

@@ -180,7 +180,7 @@ load_nodes(Graph *graph, const Py_buffer *vectors, const Py_buffer *nodes)
         return refuse_links();
     while ((size_t)1 << table.bits < 2 * count)
         table.bits++;
-    if ((table.ids = malloc(count * sizeof(uint64_t) + (sizeof(uint32_t) << table.bits))) == NULL)
+    if ((table.ids = PyMem_RawMalloc(count * sizeof(uint64_t) + (sizeof(uint32_t) << table.bits))) == NULL)
         return PyErr_NoMemory();
     table.slots = memset(table.ids + count, 0xff, sizeof(uint32_t) << table.bits);
     graph->is_loading = 1;
@@ -190,6 +190,6 @@ load_nodes(Graph *graph, const Py_buffer *vectors, const Py_buffer *nodes)
         result = PyErr_NoMemory();
     else
         result = is_valid ? finish_loading(graph) : refuse_links();
-    free(table.ids);
+    PyMem_RawFree(table.ids);
     return result;
 }

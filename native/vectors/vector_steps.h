@@ -49,7 +49,7 @@ search_step(GraphSearch *search, PyObject *argument)
     if (graph->count == 0)
         Py_RETURN_FALSE;
     if (search->visited_room < graph->visited_room) { /* nodes were added */
-        uint16_t *visited = realloc(search->visited, graph->visited_room * sizeof(uint16_t));
+        uint16_t *visited = PyMem_RawRealloc(search->visited, graph->visited_room * sizeof(uint16_t));
         if (visited == NULL)
             return PyErr_NoMemory();
         memset(visited + search->visited_room, 0, (graph->visited_room - search->visited_room) * sizeof(uint16_t));
@@ -91,10 +91,10 @@ static void
 free_search(GraphSearch *search)
 {
     PyBuffer_Release(&search->allowed);
-    free(search->query.vector);
-    free(search->open.items);
-    free(search->found.items);
-    free(search->visited);
+    PyMem_RawFree(search->query.vector);
+    PyMem_RawFree(search->open.items);
+    PyMem_RawFree(search->found.items);
+    PyMem_RawFree(search->visited);
     Py_XDECREF(search->index);
     Py_TYPE(search)->tp_free((PyObject *)search);
 }
@@ -139,7 +139,7 @@ index_begin(Index *index, PyObject *args)
     search->radius = radius;
     search->border = radius + fabs(radius) * epsilon;
     search->query = graph->query;
-    if ((search->query.vector = malloc(graph->vector_bytes + 8)) == NULL) {
+    if ((search->query.vector = PyMem_RawMalloc(graph->vector_bytes + 8)) == NULL) {
         Py_CLEAR(search);
         PyErr_NoMemory();
         goto done;

@@ -62,8 +62,8 @@ new_index(PyTypeObject *type, Py_ssize_t dimension, const char *metric, const ch
     graph->effort = (uint32_t)effort;
     graph->entry = graph->hidden = NOBODY;
     lay_out(graph);
-    graph->query.vector = calloc(1, graph->vector_bytes + 8);
-    graph->numbers = malloc(graph->dimension * sizeof(float));
+    graph->query.vector = PyMem_RawCalloc(1, graph->vector_bytes + 8);
+    graph->numbers = PyMem_RawMalloc(graph->dimension * sizeof(float));
     if (graph->query.vector == NULL || graph->numbers == NULL) {
         Py_DECREF(index);
         return PyErr_NoMemory();
@@ -594,6 +594,34 @@ static PyMethodDef index_methods[] = {
 
 static PySequenceMethods index_sequence = {.sq_length = (lenfunc)index_length};
 
+/* See common/parts.h.  The cursor is a label, and a piece is its node. */
+static size_t
+visit_node(PyObject *self, size_t label, Visitor *visitor)
+{
+    Graph *graph = &((Index *)self)->graph;
+    const size_t block = label >> graph->block_bits, full = (size_t)1 << graph->block_bits;
+    Node *node;
+    if (label == 0) {
+        VISIT_BLOCK(visitor, graph->blocks, graph->block_count * sizeof(char *), RAW);
+        VISIT_BLOCK(visitor, graph->visited, graph->visited_room * sizeof(uint16_t), RAW);
+        VISIT_BLOCK(visitor, graph->changed, graph->visited_room / 8, RAW);
+        VISIT_BLOCK(visitor, graph->open.items, graph->open.room * sizeof(Near), RAW);
+        VISIT_BLOCK(visitor, graph->found.items, graph->found.room * sizeof(Near), RAW);
+        VISIT_BLOCK(visitor, graph->spare.items, graph->spare.room * sizeof(Near), RAW);
+        VISIT_BLOCK(visitor, graph->query.vector, graph->vector_bytes + 8, RAW);
+        VISIT_BLOCK(visitor, graph->numbers, graph->dimension * sizeof(float), RAW);
+    }
+    if (label >= graph->end)
+        return 0;
+    if (label % full == 0)
+        VISIT_BLOCK(visitor, graph->blocks[block], (block == 0 ? graph->first : full) * graph->record_bytes, RAW);
+    if ((node = find_node(graph, label)) != NULL) {
+        VISIT_BLOCK(visitor, node->upper, node->level * (graph->upper_room + 1) * sizeof(uint32_t), RAW);
+        visit_reference(visitor, &node->shared);
+    }
+    return label + 1;
+}
+
 static PyTypeObject VectorIndexType = {
     PyVarObject_HEAD_INIT(NULL, 0)
     .tp_name = "miniredis.native._vectors.VectorIndex",
@@ -636,7 +664,8 @@ PyInit__vectors(void)
 {
     PyObject *created;
     kernels = choose_kernels();
-    if (PyType_Ready(&VectorIndexType) < 0 || PyType_Ready(&FlatIndexType) < 0 || PyType_Ready(&GraphSearchType) < 0)
+    if (ready_container(&VectorIndexType, visit_node) < 0 || ready_container(&FlatIndexType, visit_node) < 0
+        || PyType_Ready(&GraphSearchType) < 0)
         return NULL;
     created = PyModule_Create(&module);
     if (created == NULL)
