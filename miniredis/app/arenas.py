@@ -38,6 +38,10 @@ def release_arenas(commands: CommandTable, stats: ServerStatistics) -> None:
                 (each.number, each.time_s, each.amount, each.argv, each.peer, each.client_name) for each in entries
             ]
             entries[:] = [LoggedCommand(*each) for each in _copy(fields)]
+    empty_free_lists()
+
+
+def empty_free_lists() -> None:
     free_spare_requests()
     # Only a full collection empties the free lists.  It takes no time while all objects are frozen.
     gc.collect(1)

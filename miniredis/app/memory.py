@@ -79,6 +79,10 @@ class MemoryReturn:
         """Return all free memory, however little, for MEMORY PURGE."""
         self.in_thread(self.allocator.give_back)
 
+    def is_returning(self) -> bool:
+        """Whether a return is under way, which has taken the free blocks for itself."""
+        return self._steps is not None
+
     def return_freed(self) -> None:
         """Return all free memory in steps, unless that is under way."""
         if self._steps is None:

@@ -24,6 +24,7 @@ from miniredis import REDIS_VERSION, __version__, real_time
 from miniredis.app.acl_file import keep_users_in_file
 from miniredis.app.arenas import ArenaRelease, release_arenas
 from miniredis.app.assembly import build_engine
+from miniredis.app.defrag import Defragmentation, prepare_walkers
 from miniredis.app.memory import MemoryReturn
 from miniredis.app.platform import describe_platform, queued_reader, unavailable_directives
 from miniredis.app.ports.activation import Inherited
@@ -41,7 +42,7 @@ from miniredis.operating_system.allocator import Allocator
 from miniredis.operating_system.free_memory import available_bytes
 from miniredis.persistence.child import Child, may_fork, start_silent_child
 from miniredis.persistence.disk import Disk
-from miniredis.persistence.service import PersistenceService
+from miniredis.persistence.service import PersistenceService, Worker
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.replication.service import ReplicationService
 from miniredis.server.busy import BusyTurns
@@ -216,6 +217,15 @@ class MiniRedisService(Service):
 
         engine.platform.give_back_memory = purge
         self.upkeep.rounds.append(ArenaRelease(engine.memory.used, engine.time.monotonic_ns, release).check)
+        if (new_walker := prepare_walkers()) is not None:
+            defrag = Defragmentation(new_walker, engine, self._memory, self._has_snapshot)
+            self.upkeep.rounds.append(defrag.check)
+            worker = Worker("memory")
+            self._memory.in_thread = worker.run
+            self._stopping += [("ending the defragmentation", defrag.stop), ("ending a thread", worker.stop)]
+
+    def _has_snapshot(self) -> bool:
+        return self.persistence.persistence.has_child() or self.replication.replication.primary.full_syncs.is_making()
 
     def _ready(self) -> None:
         if not self.config.sentinel:

@@ -133,20 +133,19 @@ MEMORY: Final = DirectiveGroup(
         Directive("hotkeys-window-seconds", Integer(1, 300), "1", "Time over which hot keys are counted.", _VALKEY_9_2),
         Directive("stream-stats", _YES_NO, "no", "Add histograms of streams to INFO.", "accepted recent"),
         Directive("activerehashing", _YES_NO, "yes", "Rehash tables in idle time.", "accepted"),
-        Directive("activedefrag", _YES_NO, "no", "Defragment memory.", "accepted"),
+        Directive("defrag-after-deletions", _YES_NO, "yes", "Defragment memory after the data has shrunk.", "own"),
+        Directive("activedefrag", _YES_NO, "no", "Defragment memory whenever the next two thresholds are exceeded."),
         Directive(
             "active-defrag-ignore-bytes",
             Memory(1, LONG_MAX),
             "104857600",
             "Fragmented bytes at which defragmentation starts.",
-            "accepted",
         ),
         Directive(
             "active-defrag-threshold-lower",
             Integer(0, 1000),
             "10",
             "Percentage of fragmentation at which defragmentation starts.",
-            "accepted",
         ),
         Directive(
             "active-defrag-threshold-upper",
@@ -167,7 +166,6 @@ MEMORY: Final = DirectiveGroup(
             Integer(1, 99),
             "25",
             "Most percentage of CPU time for defragmentation.",
-            "accepted",
         ),
         Directive(
             "active-defrag-cycle-us",

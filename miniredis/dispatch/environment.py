@@ -71,6 +71,8 @@ class Platform:
         self.kept_links: Callable[[], int] = _nothing
         #: Returns unused memory of the allocator to the operating system.
         self.give_back_memory: Callable[[], object] = _nothing
+        #: The percentage of the time that defragmentation may use; 0 while it does not run.
+        self.defrag_percent: int = 0
         #: Runs the garbage collector on new objects, unless the collector belongs to an application.
         self.collect_new_objects: Callable[[], object] = _nothing
         #: While it is on, long lists grow without being copied, unless the allocator belongs to an application.

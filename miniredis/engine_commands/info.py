@@ -197,17 +197,17 @@ def memory_section(engine: Engine) -> Fields:
         *_outside_cluster(engine, CLUSTER_MEMORY),
         ("mem_overhead_db_hashtable_rehashing", 0),  # the hash tables grow in small parts
         ("mem_allocator", "python"),
-        ("active_defrag_running", 0),
+        ("active_defrag_running", engine.platform.defrag_percent),
         ("lazyfree_pending_objects", engine.keyspace.discarded.pending),
         ("lazyfreed_objects", engine.keyspace.discarded.freed - engine.keyspace.statistics.freed_before),
         *report.added_fields,
     ]
 
 
-#: Statistics of other servers that are always 0 here: memory is not defragmented, clients are not served by I/O
-#: threads, reply buffers have no fixed size, and payloads are always checked completely.
+#: Statistics of other servers that are always 0 here: defragmentation counts only its hits and time, clients are not
+#: served by I/O threads, reply buffers have no fixed size, and payloads are always checked completely.
 NEVER_HERE: Final = _zeros(
-    """active_defrag_hits active_defrag_misses active_defrag_key_hits active_defrag_key_misses total_active_defrag_time
+    """active_defrag_misses active_defrag_key_hits active_defrag_key_misses
     current_active_defrag_time dump_payload_sanitizations io_threaded_reads_processed io_threaded_writes_processed
     io_threaded_freed_objects io_threaded_accept_processed io_threaded_poll_processed io_threaded_total_prefetch_batches
     io_threaded_total_prefetch_entries reply_buffer_shrinks reply_buffer_expands"""
@@ -297,6 +297,8 @@ def stats_section(engine: Engine) -> Fields:
         ("slowlog_commands_time_ms_sum", fixed(logs.slow_us / 1000, 2)),
         *[(name, engine.acl.denied[reason]) for name, reason in DENIALS],
         *_outside_cluster(engine, CLUSTER_STATS),
+        ("active_defrag_hits", counters.defrag_hits),
+        ("total_active_defrag_time", counters.defrag_ns // 1_000_000),
         *NEVER_HERE,
     ]
 

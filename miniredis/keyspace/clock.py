@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 
 class KeyspaceClock:
@@ -48,6 +48,8 @@ class MemoryCount:
         #: maxmemory is set, it is called before every command and after every eviction, so it must take constant time.
         #: If it depends on keys, it must fall as soon as their deletion is delivered, or more keys are evicted.
         self.reporters: list[Callable[[], int]] = []
+        #: By the name of such a part: lists the roots of its data for defragmentation (app/defrag_walks.py).
+        self.roots: dict[str, Callable[[], Iterator[object]]] = {}
 
     def reported(self) -> int:
         """The bytes that scripts, functions and all reporters hold."""

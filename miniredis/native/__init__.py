@@ -12,10 +12,10 @@ from typing import Any, Final
 
 #: NAME.c is built as the module _NAME of this package.
 MODULES: Final = (
-    "bits", "bytework", "clock", "counting", "decimals", "digests", "doc_sets", "entries", "filters", "growth",
-    "id_maps", "info_lines", "intsets", "item_packs", "json_paths", "json_text", "list_packs", "lua_bridge", "lzf",
-    "membership", "positions", "postings", "ranges", "rdb_items", "records", "samples", "score_packs", "score_trees",
-    "sorting", "terms", "tls", "vectors",
+    "bits", "bytework", "clock", "counting", "decimals", "defrag", "digests", "doc_sets", "entries", "filters",
+    "growth", "id_maps", "info_lines", "intsets", "item_packs", "json_paths", "json_text", "list_packs", "lua_bridge",
+    "lzf", "membership", "positions", "postings", "ranges", "rdb_items", "records", "samples", "score_packs",
+    "score_trees", "sorting", "terms", "tls", "vectors",
 )  # fmt: skip
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ctypes
 import re
+import sys
 from array import array
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -49,6 +50,11 @@ STEP_BYTES: Final = 2 << 20
 BLOCKS_AT_ONCE: Final = 64
 FREED_AT_ONCE: Final = 256
 MADV_DONTNEED: Final = 4
+
+
+def can_return_holes() -> bool:
+    """Whether memory comes from glibc and Python's usual allocator, which a build without the global lock lacks."""
+    return c_function("malloc_trim") is not None and "t" not in getattr(sys, "abiflags", "")
 
 
 class Allocator:

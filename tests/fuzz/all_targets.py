@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from fuzz import calls, documents, searches, shortcuts, sketches, streams, texts, values, vectors
+from fuzz import calls, documents, moves, searches, shortcuts, sketches, streams, texts, values, vectors
 from fuzz.loop import Target
 
 TARGETS: Final[dict[str, Target]] = {
@@ -14,6 +14,6 @@ TARGETS: Final[dict[str, Target]] = {
         texts.ACL, texts.FRAMES, texts.BINARY_FRAMES, texts.NODES, texts.SENTINEL, texts.GLOB, texts.LUA, calls.CALLS,
         shortcuts.DECIMALS, shortcuts.PACKED, shortcuts.SPARSE_RUNS, shortcuts.INFO_LINES,
         documents.JSON, documents.LIBRARIES, sketches.SKETCHES, searches.INDEXED_TEXTS,
-        searches.SAVED_POSTINGS, vectors.VECTOR_SETS, vectors.GRAPH_LINKS,
+        searches.SAVED_POSTINGS, vectors.VECTOR_SETS, vectors.GRAPH_LINKS, moves.MOVES,
     )
 }  # fmt: skip

@@ -18,7 +18,7 @@ from miniredis.formats.dump import payload_version, restore_value
 from miniredis.formats.errors import FormatError
 
 #: The number of inputs for slow targets.
-FEWER = {"restore": 100, "rdb": 100, "calls": 100, "sketches": 100, "acl": 150, "config": 150, "lua": 150}
+FEWER = {"restore": 100, "rdb": 100, "calls": 100, "sketches": 100, "acl": 150, "config": 150, "lua": 150, "moves": 10}
 #: Memory that a payload may use in addition to a multiple of its size.
 BASE_BYTES = 200_000
 BYTES_A_BYTE = 200

@@ -127,10 +127,9 @@ WITHOUT_EFFECT: Final[dict[str, str]] = {
         " min-io-threads-avoid-copy-reply min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded server-cpulist bio-cpulist"
         " aof-rewrite-cpulist bgsave-cpulist"
     ),
-    "The server does not use jemalloc, which these directives control.": (
-        "activedefrag active-defrag-ignore-bytes active-defrag-threshold-lower active-defrag-threshold-upper"
-        " active-defrag-cycle-min active-defrag-cycle-max active-defrag-cycle-us active-defrag-max-scan-fields"
-        " jemalloc-bg-thread disable-thp"
+    "The server does not use jemalloc, which these directives control.": "jemalloc-bg-thread disable-thp",
+    "Defragmentation always uses its full share of the time, in slices of a millisecond.": (
+        "active-defrag-threshold-upper active-defrag-cycle-min active-defrag-cycle-us active-defrag-max-scan-fields"
     ),
     "Snapshots without a fork need no preparation.": "forkless-infrastructure-enabled",
     "Tables always grow in small steps, and Python chooses the seed.": "activerehashing hash-seed",

@@ -35,6 +35,9 @@ class ServerCounters:
         self.evicted_clients: int = 0
         #: Time spent on active expiry.
         self.expiry_ns: int = 0
+        #: Allocations that defragmentation has moved, and the time that it took.
+        self.defrag_hits: int = 0
+        self.defrag_ns: int = 0
         #: Numbers of system calls that read from and wrote to clients.
         self.reads: int = 0
         self.writes: int = 0

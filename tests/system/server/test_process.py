@@ -229,6 +229,19 @@ def test_the_process_shrinks_after_a_part_of_little_data_was_deleted(start: Star
     until(lambda: resident_bytes(server) < full - 10_000_000, "the memory of the deleted keys is returned")
 
 
+def test_small_objects_are_moved_together_after_deletions(start: Start) -> None:
+    server = start("--enable-debug-command", "yes", "--active-defrag-cycle-max", "90")
+    client = server.connect()
+    client(b"TS.QUERYINDEX", b"site=8")
+    client(b"EVAL", b"for n = 0, 59999 do redis.call('TS.ADD', n, 1, n, 'LABELS', 'site', n) end", b"0")
+    full = resident_bytes(server)
+    client(b"EVAL", b"for n = 0, 59999 do if n % 8 > 0 then redis.call('DEL', n) end end", b"0")
+    digest = client(b"DEBUG", b"DIGEST")
+    until(lambda: resident_bytes(server) < full - 25_000_000, "the arenas of the deleted series are returned")
+    assert client(b"DEBUG", b"DIGEST") == digest and digest.startswith(b"+")
+    assert client(b"TS.GET", b"8").endswith(b"8\r\n") and client(b"TS.QUERYINDEX", b"site=8") == b"*1\r\n$1\r\n8\r\n"
+
+
 def test_it_daemonizes(tmp_path: Path) -> None:
     port, pidfile = free_port(), tmp_path / "server.pid"
     words = [

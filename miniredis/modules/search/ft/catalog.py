@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from miniredis.dispatch.acl.acl_users import KeyPattern
@@ -11,6 +12,7 @@ from miniredis.modules.search.analysis.chinese import CHINESE, shared_segmenter
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.object_sizes import DICTIONARY_BYTES
 from miniredis.modules.search.base.schema import AnalysisSettings, Definition
+from miniredis.modules.search.ft.defrag_roots import index_roots
 from miniredis.modules.search.ft.indexer import Entry, Indexer
 from miniredis.modules.search.ft.key_listener import IndexedKeys, KeyListener
 from miniredis.modules.search.ft.result_cursors import ResultCursors
@@ -141,12 +143,14 @@ class Catalog(IndexedKeys):
     def _follow(self) -> None:
         self.engine.delivery.set_follower(self._listener, self.indexer.prefixes)
         self.memory.start_reporting()
+        self.engine.keyspace.memory.roots["search"] = partial(index_roots, self.entries, self.engine.keyspace)
 
     def stop_following(self) -> None:
         """Stop listening to writes if there is neither an index nor a dictionary."""
         if not self.entries and not self.dictionaries:
             self.engine.delivery.set_follower(None, None)
             self.memory.stop_reporting()
+            self.engine.keyspace.memory.roots.pop("search", None)
 
     def source(self, definition: Definition, key: bytes, dialect: int) -> Source | None:
         """The document at a key, for a reply; None if there is none of the index's type."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from array import array
+from collections.abc import Iterator
 from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
@@ -12,6 +13,7 @@ from miniredis.datatypes.table import Table
 from miniredis.modules.search.base.doc_sets import Numbers
 from miniredis.modules.search.base.values import Null
 from miniredis.modules.search.index.packed import items_of
+from miniredis.resp.numbers import parse_int64
 
 #: The value of a SORTABLE field; None if it is missing, `NULL` for a JSON array that begins with null.
 SortValue = float | bytes | Null | None
@@ -138,7 +140,7 @@ class DocTable:
     """All documents of an index, by key and by number."""
 
     def __init__(self) -> None:
-        #: Not a dict, which would pause a write whenever it is full.
+        #: The number of each key.  Not a dict, which would pause a write whenever it is full.
         self._by_key = Table()
         #: The page that gets new documents.
         self._newest = EMPTY
@@ -173,7 +175,23 @@ class DocTable:
 
     def find(self, key: bytes) -> Document | None:
         """The document of a key; None if it is not indexed."""
-        return cast("Document | None", self._by_key.get(key))
+        return self._numbered(self._by_key.get(key))
+
+    def _numbered(self, digits: object) -> Document | None:
+        return None if digits is None else self.get(cast(int, parse_int64(cast(bytes, digits))))
+
+    def _name(self, document: Document) -> bool:
+        """Let a document be found by its key; True if no other had that."""
+        return self._by_key.set(document.key, b"%d" % document.number)
+
+    def roots(self) -> Iterator[object]:
+        """For defragmentation: each page with all that refers to its columns."""
+        by_key, living = self._by_key, self._living
+        yield from [by_key, living]
+        for page in range(len(self._pages)):
+            lists = [self._pages, self.scores, self.lengths, self.max_frequencies, *self.sort_columns.values()]
+            places: list[tuple[object, int]] = [(each, page) for each in lists]
+            yield tuple([*places, (self, 0)] if page == len(self._pages) - 1 else places)
 
     def keys(self) -> list[bytes]:
         """The keys of all documents, in the order of their numbers."""
@@ -241,7 +259,7 @@ class DocTable:
             number = document.number
             if number <= self.last_number or number // PAGE != place:
                 raise ValueError("the documents are out of order")
-            if not self._by_key.set(document.key, document):
+            if not self._name(document):
                 raise ValueError("two documents have one key")
             self.last_number = number
             slots[number % PAGE] = document
@@ -262,7 +280,7 @@ class DocTable:
         """Add the document that was reserved last; its key must not be indexed already."""
         document = draft.document
         number = document.number
-        self._by_key.set(document.key, document)
+        self._name(document)
         self._pages[-1][number % PAGE] = document
         self._living[-1] += 1
         self.alive[number] = 1
@@ -338,7 +356,7 @@ class DocTable:
 
     def remove(self, key: bytes) -> Document | None:
         """Remove the document of a key and return it, or None if there is none."""
-        document = cast("Document | None", self._by_key.pop(key))
+        document = self._numbered(self._by_key.pop(key))
         if document is None:
             return None
         number = document.number
@@ -366,10 +384,10 @@ class DocTable:
 
     def rename(self, old: bytes, new: bytes) -> None:
         """Change the key of a document; its number stays the same."""
-        document = cast(Document, self._by_key.pop(old))
+        document = cast(Document, self._numbered(self._by_key.pop(old)))
         document.key = new
         self.changes += 1
-        self._by_key.set(new, document)
+        self._name(document)
 
 
 _EMPTY_PAGE: Final[list[Document | None]] = [None] * PAGE

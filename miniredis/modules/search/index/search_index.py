@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, Final
 
 from miniredis.datatypes.discarded import DISCARDED, LARGE
@@ -122,6 +123,13 @@ class SearchIndex:
                 self.shapes[number] = Shapes(field.coordinates == b"FLAT")
             elif field.vector is not None and number not in self.vectors:
                 self.vectors[number] = VectorField(field.vector, self.definition.on_json and field.has_several_places())
+
+    def roots(self) -> Iterator[object]:
+        """For defragmentation.  A walk of the index does not enter the parts that are referred to here."""
+        documents = self.documents
+        vocabularies = [terms.vocabulary for terms in [self.terms, *self.tags.values()]]
+        yield from [self, self._lexicon, *self.vectors.values(), *vocabularies]
+        yield from documents.roots()
 
     def memory(self) -> int:
         """The bytes for the definition and the present documents.

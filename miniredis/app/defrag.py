@@ -1,0 +1,238 @@
+"""Defragmentation: moves scattered data together, so that the memory between it can be returned to the system.
+
+Allocators return only whole pages or arenas, and after deletions in random order nearly each still has some data.  A
+*pass* walks through the data twice (defrag_walks.py): to find the sparse regions of memory, and to empty some of them.
+The first pass of a *run* moves data into the holes of the others, since new memory may be short.  The next ones may use
+a part of what was gained.  All this runs in slices between commands.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any, Final
+
+from miniredis.app.arenas import MIN_FALL_BYTES, empty_free_lists, release_arenas
+from miniredis.app.defrag_walks import Region, describe_classes, first_sources, later_sources, missed_sources, walk
+from miniredis.app.memory import MemoryReturn
+from miniredis.datatypes.discarded import DISCARDED
+from miniredis.dispatch.environment import DelayedCall
+from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.gates import GATE_LOADING, GATE_SNAPSHOT
+from miniredis.native import from_native, native_module
+from miniredis.operating_system.allocator import can_return_holes
+
+#: The interval between two checks.
+EVERY_NS: Final = 1_000_000_000
+SLICE_NS: Final = 1_000_000
+#: A run is followed by a rest of so many times the time of its slices.
+REST: Final = 20
+PASSES: Final = 4
+#: After the data, the server's own objects are given so many times so many seconds to leave the sources.
+SETTLING_ROUNDS: Final = 3
+SETTLING_S: Final = 0.12
+#: A run needs a thread and other lasting objects.  After deletions each would keep another arena, so they are created
+#: when the data first has this size.
+REHEARSAL_BYTES: Final = 32 << 20
+#: Copies do not start the garbage collector, since as many objects are freed; it would later examine all at once.
+COLLECTED_AT_ONCE: Final = 5000
+#: A region is as large as an arena of Python, unless there would be more than 2**12 regions.
+REGION_BITS: Final = 20
+COUNT_BITS: Final = 12
+#: A pass must promise so many bytes, and this fraction (1/20) of the data.
+WORTH_BYTES: Final = 1 << 20
+WORTH_SHARE: Final = 20
+
+#: A step may ask for some seconds before the next.
+Steps = Iterator[float | None]
+NewWalker = Callable[[dict[type, object], int], Any]
+
+
+def prepare_walkers() -> NewWalker | None:
+    """Prepare the process.  None without the module in C, or with other allocators."""
+    if not can_return_holes() or native_module("defrag") is None:
+        return None
+    from_native("defrag", "align_arenas", None)()
+    new_walker: NewWalker = from_native("defrag", "Walker", None)
+    return new_walker
+
+
+class Defragmentation:
+    """Decides when to defragment, and runs the slices.
+
+    Nothing moves during a snapshot: a forked child would keep the old pages, and a snapshot without a fork knows values
+    by their addresses.
+    """
+
+    def __init__(
+        self, new_walker: NewWalker, engine: Engine, memory: MemoryReturn, has_snapshot: Callable[[], bool]
+    ) -> None:
+        self._new_walker = new_walker
+        self._engine = engine
+        self._memory = memory
+        self._has_snapshot = has_snapshot
+        self._next: DelayedCall | None = None
+        self._check_ns = 0
+        self._classes: dict[type, object] = {}
+        self._rehearsal = self._rehearse()
+        #: The used memory at the last check, and its peak since the last complete run.
+        self._used_bytes = 0
+        self._peak_bytes = 0
+        #: The least wasted memory since the last complete run, which `activedefrag` does not try to gain again.
+        self._left_bytes = 0
+        #: Of the present run: its passes so far, the new memory that the next may use, and the time of its slices.
+        self._passes = 0
+        self._spare_bytes = 0
+        self._spent_ns = 0
+        #: The sources of the last pass; objects for their numbers would keep arenas.
+        self._former = array("Q")
+        self._is_cancelled = False
+
+    def check(self) -> None:
+        """Called in each round of upkeep."""
+        engine = self._engine
+        now_ns, used_bytes = engine.time.monotonic_ns(), engine.memory.used()
+        if used_bytes >= REHEARSAL_BYTES:
+            next(self._rehearsal, None)
+        self._peak_bytes = max(self._peak_bytes, used_bytes)
+        if self._next is not None or now_ns < self._check_ns:
+            return
+        self._check_ns = now_ns + EVERY_NS
+        is_steady = abs(used_bytes - self._used_bytes) <= used_bytes // 32
+        self._used_bytes = used_bytes
+        if not self._is_wanted():
+            if self._passes > 0:
+                self._note_complete()
+        elif is_steady and DISCARDED.pending == 0 and not self._must_yield():
+            self._is_cancelled = False
+            self._next = engine.time.call_later(0, partial(self._run_slice, self._pass()))
+
+    def stop(self) -> None:
+        if self._next is not None and self._next.active():
+            self._next.cancel()
+        self._next = None
+
+    def _rehearse(self) -> Iterator[None]:
+        self._memory.return_freed()
+        yield from describe_classes(self._classes)
+
+    def _wasted_bytes(self) -> int:
+        return self._engine.platform.rss_bytes() - self._engine.memory.at_start - self._used_bytes
+
+    def _is_wanted(self) -> bool:
+        config = self._engine.config
+        has_shrunk = self._peak_bytes - self._used_bytes >= max(MIN_FALL_BYTES, self._peak_bytes // 8)
+        if has_shrunk and config.flag("defrag-after-deletions"):
+            return self._wasted_bytes() > self._used_bytes // WORTH_SHARE
+        if not config.flag("activedefrag"):
+            return False
+        wasted_bytes = self._wasted_bytes()
+        self._left_bytes = max(min(self._left_bytes, wasted_bytes), 0)
+        share = self._used_bytes * config.int("active-defrag-threshold-lower") // 100
+        return wasted_bytes - self._left_bytes > max(config.int("active-defrag-ignore-bytes"), share)
+
+    def _must_yield(self) -> bool:
+        """Growing data needs the holes that a pass has plugged, and flushed data must not be kept by its walk."""
+        engine = self._engine
+        has_changed = abs(engine.memory.used() - self._used_bytes) > max(self._used_bytes // 8, WORTH_BYTES)
+        is_on = engine.config.flag("defrag-after-deletions") or engine.config.flag("activedefrag")
+        is_gated = engine.admission.gates & (GATE_LOADING | GATE_SNAPSHOT) != 0
+        return has_changed or is_gated or not is_on or self._has_snapshot()
+
+    def _run_slice(self, steps: Steps) -> None:
+        engine = self._engine
+        begun_ns = engine.time.monotonic_ns()
+        try:
+            wait_s = self._take_steps(steps, begun_ns + SLICE_NS)
+        except Exception as defect:
+            engine.log.defect("defragmentation failed", defect)
+            wait_s = None
+            self._note_complete()
+        spent_ns = engine.time.monotonic_ns() - begun_ns
+        self._spent_ns += spent_ns
+        engine.stats.counters.defrag_ns += spent_ns
+        engine.stats.note_latency(b"active-defrag-cycle", spent_ns)
+        if wait_s is not None:
+            percent = engine.platform.defrag_percent = engine.config.int("active-defrag-cycle-max")
+            wait_s += max(spent_ns, SLICE_NS) * (100 - percent) / percent / 1e9
+            self._next = engine.time.call_later(wait_s, partial(self._run_slice, steps))
+            return
+        self._next = engine.time.call_later(SETTLING_S, self._end_pass)
+
+    def _end_pass(self) -> None:
+        """The objects of the pass itself are gone by now."""
+        empty_free_lists()
+        self._next, self._engine.platform.defrag_percent = None, 0
+        self._check_ns = self._engine.time.monotonic_ns() + EVERY_NS
+        if self._passes == 0:
+            self._check_ns += REST * self._spent_ns
+            self._spent_ns = 0
+        self._memory.return_freed()
+
+    def _take_steps(self, steps: Steps, end_ns: int) -> float | None:
+        """Returns the seconds to wait beside the usual pause, or None at the end of the pass."""
+        self._is_cancelled = self._is_cancelled or self._must_yield()
+        if self._memory.is_returning():
+            return 0.0
+        for wait_s in steps:
+            if wait_s or self._engine.time.monotonic_ns() >= end_ns:
+                return wait_s or 0.0
+        return None
+
+    def _pass(self) -> Steps:
+        yield from describe_classes(self._classes)
+        bits = max(REGION_BITS, self._peak_bytes.bit_length() - COUNT_BITS)
+        walker = self._new_walker(self._classes, bits)
+        yield from self._walk(walker)
+        sources, holes_bytes = self._choose([Region(*row) for row in walker.regions()], 1 << bits)
+        self._former[:] = array("Q", [each.number for each in sources])
+        is_worth_it = holes_bytes >= max(WORTH_BYTES, self._used_bytes // WORTH_SHARE)
+        if is_worth_it and not self._is_cancelled:
+            for each in sources:
+                walker.add_source(each.number)
+            yield from self._empty_sources(walker)
+        self._passes += 1
+        self._spare_bytes = max(self._spare_bytes, holes_bytes)
+        if self._is_cancelled:
+            self._passes = self._spare_bytes = 0
+        elif not is_worth_it or self._passes == PASSES:
+            self._note_complete()
+
+    def _choose(self, regions: list[Region], region_bytes: int) -> tuple[list[Region], int]:
+        if self._passes == 0:
+            return first_sources(regions, region_bytes)
+        missed = missed_sources(regions, region_bytes, set(self._former))
+        if missed[0] and self._passes < PASSES - 1:
+            return missed
+        return later_sources(regions, region_bytes, self._spare_bytes, self._wasted_bytes())
+
+    def _walk(self, walker: Any) -> Steps:
+        for _ in walk(walker, self._engine.keyspace):
+            yield None
+            if self._is_cancelled:
+                break
+        walker.begin(())
+
+    def _empty_sources(self, walker: Any) -> Steps:
+        """Between the steps, the objects that commands create are kept out of the sources too."""
+        empty_free_lists()
+        collected = 0
+        for _ in self._walk(walker):
+            walker.direct()
+            if walker.moved() > collected + COLLECTED_AT_ONCE:
+                collected = walker.moved()
+                self._engine.platform.collect_new_objects()
+            yield None
+        self._engine.stats.counters.defrag_hits += walker.moved()
+        for _ in range(0 if self._is_cancelled else SETTLING_ROUNDS):
+            walker.direct()
+            release_arenas(self._engine.commands, self._engine.stats)
+            yield SETTLING_S
+        while walker.unplug():
+            walker.direct()
+            yield None
+
+    def _note_complete(self) -> None:
+        self._passes = self._spare_bytes = 0
+        self._peak_bytes, self._left_bytes = self._used_bytes, self._wasted_bytes()
