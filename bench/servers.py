@@ -124,6 +124,10 @@ class Server:
             raise SystemExit(f"{self.name} has ended")
         return time.clock_gettime(clock.value)
 
+    def is_running(self) -> bool:
+        """Whether its main thread has a processor, or waits for one."""
+        return Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(") ")[2].startswith("R")
+
     def resident_bytes(self) -> int:
         pages = int(Path(f"/proc/{self.process.pid}/statm").read_text().split()[1])
         return pages * os.sysconf("SC_PAGE_SIZE")

@@ -13,6 +13,7 @@ The reference is the cheaper of Redis 8 and Valkey, or the module of Redis that 
 from __future__ import annotations
 
 import argparse
+import os
 import re
 import statistics
 import subprocess
@@ -72,6 +73,8 @@ class CpuMeter:
         self._last = 0.0
 
     def since_last(self) -> float:
+        while self.server.is_running():  # Linux adds the time of a running process only at its next tick
+            os.sched_yield()
         before, self._last = self._last, self.server.cpu_seconds()
         return (self._last - before) * 1e9
 
