@@ -54,6 +54,7 @@ INTERPRETED = """
     formats.codecs.bitmap_loader formats.manifest formats.module_aux formats.compact.ziplist formats.compact.zipmap
     modules.bloom.first_release modules.search.base.display_values modules.search.execution.score_explanation
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
+    modules.search.index.defrag_roots
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 #: All functions of these modules are hot: they need a replica, a cluster or a restart, which the profile lacks.
 ALL_HOT = """

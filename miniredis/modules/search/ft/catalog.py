@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Callable, Iterator
 from typing import Final
 
 from miniredis.dispatch.acl.acl_users import KeyPattern
@@ -12,11 +11,11 @@ from miniredis.modules.search.analysis.chinese import CHINESE, shared_segmenter
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.object_sizes import DICTIONARY_BYTES
 from miniredis.modules.search.base.schema import AnalysisSettings, Definition
-from miniredis.modules.search.ft.defrag_roots import index_roots
 from miniredis.modules.search.ft.indexer import Entry, Indexer
 from miniredis.modules.search.ft.key_listener import IndexedKeys, KeyListener
 from miniredis.modules.search.ft.result_cursors import ResultCursors
 from miniredis.modules.search.ft.sources import Source, source_to_return
+from miniredis.modules.search.index.defrag_roots import index_roots
 from miniredis.modules.search.index.libraries import missing_libraries
 from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -143,7 +142,11 @@ class Catalog(IndexedKeys):
     def _follow(self) -> None:
         self.engine.delivery.set_follower(self._listener, self.indexer.prefixes)
         self.memory.start_reporting()
-        self.engine.keyspace.memory.roots["search"] = partial(index_roots, self.entries, self.engine.keyspace)
+        self.engine.keyspace.memory.roots["search"] = self._roots
+
+    def _roots(self) -> Iterator[object]:
+        indexes = [entry.current_index for entry in self.entries.values()]
+        return index_roots(indexes, self.engine.keyspace.databases[0].table)
 
     def stop_following(self) -> None:
         """Stop listening to writes if there is neither an index nor a dictionary."""
