@@ -66,6 +66,7 @@ def test_the_words_that_requests_look_up_are_prefetched(
 def test_prefetching_changes_nothing(database: Database) -> None:
     for key in (b"set", b"hash", b"zset", b"small", b"list", b"missing"):
         before = database.table.get(key)
+        database.fetch([[b"COMMAND", key, b"member:1"], [b"COMMAND", key, b"x", b"y"], [b"COMMAND", key]])
         database.fetch([[b"COMMAND", key, b"member:1"], [b"COMMAND", key, b"x", b"y"], [b"PING"]])
         assert database.table.get(key) is before
 
