@@ -12,6 +12,7 @@ from __future__ import annotations
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.field_expiry import FieldExpiry
+from miniredis.datatypes.key_index import KeyIndex
 from miniredis.datatypes.table import Table
 
 
@@ -34,6 +35,10 @@ class Value:
     def is_document(self) -> bool:
         """Whether a search index can contain this value."""
         return False
+
+    def new_key_index(self) -> KeyIndex | None:
+        """An empty index for a database that has none, if queries find this value through one."""
+        return None
 
     def dependent_keys(self) -> list[bytes]:
         """Other keys that a write to this value changes too, such as the targets of a time series' rules."""

@@ -12,6 +12,7 @@ from typing import Final
 from mypy_extensions import i64
 
 from miniredis.datatypes.flat_forms import FlatForms
+from miniredis.datatypes.key_index import KeyIndex
 from miniredis.datatypes.records import ADDED, DUE, IS_DUE, REPLACED_OBJECT
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection, Value
@@ -25,7 +26,6 @@ from miniredis.keyspace.effects import (
     NOTIFY_TYPE_CHANGED,
     Effects,
 )
-from miniredis.keyspace.key_index import KeyIndex
 from miniredis.keyspace.slots import KeysBySlot
 from miniredis.keyspace.usage import KeyUsage
 from miniredis.keyspace.volatile_keys import VolatileKeys
@@ -71,7 +71,7 @@ class Database:
         self.access: KeyUsage | None = None
         #: Set in cluster mode only.
         self.slots: KeysBySlot | None = None
-        #: Set by the first query that needs it.
+        #: Set by the first value that needs it.
         self.key_index: KeyIndex | None = None
         #: Whether events for overwritten keys are wanted.
         self.notifies_overwriting = False
@@ -224,11 +224,16 @@ class Database:
         if outcome == IS_DUE:
             return outcome
         # Most values are bytes, and testing for that is faster than testing for a class with subclasses.
-        if not isinstance(value, bytes) and isinstance(value, Value) and value.has_expiries():
-            has_hidden = isinstance(value, Collection) and value.size() < value.stored_size()
-            self.volatile_keys.schedule(key, 0 if has_hidden else value.next_expiry_ms())
-        if self.key_index is not None:
-            self.key_index.stored(key, value)
+        if not isinstance(value, bytes) and isinstance(value, Value):
+            if value.has_expiries():
+                has_hidden = isinstance(value, Collection) and value.size() < value.stored_size()
+                self.volatile_keys.schedule(key, 0 if has_hidden else value.next_expiry_ms())
+            if self.key_index is None:
+                self.key_index = value.new_key_index()
+            if self.key_index is not None:
+                self.key_index.stored(key, value)
+        elif outcome == REPLACED_OBJECT and self.key_index is not None:
+            self.key_index.removed(key)
         if outcome == ADDED:
             self.note_keys()
             if access is not None and stamp is None:

@@ -137,8 +137,7 @@ def test_the_index_of_labels_counts_until_its_series_are_deleted() -> None:
     empty = server.engine.memory.counted()
     for number in range(50):
         run(client, "TS.CREATE k{n} LABELS 1~own {n}~{text} common a", number)
-    unindexed = server.engine.memory.counted()
-    run(client, "TS.QUERYINDEX common=a")
+    unindexed = empty + server.engine.keyspace.databases[0].table.contents_memory()
     assert server.engine.memory.counted() > unindexed + 50 * 2 * len(TEXT)
     for number in range(50):
         run(client, "TS.ALTER k{n} LABELS common b|DEL k{n}", number)

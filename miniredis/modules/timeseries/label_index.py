@@ -5,11 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import cast
 
+from miniredis.datatypes.key_index import KeyIndex
 from miniredis.datatypes.table import Table
-from miniredis.keyspace.database import Database
-from miniredis.keyspace.key_index import KeyIndex
-from miniredis.modules.timeseries.label_options import LabelFilter
-from miniredis.modules.timeseries.series import Series
+from miniredis.modules.timeseries.series_data import SeriesData
 
 
 def _pair(name: bytes, text: bytes) -> bytes:
@@ -26,7 +24,7 @@ def _split(pairs: bytes) -> Iterator[bytes]:
 
 
 class LabelIndex(KeyIndex):
-    """The first query creates it, so a database without such queries pays nothing for it.
+    """The first series with labels creates it, so a database without one pays nothing for it.
 
     It shares no object with the series, since defragmentation could not move that.
     """
@@ -43,7 +41,7 @@ class LabelIndex(KeyIndex):
 
     def stored(self, key: bytes, value: object) -> None:
         self.removed(key)
-        if not isinstance(value, Series) or not value.labels:
+        if not isinstance(value, SeriesData) or not value.labels:
             return
         pairs = [_pair(name, text) for name, text in value.labels.items()]
         self._pairs.set(key, b"".join(pairs))
@@ -78,13 +76,12 @@ class LabelIndex(KeyIndex):
             else:
                 self._keys.set(pair, known.keys()[0])
 
-    def candidates(self, filters: list[LabelFilter]) -> list[bytes]:
-        """All keys that pass the filters that require values, and maybe others; all keys without such a filter."""
+    def candidates(self, required: list[tuple[bytes, list[bytes]]]) -> list[bytes]:
+        """All keys that have, for each of these labels, one of its values, and maybe others."""
         choices: list[list[object]] = []
-        for each in filters:
-            if each.requires_values:
-                found = [self._keys.get(_pair(each.name, text)) for text in each.values if text is not None]
-                choices.append([part for part in found if part is not None])
+        for name, texts in required:
+            found = [self._keys.get(_pair(name, text)) for text in texts]
+            choices.append([part for part in found if part is not None])
         if not choices:
             return self._pairs.keys()
         if len(choices) > 1:
@@ -101,23 +98,3 @@ class LabelIndex(KeyIndex):
 
 def _count(parts: list[object]) -> int:
     return sum([part.size() if isinstance(part, Table) else 1 for part in parts])
-
-
-def _passes(series: Series, filters: list[LabelFilter]) -> bool:
-    return all((series.labels.get(each.name) in each.values) != each.differs for each in filters)
-
-
-def matching(db: Database, filters: list[LabelFilter]) -> list[tuple[bytes, Series]]:
-    """The series with labels that match the filters, sorted by key."""
-    index = db.key_index
-    if not isinstance(index, LabelIndex):
-        index = LabelIndex()
-        for key, value in db.table.items():
-            index.stored(key, value)
-        db.key_index = index
-    found: list[tuple[bytes, Series]] = []
-    for key in sorted(index.candidates(filters)):
-        value = db.table.get(key)
-        if isinstance(value, Series) and _passes(value, filters) and not db.is_expired(key):
-            found.append((key, value))
-    return found

@@ -6,8 +6,9 @@ from typing import Final
 
 from miniredis.commands.key_specs import READ
 from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.keyspace.database import Database
 from miniredis.modules.api import CommandGroup, Context
-from miniredis.modules.timeseries.label_index import matching
+from miniredis.modules.timeseries.label_index import LabelIndex
 from miniredis.modules.timeseries.label_options import LabelFilter, LabelOptions, filters_of
 from miniredis.modules.timeseries.range_replies import labels_reply, last_replies, range_reply, ranges_reply
 from miniredis.modules.timeseries.reading import RANGE_SYNTAX
@@ -21,6 +22,26 @@ label_queries = CommandGroup("module")
 NOT_READABLE: Final = (
     b"NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter"
 )
+
+
+def _passes(series: Series, filters: list[LabelFilter]) -> bool:
+    return all((series.labels.get(each.name) in each.values) != each.differs for each in filters)
+
+
+def matching(db: Database, filters: list[LabelFilter]) -> list[tuple[bytes, Series]]:
+    """The series with labels that match the filters, sorted by key."""
+    index = db.key_index
+    if not isinstance(index, LabelIndex):
+        return []
+    required = [
+        (each.name, [text for text in each.values if text is not None]) for each in filters if each.requires_values
+    ]
+    found: list[tuple[bytes, Series]] = []
+    for key in sorted(index.candidates(required)):
+        value = db.table.get(key)
+        if isinstance(value, Series) and _passes(value, filters) and not db.is_expired(key):
+            found.append((key, value))
+    return found
 
 
 def _readable(ctx: Context, argv: list[bytes], filters: list[LabelFilter]) -> list[tuple[bytes, Series]]:

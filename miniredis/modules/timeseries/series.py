@@ -12,9 +12,11 @@ from typing import ClassVar, Final
 
 from mypy_extensions import mypyc_attr
 
+from miniredis.datatypes.key_index import KeyIndex
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries import saving
 from miniredis.modules.timeseries.aggregates import aggregate_bucket, aggregate_bucket_in_python
+from miniredis.modules.timeseries.label_index import LabelIndex
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.series_data import SeriesData
 from miniredis.resp.errors import ReplyError, error
@@ -47,6 +49,9 @@ class Series(SeriesData):
     ENCODING: ClassVar[int] = saving.LATEST
     OLDEST_ENCODING: ClassVar[int] = saving.OLDEST
     OTHER_ENCODINGS: ClassVar[tuple[int, ...]] = (saving.RELEASED,)
+
+    def new_key_index(self) -> KeyIndex | None:
+        return LabelIndex() if self.labels else None
 
     # -- samples
 

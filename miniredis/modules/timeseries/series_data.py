@@ -27,7 +27,7 @@ class SeriesData(ModuleValue):
     def __init__(self) -> None:
         #: Also has samples that are older than the retention, until they are trimmed.
         self.blocks = SampleBlocks()
-        #: Replaced but never changed once the series is stored, because the label index refers to it.
+        #: Replaced but never changed once the series is stored, because `label_bytes` measures each dict once.
         self.labels: dict[bytes, bytes] = {}
         self.retention_ms = 0
         self.chunk_bytes = DEFAULT_CHUNK

@@ -232,7 +232,6 @@ def test_the_process_shrinks_after_a_part_of_little_data_was_deleted(start: Star
 def test_small_objects_are_moved_together_after_deletions(start: Start) -> None:
     server = start("--enable-debug-command", "yes", "--active-defrag-cycle-max", "90")
     client = server.connect()
-    client(b"TS.QUERYINDEX", b"site=8")
     client(b"EVAL", b"for n = 0, 59999 do redis.call('TS.ADD', n, 1, n, 'LABELS', 'site', n) end", b"0")
     full = resident_bytes(server)
     client(b"EVAL", b"for n = 0, 59999 do if n % 8 > 0 then redis.call('DEL', n) end end", b"0")
