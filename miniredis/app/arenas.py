@@ -72,10 +72,10 @@ class ArenaRelease:
         self._peak_bytes = 0
         self._repeats = 0
 
-    def check(self) -> None:
-        """Called in each round of upkeep."""
+    def check(self, peak_bytes: int = 0) -> None:
+        """Called in each round of upkeep, with the peak since the last one."""
         now_ns, used_bytes = self._monotonic_ns(), self._used_bytes()
-        self._peak_bytes = max(self._peak_bytes, used_bytes)
+        self._peak_bytes = max(self._peak_bytes, used_bytes, peak_bytes)
         if now_ns < self._next_ns or DISCARDED.pending > 0:
             return
         self._next_ns = now_ns + EVERY_NS

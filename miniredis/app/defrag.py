@@ -95,7 +95,7 @@ class Defragmentation:
         now_ns, used_bytes = engine.time.monotonic_ns(), engine.memory.used()
         if used_bytes >= REHEARSAL_BYTES:
             next(self._rehearsal, None)
-        self._peak_bytes = max(self._peak_bytes, used_bytes)
+        self._peak_bytes = max(self._peak_bytes, used_bytes, engine.memory.last_round_peak)
         if self._next is not None or now_ns < self._check_ns:
             return
         self._check_ns = now_ns + EVERY_NS

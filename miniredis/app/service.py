@@ -98,6 +98,7 @@ class MiniRedisService(Service):
         )
         self.engine.platform = describe_platform()
         self.upkeep = Upkeep(self.engine, self.engine.own_session(ClientConnection()))
+        self.engine.timer.sample_with(self.engine.memory.used)
         figures = ProcessFigures()
         self.persistence = PersistenceService(self.engine, reactor, disk or TimedDisk(figures.syncs))
         self._memory = MemoryReturn(
@@ -216,7 +217,8 @@ class MiniRedisService(Service):
             self._memory.return_freed()
 
         engine.platform.give_back_memory = purge
-        self.upkeep.rounds.append(ArenaRelease(engine.memory.used, engine.time.monotonic_ns, release).check)
+        arenas = ArenaRelease(engine.memory.used, engine.time.monotonic_ns, release)
+        self.upkeep.rounds.append(lambda: arenas.check(engine.memory.last_round_peak))
         if (new_walker := prepare_walkers()) is not None:
             defrag = Defragmentation(new_walker, engine, self._memory, self._has_snapshot)
             self.upkeep.rounds.append(defrag.check)

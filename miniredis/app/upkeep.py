@@ -70,8 +70,8 @@ class Upkeep:
         return self.engine.time.monotonic_ns() < self._deadline_ns
 
     def note_memory(self) -> None:
-        """Update the peak memory that INFO shows, even if no client asks for it while it lasts."""
-        self.engine.memory.used()
+        """Update the peaks of the used memory, even if no client asks for it while they last."""
+        self.engine.memory.end_round()
 
     def note_use_of_keys(self) -> None:
         """Note whether any key was used since the last round, for the first OBJECT IDLETIME."""

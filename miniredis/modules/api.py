@@ -255,6 +255,7 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     own = session.last_command
     may_block, wants_objects = ctx.may_block, ctx.wants_objects
     ctx.may_block, ctx.wants_objects = False, True
+    may_sample, engine.timer.may_sample = engine.timer.may_sample, False
     replies: list[object] = []
     engine.delivery.begin_block()
     try:
@@ -263,6 +264,7 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
         for argv in commands:
             replies.append(_call_command(engine, session, argv))
     finally:
+        engine.timer.may_sample = may_sample
         engine.delivery.end_block()
         ctx.may_block, ctx.wants_objects = may_block, wants_objects
         session.last_command = own

@@ -36,6 +36,16 @@ def test_a_fall_by_a_seventh_from_a_short_peak_is_noticed() -> None:
     assert len(calls) == 1
 
 
+def test_a_fall_from_a_peak_between_two_checks_is_noticed() -> None:
+    DISCARDED.free(1 << 60)
+    now_ns = 0
+    calls: list[None] = []
+    release = ArenaRelease(lambda: 1 << 20, lambda: now_ns, lambda: calls.append(None))
+    now_ns = EVERY_NS
+    release.check(peak_bytes=70 << 20)
+    assert len(calls) == 1
+
+
 def test_the_slow_log_and_latencies_are_copied_unchanged(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(gc, "unfreeze", lambda: None)  # the tests keep their own old objects frozen
     server = MemoryServer()

@@ -130,6 +130,15 @@ def test_nothing_runs_after_a_small_fall_without_waste_or_if_it_is_off(process, 
     assert process.walkers == 0
 
 
+def test_a_run_follows_a_peak_between_two_rounds(process):
+    process.used = process.resident = 60 * MB
+    process.engine.memory.used()
+    process.used = 20 * MB
+    process.engine.memory.end_round()
+    process.run(3)
+    assert process.walkers > 0
+
+
 def test_a_run_waits_for_the_end_of_the_deletions(process):
     for _ in range(7):
         process.used -= 2 * MB

@@ -10,6 +10,7 @@ import pytest
 
 from miniredis.config.config import Config
 from miniredis.datatypes.value import Value
+from miniredis.modules.api import call_commands
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 COUNT = 150
@@ -170,6 +171,29 @@ def test_only_values_that_were_used_are_measured_again() -> None:
     server.engine.keyspace.databases[1].lookup(b"1")
     server.engine.memory.used()
     assert Measured.times - before == 1
+
+
+@pytest.mark.parametrize(("seconds", "is_seen"), [(0.001, False), (0.02, True)])
+def test_a_peak_between_two_rounds_is_sampled_if_it_lasts(seconds: float, is_seen: bool) -> None:
+    server, client = limited(b"0")
+    memory = server.engine.memory
+    server.engine.timer.sample_with(memory.used)
+    client.call(b"SET", b"k", b"x" * 1_000_000)
+    server.advance(seconds)
+    client.call(b"DEL", b"k")
+    memory.end_round()
+    assert (memory.last_round_peak > 1_000_000) == is_seen
+    memory.end_round()
+    assert memory.last_round_peak == memory.counted()
+
+
+def test_no_sample_is_taken_within_the_command_of_a_module() -> None:
+    server, client = limited(b"0")
+    samples: list[None] = []
+    server.engine.timer.sample_with(lambda: samples.append(None))
+    assert call_commands(client.session.context, [[b"INCR", b"k"]]) == [1] and not samples
+    client.call(b"PING")
+    assert len(samples) == 1
 
 
 def test_large_values_among_many_keys_count_at_once() -> None:

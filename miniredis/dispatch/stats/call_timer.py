@@ -26,6 +26,8 @@ from miniredis.resp.errors import ReplyError
 LONG_NS: Final = 50_000
 #: Longer than any command takes, so none is logged as slow.
 NEVER_NS: Final = 1 << 62
+#: The least time between two calls of the sampler.
+SAMPLE_NS: Final = 10_000_000
 
 #: Gets a command that has run, its time in nanoseconds and its reply.
 TimeListener = Callable[[Session, Command, list[bytes], int, object], None]
@@ -50,6 +52,10 @@ class CallTimer:
         self._is_interrupted = True
         #: Set by the running command if it blocks its client.
         self.blocked: Waiter | None = None
+        self._sampler: Callable[[], object] | None = None
+        self._next_sample_ns: i64 = NEVER_NS
+        #: False within a module's command: measuring the memory would close values that it may still change.
+        self.may_sample = True
 
     def refresh_threshold(self) -> None:
         """Call this when the threshold of the slow log or of the latency monitor has changed."""
@@ -70,6 +76,17 @@ class CallTimer:
         self.on_timed.remove(listener)
         self.refresh_threshold()
 
+    def sample_with(self, sampler: Callable[[], object]) -> None:
+        """Call `sampler` before a command now and then, also in scripts and transactions, where no timer fires."""
+        self._sampler = sampler
+        self._next_sample_ns = self._monotonic_ns()
+
+    def _sample(self) -> None:
+        assert self._sampler is not None
+        self._sampler()
+        self.mark_ns = self._monotonic_ns()
+        self._next_sample_ns = self.mark_ns + SAMPLE_NS
+
     def begin(self, session: Session) -> None:
         """Begin the turn of a client, which `end` ends."""
         self.mark_ns = self._monotonic_ns()
@@ -88,6 +105,8 @@ class CallTimer:
         if self._is_interrupted or session is not self._pipeline:
             self._is_interrupted = False
             self.mark_ns = self._monotonic_ns()
+        if self.mark_ns >= self._next_sample_ns and self.may_sample:
+            self._sample()
         return self.mark_ns
 
     def stop(self, session: Session, command: Command, argv: list[bytes], started_ns: i64, reply: object) -> None:

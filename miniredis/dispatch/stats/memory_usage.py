@@ -24,6 +24,9 @@ class MemoryUsage:
         self.samples = Samples()
         #: Memory of the process after the start, in bytes.
         self.at_start: int = 0
+        #: The most that `used` returned between the last two rounds of upkeep, and since then.
+        self.last_round_peak: int = 0
+        self._round_peak: int = 0
 
     def counted(self) -> int:
         """The bytes that maxmemory limits: keys, values, clients, and what scripts, indexes and modules report."""
@@ -32,7 +35,17 @@ class MemoryUsage:
     def used(self) -> int:
         """As `counted`, and note the peak."""
         used = self.counted()
+        self._round_peak = max(self._round_peak, used)
         if used > self._stats.counters.peak_memory:
             self._stats.counters.peak_memory = used
             self._stats.counters.peak_memory_ms = self._keyspace.clock.now_ms
         return used
+
+    def end_round(self) -> None:
+        """Called in each round of upkeep."""
+        self.used()
+        self.last_round_peak, self._round_peak = self._round_peak, 0
+
+    def renew(self) -> None:
+        """Forget the peaks, for a server that restarts without data."""
+        self.last_round_peak = self._round_peak = 0

@@ -119,6 +119,7 @@ def take_spare(seed: int, variant: Variant) -> MemoryServer | None:
     keyspace.effects.dirty = 0
     engine.stats.command_log.renew()
     engine.clients.renew()
+    engine.memory.renew()
     engine.stats.renew(engine.time.wall_ms())
     server.clock.start_anew()
     engine.begin_turn()

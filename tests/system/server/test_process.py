@@ -241,6 +241,18 @@ def test_small_objects_are_moved_together_after_deletions(start: Start) -> None:
     assert client(b"TS.GET", b"8").endswith(b"8\r\n") and client(b"TS.QUERYINDEX", b"site=8") == b"*1\r\n$1\r\n8\r\n"
 
 
+def test_the_process_shrinks_after_a_peak_within_one_script(start: Start) -> None:
+    server = start("--defrag-after-deletions", "no")
+    client = server.connect()
+    empty = resident_bytes(server)
+    fill = b"for n = 1, 40000 do redis.call('SET', n, ARGV[1]) end "
+    delete = b"for n = 1, 39000 do redis.call('DEL', n) end"
+    assert client(b"EVAL", fill + delete, b"0", b"x" * 1000) == b"$-1\r\n"
+    until(lambda: resident_bytes(server) < empty + 20_000_000, "the memory of the deleted keys is returned")
+    peak = re.search(rb"used_memory_peak:(\d+)", client(b"INFO", b"memory"))
+    assert peak is not None and int(peak[1]) > 20_000_000
+
+
 def test_it_daemonizes(tmp_path: Path) -> None:
     port, pidfile = free_port(), tmp_path / "server.pid"
     words = [
