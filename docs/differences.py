@@ -40,7 +40,7 @@ GENERAL = (
     " (``SRANDMEMBER key -1048577``) is refused; Redis builds the whole reply in memory.",
     "The memory of large values is freed in steps, whichever command removed them.",
     "``used_memory`` is what the server counts for data, indexes, scripts and clients, without the program itself and"
-    " the buffers of replication.  ``used_memory_peak`` is sampled, and can miss a peak of less than 10 ms.",
+    " the buffers of replication.  ``used_memory_peak`` is sampled between commands, and can miss a short peak.",
     "Log lines have Redis's form, but not always its words.",
 )
 
