@@ -163,6 +163,7 @@ def test_a_released_synchronous_group_serves_its_data_again(stored: Path, start:
     for old, new in ports.items():
         state = group / old / f"sync-{old}.state"
         text = re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda found: ports[found[0]], state.read_text())
+        text = re.sub(r"(?m)^(written \S+) .*", r"\1 another-boot-id", text)  # also on the machine that wrote it
         state.with_name(f"sync-{new}.state").write_text(text)
         state.unlink()
     words = ["--min-sync-replicas", "1", "--appendonly", "yes", "--repl-diskless-sync-delay", "0"]

@@ -1,7 +1,7 @@
 """Write files/ with a released miniredis: `PYTHONPATH=tests python -m released.write_files SOURCE PYTHON`.
 
-SOURCE is a checkout of the release, and PYTHON an interpreter that has it installed.  Each release adds a folder to
-files/ and does not change the older ones.
+SOURCE is a checkout of the release, and PYTHON an interpreter that has it installed, with the extras xlsx and parquet.
+Each release adds a folder to files/ and does not change the older ones.
 """
 
 from __future__ import annotations
@@ -14,22 +14,22 @@ import signal
 import subprocess
 import sys
 import tempfile
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from pathlib import Path
 from subprocess import PIPE
 
 import reference_servers
-from released import content, extensions, queries
+from released import content, extensions, folders, queries
 
 from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
 from system.nodes import free_node_port, until
 
 HERE = Path(__file__).resolve().parent
-#: Keeps a folder open until its standard input ends.
+#: Keeps a folder open until its standard input ends.  Further arguments are keywords, as NAME=VALUE.
 OPENER = """
 import miniredis, sys
-with miniredis.open(sys.argv[1]) as db:
+with miniredis.open(sys.argv[1], **dict(word.split("=") for word in sys.argv[2:])) as db:
     print(db.url, flush=True)
     sys.stdin.read()
 """
@@ -121,8 +121,33 @@ class Writer:
                         os.kill(server, signal.SIGKILL)
                         opener.kill()
                     connection.close()
-                skipped = shutil.ignore_patterns("*.sock", "*.log")
+                # The .gitignore would hide its folder from Git, and sockets.txt names a temporary folder.
+                skipped = shutil.ignore_patterns("*.sock", "*.log", ".gitignore", "sockets.txt")
                 shutil.copytree(Path(folder, name), self.target / f"open-{name}", ignore=skipped)
+
+    def write_folder_with_history(self, name: str) -> None:
+        """The key `state` is "first", then "second" until a FLUSHALL; after the other data and a rewrite, "third"."""
+        keywords = [f"aof_history_seconds={folders.HISTORY_SECONDS}", "databases=20", "rdbcompression=no"]
+        command = [self.python, "-I", "-c", OPENER, name, *keywords]
+        with tempfile.TemporaryDirectory() as parent:
+            with (
+                subprocess.Popen(command, cwd=parent, stdin=PIPE, stdout=PIPE, text=True) as opener,
+                closing(SocketConnection(opener.stdout.readline().strip().removeprefix("unix://"))) as connection,
+            ):
+                call = content.caller(connection)
+                times = {state: set_state(call, state) for state in ("first", "second")}
+                call("FLUSHALL")
+                folders.WRITERS[name](call)
+                rewrite_log(call)
+                times["third"] = set_state(call, "third")
+                call("SET", "state", "last")
+                self.write_json(f"open-{name}.json", {"times": times, "answers": folders.READERS[name](call)})
+            Path(parent, name, "miniredis.log").unlink()
+            shutil.make_archive(str(self.target / f"open-{name}"), "zip", Path(parent, name))
+
+    def write_transfers(self) -> None:
+        results = subprocess.check_output([self.python, "-I", HERE / "transfers.py"])
+        (self.target / "transfers.json").write_bytes(results)
 
     def write_group(self) -> None:
         """Three members that were shut down; each folder is named after its port, as the state files name ports."""
@@ -179,6 +204,14 @@ class Writer:
         path.write_text(path.read_text().replace(str(sentinel.folder), "."))
 
 
+def set_state(call: content.Call, state: str) -> int:
+    """Set the key `state`, and return a Unix time at which it had this value."""
+    call("SET", "state", state)
+    time_s = int(call("TIME")[0]) + 1
+    until(lambda: int(call("TIME")[0]) > time_s, "that second has passed")
+    return time_s
+
+
 def rewrite_log(call: content.Call) -> None:
     call("BGREWRITEAOF")
     done = (b"aof_rewrite_in_progress:0", b"aof_rewrite_scheduled:0", b"aof_last_bgrewrite_status:ok")
@@ -196,6 +229,9 @@ def main() -> None:
         writer.write_log_without_preamble()
         writer.write_extensions()
         writer.write_open_folders()
+        for name in folders.WRITERS:
+            writer.write_folder_with_history(name)
+        writer.write_transfers()
         writer.write_group()
         writer.write_lone_node()
         writer.write_mixed_cluster()
