@@ -138,18 +138,17 @@ class MiniRedisService(Service):
         #: Whether to tune the garbage collector: only if the process belongs to this server alone.
         self.tunes_collector = True
         self._is_listening = False
-        self._busy = BusyTurns(self.engine, reactor)
-        self.engine.process.while_busy = self._busy.run
         self._sessions = SessionFactory(self.engine, partial(reactor.callLater, 0), partial(refusal, self.engine))
-        self._busy.factories.append(self._sessions)
+        self._busy = BusyTurns(self._sessions, reactor)
+        self.engine.process.while_busy = self._busy.run
         self.tls = TlsService(self.engine, reactor, self._sessions, self._busy)
         self.upkeep.rounds.append(self.tls.tick)
         self.replication.network.wrap = self.tls.wrap_link
         migration_links.wrap = self.tls.wrap_bus_link
         if self.sentinel is not None:
             self.sentinel.wrap = self.tls.wrap_link
-        self._ports = ClientPorts(config, self._sessions, self.tls, self._busy, self.log, lambda: bool(self.running))
-        self._further = FurtherPorts(reactor, self._sessions, self._busy, self.engine.process.give_up)
+        self._ports = ClientPorts(config, self._sessions, self.tls, self.log, lambda: bool(self.running))
+        self._further = FurtherPorts(reactor, self._sessions, self.engine.process.give_up)
         self._stopping: list[StopStep] = []
         #: Sockets that systemd opened for this process.
         self.inherited = Inherited()
@@ -372,7 +371,6 @@ class MiniRedisService(Service):
             ("closing the TLS ports", self.tls.stop),
             ("closing the further endpoints", self._further.stop),
             ("closing the client ports", self._ports.close),
-            ("forgetting the ports", self._busy.ports.clear),
         ]
 
     def _stop_loop(self) -> None:

@@ -12,11 +12,8 @@ from functools import partial
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import Any
 
-from twisted.protocols.policies import ProtocolWrapper
-
 from miniredis import operating_system
-from miniredis.dispatch.executor import Engine
-from miniredis.server.protocol import SessionFactory
+from miniredis.server.protocol import SessionFactory, session_factory, session_protocol
 
 
 class SoonCall:
@@ -39,13 +36,12 @@ class SoonCall:
 
 
 class BusyTurns:
-    """Implements `ProcessHooks.while_busy`.  `ports` are the listening ports that accept clients in busy turns, too."""
+    """Implements `ProcessHooks.while_busy` for the ports and the clients of a factory."""
 
-    def __init__(self, engine: Engine, reactor: Any) -> None:
-        self.engine = engine
+    def __init__(self, factory: SessionFactory, reactor: Any) -> None:
+        self.factory = factory
+        self.engine = factory.engine
         self.reactor = reactor
-        self.factories: list[SessionFactory] = []
-        self.ports: list[Any] = []
         #: Transports that have reported their end: the reactor will notice that again and close them.
         self._ended: set[Any] = set()
         self._is_running = False
@@ -80,47 +76,28 @@ class BusyTurns:
             self._is_running = False
 
     def _run(self) -> None:
-        for factory in self.factories:
-            if factory.hub is not None:
-                factory.hub.hub.run_busy_turn()
-        if self.ports or self._soon or any(factory.protocols for factory in self.factories):
-            for factory in self.factories:
-                factory.is_busy = True
-            try:
-                self._serve(self._readable(), EVENT_READ)
-                for factory in self.factories:
-                    factory.run_scheduled()
-                self._run_soon()
-                self._serve(self._writable(), EVENT_WRITE)
-            finally:
-                for factory in self.factories:
-                    factory.is_busy = False
+        reader = self.factory.hub
+        if reader is not None:
+            reader.hub.run_busy_turn(reader.hub.serve_events)
+        self.factory.turns.run_busy_turn(self._read)
+        self._serve(self.reactor.getWriters(), EVENT_WRITE)
 
-    def _transports(self) -> dict[Any, bool]:
-        """The transports of our protocols -> whether the client's command is running, so that it must wait."""
-        found: dict[Any, bool] = {}
-        for factory in self.factories:
-            for protocol in factory.protocols:
-                transport: Any = protocol.transport
-                while isinstance(transport, ProtocolWrapper):  # TLS
-                    transport = transport.transport
-                found[transport] = protocol.port.is_running
-        return found
+    def _read(self) -> None:
+        self._serve(self.reactor.getReaders(), EVENT_READ)
+        self._run_soon()
 
-    def _readable(self) -> list[Any]:
-        watched = set(self.reactor.getReaders())
-        ours = [transport for transport, is_running in self._transports().items() if not is_running]
-        return [each for each in (*self.ports, *ours) if each in watched]
-
-    def _writable(self) -> list[Any]:
-        watched = set(self.reactor.getWriters())
-        return [transport for transport in self._transports() if transport in watched]
+    def _may_serve(self, descriptor: Any, interest: int) -> bool:
+        """Whether this is one of the factory's ports or transports, and not the input of the running client."""
+        protocol = session_protocol(getattr(descriptor, "protocol", None))
+        if protocol is None:
+            return session_factory(getattr(descriptor, "factory", None)) is self.factory
+        is_running = protocol.connection is not None and protocol.connection.is_running
+        return protocol.factory is self.factory and not (is_running and interest == EVENT_READ)
 
     def _serve(self, candidates: list[Any], interest: int) -> None:
         by_fd = {}
         for each in candidates:
-            fd = each.fileno()
-            if fd >= 0 and each not in self._ended:
+            if self._may_serve(each, interest) and each not in self._ended and (fd := each.fileno()) >= 0:
                 by_fd[fd] = each
         if not by_fd:
             return

@@ -6,6 +6,7 @@ reactors, Twisted's own TCP endpoint is used instead.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from twisted.internet.defer import Deferred, fail, succeed
@@ -19,6 +20,7 @@ from miniredis import operating_system
 from miniredis.server.hub import HubReader, as_reactor, hub_of
 from miniredis.server.interfaces import IDirectSessions
 from miniredis.server.listener import SessionPort
+from miniredis.server.protocol import SessionFactory, session_factory
 
 DEFAULT_BACKLOG = 511
 
@@ -46,6 +48,14 @@ def close_port(port: Any) -> None:
         port.stopListening()
 
 
+class _ForeignSessions(SessionFactory):
+    """Builds the protocols for another provider of IDirectSessions, which need not have any."""
+
+    def __init__(self, provider: Any) -> None:
+        super().__init__(provider.engine, partial(provider.hub.reactor.callLater, 0), provider.admit)
+        vars(self).update(keepalive_s=provider.keepalive_s, doStart=provider.doStart, doStop=provider.doStop)
+
+
 @implementer(IStreamServerEndpoint)
 class HubEndpoint:
     """A TCP endpoint for one address; an empty `interface` means all IPv4 addresses."""
@@ -62,12 +72,13 @@ class HubEndpoint:
             listening: Deferred[IListeningPort] = plain.listen(protocolFactory)
             return listening
         port: Any
-        if IDirectSessions.providedBy(protocolFactory):
-            sessions: Any = protocolFactory
+        sessions = session_factory(protocolFactory)
+        if IDirectSessions.providedBy(sessions):
             if sessions.hub is None:
                 sessions.hub = HubReader(sessions.engine, self._reactor)
                 sessions.hub.start()
-            port = SessionPort(sessions.hub, sessions, self._port, self._interface, self._backlog)
+            factory = protocolFactory if isinstance(sessions, SessionFactory) else _ForeignSessions(sessions)
+            port = SessionPort(sessions.hub, factory, self._port, self._interface, self._backlog)
         else:
             descriptors = as_reactor(hub_of(self._reactor).descriptors)
             port = Port(self._port, protocolFactory, self._backlog, self._interface, descriptors)

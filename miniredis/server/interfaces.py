@@ -6,10 +6,9 @@ from zope.interface import Attribute, Interface
 
 
 class IDirectSessions(Interface):
-    """A factory whose connections the hub runs itself, without a protocol and a transport object for each.
+    """A factory of an engine's clients.  They get the hub's compiled transport, also through a `WrappingFactory`.
 
-    The endpoint checks for this interface when it starts to listen.  Other factories get protocols and transports as
-    usual.
+    The endpoint checks for this interface when it starts to listen.  Other factories get Twisted's transports.
     """
 
     engine = Attribute("The `Engine` whose sessions the connections become.")

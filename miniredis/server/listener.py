@@ -1,14 +1,16 @@
-"""The listening sockets of an engine: their connections become sessions in the hub without a Twisted transport."""
+"""The listening sockets of an engine: each connection gets the factory's protocol and the hub's transport."""
 
 from __future__ import annotations
 
 import errno
 import os
 import socket
+import sys
 from contextlib import suppress
+from functools import lru_cache
 from typing import Any
 
-from twisted.internet.address import IPv4Address, IPv6Address
+from twisted.internet.address import IPv4Address, IPv6Address, UNIXAddress
 from twisted.internet.defer import Deferred, succeed
 from twisted.internet.error import CannotListenError
 from twisted.internet.interfaces import IListeningPort, IReadDescriptor
@@ -18,7 +20,8 @@ from zope.interface import implementer
 from miniredis import operating_system
 from miniredis.private_names import accept_descriptor
 from miniredis.server.hub import HubReader
-from miniredis.server.session_loop import add_client
+from miniredis.server.protocol import session_factory
+from miniredis.server.transport_loop import add_client
 
 ACCEPTS_A_TURN = 128
 #: How long to stop accepting after the process has run out of file descriptors.
@@ -43,15 +46,18 @@ def bind_tcp(host: str, port: int, backlog: int) -> socket.socket:
     return listening
 
 
-def name_address(address: Any) -> bytes:
-    """The address as CLIENT LIST shows it."""
-    host, port = address[0], address[1]
-    return f"[{host}]:{port}".encode() if ":" in host else f"{host}:{port}".encode()
+def tcp_address(name: tuple[Any, ...]) -> IPv4Address | IPv6Address:
+    """Twisted's form of a socket's address.  The clients of a host share its string."""
+    host = sys.intern(name[0])
+    return IPv6Address("TCP", host, *name[1:]) if len(name) == 4 else IPv4Address("TCP", host, name[1])
+
+
+_local_address = lru_cache(maxsize=64)(tcp_address)
 
 
 @implementer(IReadDescriptor)
 class Listener:
-    """Accepts the connections of a listening socket, which `reactor` watches."""
+    """Accepts the connections of a listening socket, which `reactor` watches, for a SessionFactory or its wrapper."""
 
     #: Tells the hub that `doRead` needs no context for the log, which is slow to set up.
     is_quiet = True
@@ -59,6 +65,7 @@ class Listener:
     def __init__(self, reactor: Any, factory: Any) -> None:
         self.reactor = reactor
         self.factory = factory
+        self.sessions = session_factory(factory)
         self.socket: socket.socket | None = None
         self._kind: tuple[int, int, int] = (0, 0, 0)  # its family, type and protocol
 
@@ -99,10 +106,6 @@ class Listener:
     def _take(self, accepted: socket.socket, address: Any) -> None:
         raise NotImplementedError
 
-    def _refuse(self, accepted: socket.socket, refusal: bytes) -> None:
-        accepted.send(refusal)
-        accepted.close()
-
     def _pause_accepting(self) -> None:
         """Pause accepting: without free descriptors the socket stays readable, and the reactor would spin."""
         self.reactor.removeReader(self)
@@ -122,7 +125,7 @@ class Listener:
 
 @implementer(IListeningPort)
 class SessionPort(Listener):
-    """A TCP port for a factory with IDirectSessions.  It accepts connections only while the hub runs."""
+    """A TCP port of the hub.  It accepts connections only while the hub runs."""
 
     def __init__(self, reader: HubReader, factory: Any, port: int, interface: str, backlog: int) -> None:
         super().__init__(reader.descriptors, factory)
@@ -141,24 +144,19 @@ class SessionPort(Listener):
 
     def getHost(self) -> IPv4Address | IPv6Address:
         assert self.socket is not None
-        address = self.socket.getsockname()
-        return IPv6Address("TCP", *address) if len(address) == 4 else IPv4Address("TCP", *address)
+        return tcp_address(self.socket.getsockname())
 
     def _take(self, accepted: socket.socket, address: Any) -> None:
         try:
-            operating_system.tune_client_socket(accepted, self.factory.keepalive_s())
-            refusal = self.factory.admit(address[0])
-            if refusal:
-                self._refuse(accepted, refusal)
-                return
-            local = accepted.getsockname()
+            operating_system.tune_client_socket(accepted, self.sessions.keepalive_s())
+            local = _local_address(accepted.getsockname())
         except OSError:  # the peer has already disconnected
             accepted.close()
             return
-        self._enter(accepted, name_address(address), name_address(local))
+        self._enter(accepted, tcp_address(address), local)
 
-    def _enter(self, accepted: socket.socket, peer: bytes, local: bytes) -> None:
-        add_client(self.reader.hub, accepted, peer, local)
+    def _enter(self, accepted: socket.socket, peer: Any, local: Any) -> None:
+        add_client(self.reader.hub, self.factory, accepted, peer, local)
 
 
 class UnixSessionPort(Listener):
@@ -169,9 +167,10 @@ class UnixSessionPort(Listener):
     """
 
     def __init__(self, reactor: Any, factory: Any, listening: socket.socket, own_file: str = "") -> None:
-        super().__init__(reactor if factory.hub is None else factory.hub.descriptors, factory)
+        self._reader = session_factory(factory).hub
+        super().__init__(reactor if self._reader is None else self._reader.descriptors, factory)
         self._own_file = own_file
-        self._name = os.fsencode(listening.getsockname()) + b":0"
+        self._addresses = UNIXAddress(None), UNIXAddress(os.fsencode(listening.getsockname()))
         self.adopt(listening)
 
     def stopListening(self) -> Deferred[None]:
@@ -182,12 +181,10 @@ class UnixSessionPort(Listener):
 
     def _take(self, accepted: socket.socket, address: Any) -> None:
         try:
-            if self.factory.hub is None:
+            if self._reader is None:
                 with accepted:  # the reactor makes a copy
                     self.reactor.adoptStreamConnection(accepted.fileno(), accepted.family, self.factory)
-            elif refusal := self.factory.admit(""):
-                self._refuse(accepted, refusal)
             else:
-                add_client(self.factory.hub.hub, accepted, self._name, self._name).is_unix = True
+                add_client(self._reader.hub, self.factory, accepted, *self._addresses)
         except OSError:  # the peer has already disconnected, or no descriptor is free for the copy
             accepted.close()

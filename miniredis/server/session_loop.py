@@ -1,332 +1,232 @@
-"""One client of the hub: its socket, its session and its unsent output.
+"""The logic of a client's connection, on every transport: the compiled part of `SessionProtocol`.
 
-In one turn it receives requests, runs a limited number of them and sends the replies.  It goes on while replies are
-unsent, since many clients send a whole pipeline before they read.  Compiled together with the hub.
+In one turn it runs a limited number of requests and sends the replies.  It goes on while replies are unsent, since many
+clients send a whole pipeline before they read, and stops reading only while the server itself is behind.  A session can
+outlast its transport, until the received requests have run.
 """
 
 from __future__ import annotations
 
-from collections import deque
-from socket import IPPROTO_TCP, TCP_NODELAY, socket
-from typing import Final, cast
+from typing import Any, Final, Protocol
 
 from miniredis.dispatch.clients.departure import close_if_done
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.operating_system import GatheringSocket
-from miniredis.server.hub_loop import DORMANT, READABLE, WRITABLE, Hub, HubConnection
-from miniredis.server.receiving import RECEIVE_BYTES, receive, receive_into
+from miniredis.server.hub_loop import HubConnection
+from miniredis.server.output_queue import OutputQueue
+from miniredis.server.turn_loop import Turns, TurnTaker
 
-COMMANDS_AT_ONCE: Final = 128  # per connection, before other connections run
-#: Bytes to receive at once of an argument that is known to be large.
-RECEIVE_BIG_BYTES: Final = 256 * 1024
-#: Bytes to send at once to one connection.
-SEND_BYTES: Final = 128 * 1024
-#: The most pieces for one system call.
-PIECES_AT_ONCE: Final = 64
-#: Unsent chunks are joined up to this size, since each takes a system call.
-JOINED_BYTES: Final = 16 * 1024
+#: Bytes to give a transport of Twisted at once: it copies, and TLS encrypts, all that it has in one step.
+WRITE_BYTES: Final = 256 * 1024
 
 
-def add_client(hub: Hub, sock: socket, peer: bytes, local: bytes) -> SessionConnection:
-    """Add a client of the hub's engine; its socket is accepted and non-blocking."""
-    engine = hub.engine
-    assert engine is not None
-    connection = SessionConnection(hub, engine, sock)
-    connection.peer = peer
-    connection.local = local
-    connection.session = engine.connect(connection)
-    connection.watch(READABLE)
-    return connection
+class Owner(Protocol):
+    """What a connection needs of the protocol that owns it."""
+
+    transport: Any
+
+    def buffered_bytes(self) -> int: ...
+    def set_reading(self, on: bool) -> None: ...
+    def close_transport(self, abort: bool) -> None: ...
+    def session_ended(self) -> None: ...
 
 
-class SessionConnection(HubConnection):
-    """One client socket and its session."""
+class SessionConnection(TurnTaker):
+    """One client's session, between its protocol and the engine."""
 
-    def __init__(self, hub: Hub, engine: Engine, sock: socket) -> None:
-        super().__init__(hub, sock.fileno())
+    def __init__(self, engine: Engine, turns: Turns, protocol: Owner) -> None:
+        super().__init__()
         self.engine = engine
-        self.sock = sock
-        #: Whether requests can be read from the descriptor itself; with TLS it carries encrypted data.
-        self.is_plain = isinstance(sock, socket)
-        self.session: Session | None = None
+        self.turns = turns
+        self.protocol = protocol
+        transport: object = protocol.transport
+        #: The hub's transport is called without the interpreter, and takes any amount of output without copying it.
+        self._direct: HubConnection | None = transport if isinstance(transport, HubConnection) else None
+        #: Output that waits for room in any other transport.
+        self._queue: OutputQueue | None = None
+        #: Whether the transport has asked for a pause in the output.
+        self.is_full = False
+        self._is_reading = True
+        #: Whether the transport was told to close, and whether the session has ended.
+        self._is_closing = False
         self.is_lost = False
-        #: Output that the kernel has not accepted yet, in chunks; `sent_of_first` bytes of the first one are sent.
-        self.unsent: deque[bytes] | None = None  # created only when needed: most clients read all replies
-        self.sent_of_first: int = 0
-        self.unsent_size: int = 0
+        self.session: Session = engine.connect(self)
 
     # -- called by the session
 
     def wake(self) -> None:
-        self.hub.put_off(self)
+        self.turns.put_off(self)
 
     def close(self, abort: bool) -> None:
         if abort:
             self.lose()
         else:
-            self.hub.put_off(self)
-
-    def gather_packets(self) -> None:
-        if not self.is_unix:
-            self.sock.setsockopt(IPPROTO_TCP, TCP_NODELAY, 0)
-
-    def unsent_bytes(self) -> int:
-        return self.unsent_size
-
-    # -- events
+            self.turns.put_off(self)
 
     def release(self) -> None:
         self.flush()
-        if self.is_lost:
-            return  # its descriptor may belong to another connection by now
-        self.renew_interest()
-        session = self.session
-        if session is not None and (self.has_more or self.has_input_ended or not session.decoder.is_idle()):
+        if self.has_more or self.has_input_ended or not self._is_reading or not self.session.decoder.is_idle():
             self.has_more = True
-            self.hub.put_off(self)
+            self.turns.put_off(self)
 
-    def renew_interest(self) -> None:
-        """Watch for the events that can be handled now; epoll would report any other in every turn."""
-        interest = 0 if self.is_held or self.has_input_ended else READABLE
-        if self.unsent_size > 0:
-            interest |= WRITABLE
-        self.watch(DORMANT if interest == 0 else interest)
+    def gather_packets(self) -> None:
+        if not (self.is_unix or self.is_output_lost) and hasattr(self.protocol.transport, "setTcpNoDelay"):
+            self.protocol.transport.setTcpNoDelay(False)
 
-    def receive(self) -> None:
-        if self.is_lost or self.has_input_ended:
-            return
-        if self.is_held:
-            self.renew_interest()
-            return
+    def unsent_bytes(self) -> int:
+        if self._direct is not None:
+            return self._direct.unsent_bytes()
+        if self.is_output_lost:
+            return 0
+        return self.protocol.buffered_bytes() + (0 if self._queue is None else self._queue.size)
+
+    # -- input
+
+    def receive(self, data: bytes) -> None:
+        """Take received bytes, and run the requests that they complete."""
         session = self.session
-        assert session is not None
-        session.reads += 1
-        is_gathering = session.decoder.is_gathering()
-        if is_gathering and self.is_plain:
-            self.receive_big(session)
-            return
-        try:
-            if self.is_plain:
-                data = receive(self.fd)
-            else:
-                data = self.sock.recv(RECEIVE_BIG_BYTES if is_gathering else RECEIVE_BYTES)
-        except BlockingIOError:
-            return
-        except OSError:
-            self.end_input(session, is_broken=True)
-            return
-        if data is None:
-            return
-        if not data:
-            self.end_input(session, is_broken=False)
-            return
-        session.bytes_in += len(data)
         if not session.closing:  # otherwise only read it: the client may send all before it reads the last replies
             session.decoder.feed(data)
-            self.proceed()
+        self.note_received(len(data))
 
-    def receive_big(self, session: Session) -> None:
-        """Receive more of a large argument directly into its buffer."""
-        try:
-            received = session.decoder.receive_from(self.fd, RECEIVE_BIG_BYTES, receive_into)
-        except OSError:
-            self.end_input(session, is_broken=True)
+    def note_received(self, count: int) -> None:
+        """The decoder has got `count` more bytes."""
+        session = self.session
+        session.reads += 1
+        session.bytes_in += count
+        if session.closing:
             return
-        if received > 0:
-            session.bytes_in += received
-            self.proceed()
-        elif received == 0:
-            self.end_input(session, is_broken=False)
+        if not (self.has_more or self.is_held):
+            self._run()
+        elif self._is_reading:
+            self._is_reading = False
+            self.protocol.set_reading(on=False)
 
-    def end_input(self, session: Session, is_broken: bool) -> None:
-        """The client has sent its last byte; unless the connection `is_broken`, it may still read."""
+    def end_input(self) -> None:
+        """The client has sent its last byte; unless the output is lost, it may still read."""
+        if self.is_lost:
+            return
         self.has_input_ended = True
-        is_answered = is_broken or (not session.out and self.unsent_size == 0)
-        if session.is_replica or (is_answered and session.is_done()):
+        session = self.session
+        if session.is_replica:
             self.lose()
-        elif is_broken:
-            self.lose_output()
+        elif self.is_output_lost and session.is_done():
+            self.finish()
+        elif session.is_done() and not session.out and not self.is_running:
+            session.closing = True
+            self.flush()
         else:
-            self.renew_interest()
+            self._run()
+
+    def _run(self) -> None:
+        if self.is_running:
+            self.turns.put_off(self)
+        elif self.turns.in_turn:
             self.proceed()
+        else:
+            self.turns.run_turn_of(self)
 
     def proceed(self) -> None:
         """Run received requests and send the replies."""
-        session = self.session
-        assert session is not None
         if self.is_lost or self.is_held:
             return
-        if self.unsent_size > 0 and session.waits_for_reader(self.unsent_size):
+        engine, session, turns = self.engine, self.session, self.turns
+        if self.is_full and session.waits_for_reader(self.unsent_bytes()):
             self.has_more = False
         else:
             self.is_running = True
-            self.has_more = self.engine.proceed(session, COMMANDS_AT_ONCE, self.hub.in_turn)
+            self.has_more = engine.proceed(session, turns.batch, turns.in_turn)
             self.is_running = False
         if self.has_more:
-            self.hub.has_long_pipeline = True
-            self.hub.put_off(self)
-        elif not session.decoder.is_idle() and not self.is_lost and self.engine.client_limits.query_exceeded(session):
+            turns.has_long_pipeline = True
+            turns.put_off(self)
+        elif not (session.decoder.is_idle() or session.closing) and engine.client_limits.query_exceeded(session):
             self.lose()
             return
         elif self.has_input_ended:
-            close_if_done(self.engine, session)
+            close_if_done(engine, session)
+        elif not self._is_reading:
+            self._is_reading = True
+            self.protocol.set_reading(on=True)
         if session.out or session.closing:
-            barrier = self.engine.replying.reply_barrier
-            if barrier is not None and barrier.take(session, self.hub.in_turn):
+            barrier = engine.replying.reply_barrier
+            if barrier is not None and barrier.take(session, turns.in_turn):
                 return
-            log = self.engine.replying.log_buffer
-            if log is not None and log.is_behind() and not self.hub.is_busy:
+            log = engine.replying.log_buffer
+            if log is not None and log.is_behind() and not turns.is_busy:
                 log.hold(self)
             else:
                 self.flush()
 
+    # -- output
+
     def flush(self) -> None:
-        """Send as much output as the kernel accepts."""
-        session = self.session
-        assert session is not None
-        if self.is_lost:
+        """Send the output that is ready, up to the limit of the client's class."""
+        if self.is_lost or self.is_held:
             return
-        if self.is_output_lost:
+        session = self.session
+        if self.is_output_lost or self._is_closing:
             session.drop_output()
-        elif session.out and not self.is_held:
+        elif session.out:
             limits = self.engine.client_limits
             if limits.checks_replies and limits.reply_exceeded(session):
                 self.lose()
                 return
-            pieces = session.take_pieces()
-            if len(pieces) > 1:
-                if not self.send_pieces(pieces):
-                    return
+            self._send(session.take_pieces())
+            unsent = self.unsent_bytes()
+            if unsent > 0 and limits.output_exceeded(session, unsent):
+                self.lose()
+        if session.closing and self._queue is None:
+            if self.unsent_bytes() == 0:
+                self.finish()
             else:
-                data = pieces[0]
-                sent = 0
-                if self.unsent_size == 0:
-                    sent = self.send(data if len(data) <= SEND_BYTES else memoryview(data)[:SEND_BYTES])
-                    if sent < 0:
-                        return
-                if sent < len(data):
-                    self.keep(data, sent)
-                    return
-        elif self.unsent_size > 0:
-            return
-        if session.closing and not self.is_held:
-            self.lose()
+                self._close_transport()
 
-    def send(self, data: bytes | memoryview) -> int:
-        """The number of bytes that the kernel accepted; -1 if the client can no longer receive."""
+    def _send(self, pieces: list[bytes]) -> None:
         self.engine.stats.counters.writes += 1
-        try:
-            return self.sock.send(data)
-        except BlockingIOError:
-            return 0
-        except OSError:
-            self.lose_output()
-            return -1
+        if self._direct is not None:
+            self._direct.send_pieces(pieces)
+        elif self._queue is None and not self.is_full and len(pieces) == 1 and len(pieces[0]) <= WRITE_BYTES:
+            self.protocol.transport.write(pieces[0])
+        else:
+            if self._queue is None:
+                self._queue = OutputQueue()
+            self._queue.extend(pieces)
+            self._write_queue()
 
-    def send_pieces(self, pieces: list[bytes]) -> bool:
-        """Send pieces without joining them.  Returns False if some are left unsent, or if the connection is closed."""
-        at = 0
-        budget = SEND_BYTES
-        if self.unsent_size == 0:
-            while at < len(pieces) and budget > 0:
-                some = self.first_bytes(pieces, at, budget)
-                self.engine.stats.counters.writes += 1
-                try:
-                    sent = cast(GatheringSocket, self.sock).sendmsg(some)
-                except BlockingIOError:
-                    break
-                except OSError:
-                    self.lose_output()
-                    return False
-                budget -= sent
-                while at < len(pieces) and sent >= len(pieces[at]):
-                    sent -= len(pieces[at])
-                    at += 1
-                if sent > 0:
-                    self.keep(pieces[at], sent)
-                    at += 1
-                    break
-        for piece in pieces[at:]:
-            if self.is_lost:
-                break
-            self.keep(piece, 0)
-        return self.unsent_size == 0 and not self.is_lost
+    def _write_queue(self) -> None:
+        while self._queue is not None and not self.is_full:
+            data = b"".join(self._queue.peek(WRITE_BYTES))
+            self._queue.drop(len(data))
+            if self._queue.size == 0:
+                self._queue = None
+            self.protocol.transport.write(data)
 
-    def first_bytes(self, pieces: list[bytes], at: int, most: int) -> list[bytes | memoryview]:
-        """Pieces from `at` on for one system call, with at most `most` bytes."""
-        some: list[bytes | memoryview] = []
-        while at < len(pieces) and len(some) < PIECES_AT_ONCE and most > 0:
-            piece = pieces[at]
-            some.append(piece if len(piece) <= most else memoryview(piece)[:most])
-            most -= len(piece)
-            at += 1
-        return some
+    def note_progress(self) -> None:
+        """The client has read some of the output that waited: a slow reader is not idle."""
+        self.engine.stats.counters.writes += 1
+        self.session.active_ms = self.engine.keyspace.clock.now_ms
 
-    def keep(self, data: bytes, sent: int) -> None:
-        """Store output that the kernel did not accept, up to the limit of the client's class."""
-        unsent = self.unsent
-        if unsent is None:
-            unsent = self.unsent = deque()
-        if self.unsent_size == 0:
-            self.sent_of_first = sent
-        self.unsent_size += len(data) - sent
-        if len(unsent) > 0 and len(unsent[-1]) + len(data) <= JOINED_BYTES:
-            data = unsent.pop() + data
-        unsent.append(data)
-        self.renew_interest()
-        session = self.session
-        assert session is not None
-        if self.engine.client_limits.output_exceeded(session, self.unsent_size):
-            self.lose()
-
-    def send_kept(self) -> None:
-        """Send stored output after the peer has read some; once all is sent, continue with what waited for that."""
-        session = self.session
-        assert session is not None
-        budget = SEND_BYTES
-        unsent = self.unsent
-        if unsent is None or self.is_lost:
-            return
-        while self.unsent_size > 0 and budget > 0:
-            first = unsent[0]
-            piece = memoryview(first)[self.sent_of_first : self.sent_of_first + budget]
-            sent = self.send(piece)
-            if sent <= 0:
-                return
-            session.active_ms = self.engine.keyspace.clock.now_ms  # a slow reader is not idle
-            budget -= sent
-            self.unsent_size -= sent
-            self.sent_of_first += sent
-            if self.sent_of_first == len(first):
-                unsent.popleft()
-                self.sent_of_first = 0
-            if sent < len(piece):
-                return
-        if self.unsent_size > 0:
-            return
-        self.unsent = None
-        self.renew_interest()
-        self.engine.client_limits.recount(session)
-        if session.out or session.closing or session.drawn is not None:
-            self.hub.put_off(self)
-
-    def hang_up(self, is_readable: bool) -> None:
-        if not self.is_output_lost:
-            self.lose_output()
+    def resume_output(self) -> None:
+        """The transport has sent all that it had."""
+        self.is_full = False
+        if self._direct is None:
+            self.note_progress()
+        self._write_queue()
+        if self._queue is None:
+            self.engine.client_limits.recount(self.session)
+            self.turns.put_off(self)
 
     def lose_output(self) -> None:
         """The client can no longer receive.  What it has sent still runs, also the part that the kernel holds."""
-        session = self.session
-        assert session is not None
-        if session.closing:
-            self.lose()
-            return
         self.is_output_lost = True
-        self.unsent = None
-        self.unsent_size = 0
-        self.renew_interest()
-        self.hub.put_off(self)
+        self._queue = None
+        if self.session.closing:
+            self.finish()
+        else:
+            self.turns.put_off(self)
+
+    # -- the end
 
     def fail(self, defect: Exception) -> None:
         self.engine.stats.counters.unexpected_errors += 1
@@ -335,13 +235,28 @@ class SessionConnection(HubConnection):
         self.lose()
 
     def lose(self) -> None:
-        """Close the connection, whichever side ended it."""
-        if self.is_lost:
-            return
+        """End the session, and abort the transport."""
+        if not self.is_lost:
+            self._end_session()
+            self._is_closing = True
+            self.protocol.close_transport(abort=True)
+
+    def finish(self) -> None:
+        """End the session now.  If the kernel has all output, close in order: an abort could discard it."""
+        if self.unsent_bytes() > 0:
+            self.lose()
+        elif not self.is_lost:
+            self._end_session()
+            self._close_transport()
+
+    def _close_transport(self) -> None:
+        if not self._is_closing:
+            self._is_closing = True
+            self.protocol.close_transport(abort=False)
+
+    def _end_session(self) -> None:
         self.is_lost = True
-        self.watch(0)
-        self.sock.close()
-        session = self.session
-        if session is not None:
-            self.engine.disconnect(session)
-            self.hub.closed_sessions.append(session)
+        self._queue = None
+        self.protocol.session_ended()
+        self.engine.disconnect(self.session)
+        self.turns.closed_sessions.append(self.session)

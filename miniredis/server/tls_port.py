@@ -1,4 +1,4 @@
-"""The TLS port of the hub: a connection becomes a session only after its handshake.
+"""The TLS port of the hub: a connection gets its protocol only after its handshake.
 
 Before that it is little more than a file descriptor: it has no session and no output, and OpenSSL allocates nothing
 before the first byte.  Its time is limited.  A handshake takes some tenths of a millisecond for a signature.
@@ -18,11 +18,12 @@ from OpenSSL import SSL
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.server.hub import HubReader
-from miniredis.server.hub_loop import READABLE, WRITABLE, Hub, HubConnection
+from miniredis.server.hub_loop import READABLE, WRITABLE, HubConnection
 from miniredis.server.listener import SessionPort
-from miniredis.server.session_loop import add_client
+from miniredis.server.protocol import address_text
 from miniredis.server.tls_context import reason_of
 from miniredis.server.tls_socket import TlsSocket, acknowledge_handshake
+from miniredis.server.transport_loop import add_client
 
 #: The time limit of a handshake.
 HANDSHAKE_SECONDS: Final = 10
@@ -57,8 +58,7 @@ class Handshakes:
     def __len__(self) -> int:
         return len(self._deadlines)
 
-    def begin(self, hub: Hub, sock: socket.socket, peer: bytes, local: bytes) -> None:
-        handshake = Handshake(self, hub, sock, peer, local)
+    def begin(self, handshake: Handshake) -> None:
         self._deadlines[handshake] = self.engine.time.monotonic_ns() + HANDSHAKE_SECONDS * 1_000_000_000
         handshake.watch(READABLE)
 
@@ -108,12 +108,13 @@ class Handshakes:
 class Handshake(HubConnection):
     """One connection until its handshake is complete."""
 
-    def __init__(self, handshakes: Handshakes, hub: Hub, sock: socket.socket, peer: bytes, local: bytes) -> None:
-        super().__init__(hub, sock.fileno())
-        self.handshakes = handshakes
+    def __init__(self, port: TlsSessionPort, sock: socket.socket, peer: Any, local: Any) -> None:
+        super().__init__(port.reader.hub, sock.fileno())
+        self.handshakes = port.handshakes
+        self.factory = port.factory
         self.sock = sock
-        self.peer = peer
-        self.local = local
+        self.peer = address_text(peer)
+        self.addresses = peer, local
         self.connection: Any = None
         self.is_ended = False
 
@@ -142,10 +143,9 @@ class Handshake(HubConnection):
         engine = self.handshakes.engine
         engine.begin_turn()
         tls: Any = TlsSocket(self.sock, self.connection)
-        port = add_client(self.hub, tls, self.peer, self.local)
-        port.is_tls = True
-        assert port.session is not None
-        self.handshakes.enter(port.session, self.connection)
+        client = add_client(self.hub, self.factory, tls, *self.addresses).client
+        if client is not None:
+            self.handshakes.enter(client.session, self.connection)
 
     def _end(self) -> None:
         self.is_ended = True
@@ -189,13 +189,12 @@ class TlsSessionPort(SessionPort):
         super().__init__(reader, factory, port, interface, backlog)
         self.handshakes = handshakes
 
-    def _refuse(self, accepted: socket.socket, refusal: bytes) -> None:
-        accepted.close()  # no error can be sent before the handshake
-
-    def _enter(self, accepted: socket.socket, peer: bytes, local: bytes) -> None:
+    def _enter(self, accepted: socket.socket, peer: Any, local: Any) -> None:
         engine = self.handshakes.engine
-        if len(self.handshakes) + len(engine.clients.sessions) >= engine.config.int("maxclients"):
+        if self.sessions.admit(peer.host):
+            accepted.close()  # no error can be sent before the handshake
+        elif len(self.handshakes) + len(engine.clients.sessions) >= engine.config.int("maxclients"):
             engine.stats.counters.rejected_connections += 1
             accepted.close()
-            return
-        self.handshakes.begin(self.reader.hub, accepted, peer, local)
+        else:
+            self.handshakes.begin(Handshake(self, accepted, peer, local))

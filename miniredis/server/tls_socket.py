@@ -59,6 +59,9 @@ class TlsSocket:
     def setsockopt(self, level: int, option: int, value: int) -> None:
         self._socket.setsockopt(level, option, value)
 
+    def getsockopt(self, level: int, option: int) -> int:
+        return self._socket.getsockopt(level, option)
+
     def recv(self, most: int) -> bytes:
         """Like recv() of a socket: b"" at the end, BlockingIOError without data, OSError for a broken connection."""
         if self._is_ended:

@@ -16,12 +16,13 @@ from twisted.internet.interfaces import (
     IOpenSSLClientConnectionCreator,
     IOpenSSLServerConnectionCreator,
 )
+from twisted.protocols.policies import ProtocolWrapper, WrappingFactory
 from twisted.protocols.tls import TLSMemoryBIOFactory, TLSMemoryBIOProtocol
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from miniredis.dispatch.clients.session import Session
-from miniredis.server.protocol import SessionFactory, SessionProtocol
+from miniredis.server.protocol import SessionProtocol, session_protocol
 from miniredis.server.tls_identity import CheckedConnection, is_address
 from miniredis.server.tls_socket import acknowledge_handshake
 
@@ -65,8 +66,8 @@ class HalfCloseableTls(TLSMemoryBIOProtocol):
     def readConnectionLost(self) -> None:
         wrapped: Any = self.wrappedProtocol
         transport: Any = self.transport
-        if isinstance(wrapped, TlsSessionProtocol) and wrapped.has_handshake:
-            wrapped.readConnectionLost()
+        if isinstance(wrapped, TlsClient) and wrapped.client is not None:
+            wrapped.client.readConnectionLost()
         else:
             transport.connectionLost(Failure(ConnectionDone()))
 
@@ -80,7 +81,9 @@ class AtOnce(TLSMemoryBIOFactory):
     Our protocols write once per turn, and the end of the connection must not overtake buffered data.
     """
 
-    protocol = HalfCloseableTls
+    def buildProtocol(self, addr: Any) -> Any:
+        wrapped = self.wrappedFactory.buildProtocol(addr)
+        return None if wrapped is None else HalfCloseableTls(self, wrapped)  # None refuses the connection
 
 
 def wrap_server(factory: Any, context: ContextNow, clock: Any) -> Any:
@@ -94,38 +97,33 @@ def wrap_client(factory: Any, host: str, context: ContextNow, clock: Any) -> Any
 
 
 @implementer(IHandshakeListener)
-class TlsSessionProtocol(SessionProtocol):
-    """A client that is connected through Twisted's TLS."""
+class TlsClient(ProtocolWrapper):
+    """Stands between Twisted's TLS and the protocol of a client, to log it in by its certificate."""
 
-    has_handshake = False
-
-    def connectionMade(self) -> None:
-        self.port.is_tls = True
-        super().connectionMade()
+    factory: Any
+    transport: Any
+    is_tls = True
+    #: Set when the handshake is complete.
+    client: SessionProtocol | None = None
 
     def handshakeCompleted(self) -> None:
-        self.has_handshake = True
-        transport: Any = self.transport
-        below = transport.transport.getHandle()
+        self.client = session_protocol(self)
+        below = self.transport.transport.getHandle()
         if isinstance(below, socket.socket):
             acknowledge_handshake(below)
-        if self.session is not None:
-            self.factory.enter(self.session, transport.getHandle())
+        if self.client is not None and self.client.session is not None:
+            self.factory.enter(self.client.session, self.transport.getHandle())
 
 
-class TlsSessions:
-    """The factory of TLS clients; their sessions belong to a SessionFactory."""
+class TlsSessions(WrappingFactory[TlsClient]):
+    """Wraps the factory of clients; `enter` gets the session and OpenSSL's connection after each handshake."""
 
     noisy = False
 
-    def __init__(self, sessions: SessionFactory, enter: Callable[[Session, Any], None]) -> None:
-        self.sessions = sessions
+    def __init__(self, factory: Any, enter: Callable[[Session, Any], None]) -> None:
+        super().__init__(factory)
         self.enter = enter
 
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self.sessions, name)
-
-    def buildProtocol(self, addr: object) -> Any:
-        protocol = TlsSessionProtocol()
-        protocol.factory = self
-        return protocol
+    def buildProtocol(self, addr: Any) -> Any:
+        wrapped = self.wrappedFactory.buildProtocol(addr)
+        return None if wrapped is None else TlsClient(self, wrapped)

@@ -194,7 +194,8 @@ class LocalClient(ConsoleClient):
         """Long replies come in pieces, without a pause between them; the last piece ends a reply."""
         if len(self._received) <= MAX_REPLY_BYTES:
             self._received += data
-        if self._protocol is not None and self._protocol.unsent_bytes():
+        connection = None if self._protocol is None else self._protocol.connection
+        if connection is not None and connection.unsent_bytes():
             return
         replies, self._received = bytes(self._received), bytearray()
         if len(replies) > MAX_REPLY_BYTES:

@@ -15,7 +15,6 @@ from twisted.internet.error import CannotListenError
 from miniredis.app.ports.further_ports import EndpointFailed, FurtherPorts
 from miniredis.app.service import ListenFailed, MiniRedisService
 from miniredis.config.config import Config
-from miniredis.server.busy import BusyTurns
 from miniredis.server.protocol import SessionFactory
 from miniredis.testing.memory import MemoryServer
 
@@ -146,7 +145,7 @@ def late(monkeypatch: pytest.MonkeyPatch) -> LateEndpoint:
 
 def further_ports(warnings: list[str]) -> FurtherPorts:
     engine = MemoryServer().engine
-    return FurtherPorts(None, SessionFactory(engine, lambda call: None), BusyTurns(engine, None), warnings.append)
+    return FurtherPorts(None, SessionFactory(engine, lambda call: None), warnings.append)
 
 
 def test_an_endpoint_that_listens_late_is_added(late: LateEndpoint) -> None:

@@ -43,11 +43,11 @@ class Edge:
         self.reactor: Any = EPollReactor()
         self.memory = MemoryServer()
         self.engine = self.memory.engine
-        self.busy = BusyTurns(self.engine, self.reactor)
-        self.engine.process.while_busy = self.busy.run
         self.engine.admission.rules[GATE_BUSY] = RefuseAll()
         self.factory = SessionFactory(self.engine, partial(self.reactor.callLater, 0))
-        self.busy.factories.append(self.factory)
+        self.busy = BusyTurns(self.factory, self.reactor)
+        self.engine.process.while_busy = self.busy.run
+        self.ports: list[Any] = []
         self.listening: list[Any] = []
         HubEndpoint(self.reactor, 0, "127.0.0.1").listen(self.factory).addCallback(self.listening.append)
         self.path = str(folder / "socket")
@@ -58,7 +58,7 @@ class Edge:
         self._sockets: list[socket.socket] = []
 
     def add_port(self, port: Any) -> Any:
-        self.busy.ports.append(port)
+        self.ports.append(port)
         return port
 
     def _script(self, ctx: Context, argv: list[bytes]) -> object:
@@ -103,7 +103,7 @@ class Edge:
         self.listening[0].stopListening()
         assert self.factory.hub is not None
         self.factory.hub.stop()
-        for port in self.busy.ports:
+        for port in self.ports:
             port.stopListening()
         self.turn()
 
@@ -329,6 +329,7 @@ def test_polling_within_a_poll_does_nothing(edge: Edge, scripter: socket.socket,
     assert received(other) == b"$6\r\npolled\r\n"
 
 
+@pytest.mark.interpreted
 def test_an_exception_closes_only_the_connection_that_caused_it(
     edge: Edge, scripter: socket.socket, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -339,9 +340,9 @@ def test_an_exception_closes_only_the_connection_that_caused_it(
         raise ZeroDivisionError
 
     def plan_failure() -> None:
-        failing = next(each for each in edge.factory.protocols if not each.port.is_running)
-        monkeypatch.setattr(failing, "run_scheduled", fail)
-        failing.schedule()
+        failing = next(each.connection for each in edge.factory.protocols if not each.connection.is_running)
+        monkeypatch.setattr(failing, "proceed", fail)
+        failing.wake()
 
     edge.run_script(scripter, plan_failure, edge.poll)
     edge.turn()

@@ -23,6 +23,7 @@ from twisted.internet.interfaces import (
     IReactorTCP,
     IStreamServerEndpoint,
     ITCPTransport,
+    ITransport,
 )
 from twisted.internet.protocol import Factory, Protocol
 from twisted.internet.selectreactor import SelectReactor
@@ -40,6 +41,7 @@ from miniredis.server.hub import HubReader, hub_of
 from miniredis.server.interfaces import IDirectSessions
 from miniredis.server.listener import SessionPort
 from miniredis.server.protocol import SessionFactory
+from miniredis.server.transport_loop import HubTransport
 from miniredis.testing.memory import MemoryServer
 
 
@@ -440,14 +442,19 @@ def server(edge: Edge) -> Iterator[Server]:
         server.factory.hub.stop()
 
 
-def test_redis_sessions_run_without_twisted_protocols(edge: Edge, server: Server) -> None:
+def test_redis_clients_have_a_protocol_on_the_transport_of_the_hub(edge: Edge, server: Server) -> None:
     assert verifyObject(IDirectSessions, server.factory)
     port = edge.listen(server.factory)
     assert verifyObject(IListeningPort, port)
     client = edge.connect(port)
     client.send(b"PING\r\n")
     assert edge.read(client, 7) == b"+PONG\r\n"
-    assert not server.factory.protocols
+    [protocol] = server.factory.protocols
+    assert isinstance(protocol.transport, HubTransport) and ITransport.providedBy(protocol.transport)
+    assert (protocol.transport.getHost(), protocol.transport.getPeer().port) == (
+        port.getHost(),
+        client.getsockname()[1],
+    )
     assert len(server.memory.engine.clients.sessions) == 1
     assert server.hosts == ["127.0.0.1"]
     assert port.logPrefix() == "sessions" and server.factory.hub is not None

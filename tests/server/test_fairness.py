@@ -9,9 +9,12 @@ import pytest
 
 from miniredis.commands.context import Context
 from miniredis.resp.encoder import encode_command
-from miniredis.server.hub_loop import BATCHES_A_TURN, HALF_TURN_NS, Hub
-from miniredis.server.session_loop import COMMANDS_AT_ONCE, SEND_BYTES, SessionConnection, add_client
+from miniredis.server.hub_loop import BATCHES_A_TURN, COMMANDS_AT_ONCE, Hub
+from miniredis.server.session_loop import SessionConnection
+from miniredis.server.transport_loop import SEND_BYTES
+from miniredis.server.turn_loop import HALF_TURN_NS
 from miniredis.testing.memory import MemoryServer
+from server.hub_clients import connect_socket
 
 #: The most bytes that a pair of sockets can hold.
 SOCKET_BYTES = 1 << 20
@@ -42,7 +45,7 @@ class Crowd:
         for each in (ours, theirs):
             each.setblocking(False)
         self.sockets.append(theirs)
-        connection = add_client(self.hub, ours, b"127.0.0.1:50000", b"127.0.0.1:6379")
+        connection = connect_socket(self.hub, ours)
         assert connection.session is not None
         connection.session.name = name
         return theirs, connection

@@ -12,9 +12,10 @@ import pytest
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.replication.backlog import Backlog, Reader
 from miniredis.resp.encoder import encode_command
-from miniredis.server.hub_loop import BATCHES_A_TURN, BROKEN, READABLE, Hub
-from miniredis.server.session_loop import COMMANDS_AT_ONCE, SessionConnection, add_client
+from miniredis.server.hub_loop import BATCHES_A_TURN, BROKEN, COMMANDS_AT_ONCE, READABLE, Hub
+from miniredis.server.session_loop import SessionConnection
 from miniredis.testing.memory import MemoryServer
+from server.hub_clients import connect_socket
 
 
 class Wire:
@@ -35,7 +36,7 @@ class Wire:
         for each in (ours, theirs):
             each.setblocking(False)
         self._sockets.append(theirs)
-        return theirs, add_client(self.hub, ours, b"127.0.0.1:50000", b"127.0.0.1:6379")
+        return theirs, connect_socket(self.hub, ours)
 
     def turns(self, count: int = 3) -> None:
         for _ in range(count):
@@ -92,7 +93,7 @@ def test_a_request_is_answered_in_the_turn_that_received_it(wire: Wire) -> None:
 
 def test_a_turn_without_anything_to_read_does_nothing(wire: Wire) -> None:
     _, connection = wire.connect()
-    connection.receive()
+    connection.protocol.transport.receive()
     wire.turns()
     assert not connection.is_lost
 
@@ -314,7 +315,7 @@ def test_an_exception_closes_only_the_connection_that_caused_it(
     broken, connection = wire.connect()
     whole, _ = wire.connect()
 
-    def fail() -> None:
+    def fail(*_: object) -> None:
         raise ZeroDivisionError
 
     monkeypatch.setattr(connection, step, fail)
@@ -437,7 +438,7 @@ def test_a_new_client_with_a_reused_descriptor_ignores_old_events(wire: Wire) ->
         broken.lose()
         newcomers.append(wire.connect())
 
-    killer.receive = replace  # type: ignore[method-assign]
+    killer.protocol.transport.receive = replace  # type: ignore[method-assign]
     wire.hub.note_batch(2)
     wire.hub.handle_events([(killer.fd, READABLE), (broken.fd, BROKEN)])
     client, heir = newcomers[0]
@@ -499,12 +500,12 @@ def test_a_huge_reply_is_generated_as_fast_as_the_client_reads(wire: Wire) -> No
     other, _ = wire.connect()
     client.send(b"SADD s a b c\r\nSRANDMEMBER s -9223372036854775807\r\n")
     wire.turns(50)
-    assert connection.unsent_size < 100_000
+    assert connection.unsent_bytes() < 100_000
     assert client.recv(30) == b":3\r\n*9223372036854775807\r\n$1\r\n"
     for _ in range(20):
         client.recv(1 << 20)
         wire.turns(3)
-    assert connection.unsent_size < 100_000
+    assert connection.unsent_bytes() < 100_000
     other.send(b"PING\r\n")
     wire.turns()
     assert other.recv(100) == b"+PONG\r\n"
@@ -543,9 +544,9 @@ def test_unsent_values_are_kept_until_the_client_reads(wire: Wire) -> None:
     wire.engine.keyspace.databases[0].set_key(b"k", value)
     client.send(encode_command([b"MGET", *[b"k"] * 100]))
     wire.turns(3)
-    assert connection.unsent_size > 20_000_000
+    assert connection.unsent_bytes() > 20_000_000
     assert wire.read(client) == b"*100\r\n" + (b"$300000\r\n" + value + b"\r\n") * 100
-    assert connection.unsent_size == 0
+    assert connection.unsent_bytes() == 0
 
 
 def test_a_long_reply_is_sent_completely(wire: Wire) -> None:
@@ -570,14 +571,14 @@ def test_a_closed_connection_is_freed_without_the_garbage_collector(wire: Wire, 
     client, connection = wire.connect()
     client.send(requests + b"\r\n")
     wire.turns()
-    references = [weakref.ref(connection), weakref.ref(connection.session)]
+    references = [weakref.ref(each) for each in (connection, connection.session, connection.protocol)]
     del connection
     gc.collect(1)  # makes them old
     client.close()
     other, _ = wire.connect()
     other.send(b"PING\r\n")
     wire.turns()
-    assert [reference() for reference in references] == [None, None]
+    assert [reference() for reference in references] == [None, None, None]
 
 
 @pytest.mark.interpreted

@@ -76,7 +76,7 @@ def test_requests_are_answered_at_once(wire: Wire) -> None:
     protocol, transport = wire.connect()
     protocol.dataReceived(b"PING\r\nGET a\r\n")
     assert transport.value() == b"+PONG\r\n$-1\r\n"
-    assert protocol.port.peer == b"127.0.0.1:50000"
+    assert protocol.connection.peer == b"127.0.0.1:50000"
 
 
 def test_a_long_pipeline_is_run_over_several_turns(wire: Wire) -> None:
@@ -89,15 +89,16 @@ def test_a_long_pipeline_is_run_over_several_turns(wire: Wire) -> None:
 
 def test_replies_wait_while_the_transport_is_full(wire: Wire) -> None:
     protocol, transport = wire.connect()
-    protocol.port.pauseProducing()
+    protocol.pauseProducing()
     protocol.dataReceived(b"PING\r\n")
     wire.turn()
     assert transport.value() == b""
-    protocol.port.resumeProducing()
+    protocol.resumeProducing()
     wire.turn()
     assert transport.value() == b"+PONG\r\n"
-    protocol.port.stopProducing()
-    assert protocol.port.is_paused
+    protocol.stopProducing()
+    protocol.dataReceived(b"PING\r\n")
+    assert transport.value() == b"+PONG\r\n"
 
 
 def test_a_client_over_its_output_limit_is_disconnected(wire: Wire) -> None:
@@ -106,7 +107,7 @@ def test_a_client_over_its_output_limit_is_disconnected(wire: Wire) -> None:
     wire.memory.engine.keyspace.databases[0].put(b"k", b"x" * 5000)
     protocol.dataReceived(b"GET k\r\n")
     assert transport.aborting
-    assert protocol.port.unsent_bytes() > 5000
+    assert protocol.buffered_bytes() > 5000
 
 
 def test_a_client_over_its_query_limit_is_disconnected(wire: Wire) -> None:
@@ -118,15 +119,16 @@ def test_a_client_over_its_query_limit_is_disconnected(wire: Wire) -> None:
 
 def test_quit_closes_after_its_reply(wire: Wire) -> None:
     protocol, transport = wire.connect()
+    connection = protocol.connection
     protocol.dataReceived(b"QUIT\r\n")
     assert transport.value() == b"+OK\r\n"
     assert transport.disconnecting
     protocol.connectionLost(Failure(ConnectionDone()))
     assert not wire.memory.engine.clients.sessions
     protocol.connectionLost(Failure(ConnectionDone()))
-    protocol.abort()
-    protocol.send()
-    protocol.run()
+    connection.lose()
+    connection.flush()
+    connection.proceed()
     assert not transport.aborting
 
 

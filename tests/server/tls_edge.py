@@ -36,11 +36,10 @@ class Edge:
         self.reactor: Any = EPollReactor()
         self.memory = MemoryServer(config)
         self.engine = self.memory.engine
-        self.busy = BusyTurns(self.engine, self.reactor)
-        self.engine.process.while_busy = self.busy.run
         self.refusal = b""
         self.sessions = SessionFactory(self.engine, partial(self.reactor.callLater, 0), lambda host: self.refusal)
-        self.busy.factories.append(self.sessions)
+        self.busy = BusyTurns(self.sessions, self.reactor)
+        self.engine.process.while_busy = self.busy.run
         if with_hub:
             self.sessions.hub = HubReader(self.engine, self.reactor)
             self.sessions.hub.start()

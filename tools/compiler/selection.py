@@ -19,7 +19,7 @@ COMPILED = """
     engine_commands.memory_commands engine_commands.connection engine_commands.pubsub_commands
     engine_commands.transactions
     engine_commands.info engine_commands.info_lines engine_commands.key_sizes engine_commands.memory_report
-    server.*_loop
+    server.*_loop server.output_queue
     persistence.aof_log
     replication.backlog replication.replica replication.stream
     modules.by_release modules.values
@@ -56,10 +56,10 @@ INTERPRETED = """
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
     modules.search.index.defrag_roots
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
-#: All functions of these modules are hot: they need a replica, a cluster or a restart, which the profile lacks.
+#: All functions of these modules are hot: the profile lacks the replica, cluster, restart or slow reader they need.
 ALL_HOT = """
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
-    modules.search.index.waiting_vectors replication.*
+    modules.search.index.waiting_vectors replication.* server.*
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 
 

@@ -14,7 +14,6 @@ from miniredis.app.ports.unix_port import UnixPortFailed, listen_unix
 from miniredis.config.config import Config
 from miniredis.config.values import Refused
 from miniredis.operating_system import Feature, has
-from miniredis.server.busy import BusyTurns
 from miniredis.server.endpoint import HubEndpoint, close_port, ordinary_endpoint
 from miniredis.server.listener import SessionPort, UnixSessionPort
 from miniredis.server.protocol import SessionFactory
@@ -32,12 +31,11 @@ class ClientPorts:
         config: Config,
         sessions: SessionFactory,
         tls: TlsService,
-        busy: BusyTurns,
         log: Callable[[str, str], None],
         is_running: Callable[[], bool],
     ) -> None:
         self.config = config
-        self.reactor = busy.reactor
+        self.reactor = tls.reactor
         self.tls = tls
         self.log = log
         self.tcp: list[Any] = []
@@ -45,7 +43,6 @@ class ClientPorts:
         #: Ports that no directive describes.
         self._added: list[Any] = []
         self._sessions = sessions
-        self._busy = busy
         self._is_running = is_running
         config.on_change("port", self._port_changed)
         config.on_change("tls-port", self._tls_port_changed)
@@ -66,7 +63,6 @@ class ClientPorts:
     def add(self, listen: Callable[[SessionFactory], object]) -> None:
         """Serve one more port, which `listen` opens; CONFIG SET does not change it."""
         self._added.append(listen(self._sessions))
-        self._busy.ports.append(self._added[-1])
 
     def _can_do_without_unix(self) -> bool:
         """Whether the system has no Unix sockets, and clients have another port."""
@@ -90,12 +86,10 @@ class ClientPorts:
             else:
                 port = self.reactor.adoptStreamPort(listening.fileno(), listening.family, sessions)
                 listening.close()  # the reactor has a copy, and this one would go on listening after a stop
-                self._busy.ports.append(port)
             self.tcp.append(port)
         for listening in inherited.unix:
             port = UnixSessionPort(self.reactor, sessions, listening)
             self.unix.append(port)
-            self._busy.ports.append(port)
 
     def _listen_unix(self) -> None:
         try:
@@ -104,7 +98,6 @@ class ClientPorts:
             self.log("warning", str(problem))
             raise ListenFailed(str(problem)) from problem
         self.unix.append(listening)
-        self._busy.ports.append(listening)
 
     def _begin_tls(self, inherited: Inherited) -> None:
         self.tls.has_inherited = bool(inherited.tls)
@@ -131,8 +124,6 @@ class ClientPorts:
                 failure.raiseException()
 
         self._listen_everywhere("tcp", port, listen, self._close_tcp)
-        if self._sessions.hub is None:
-            self._busy.ports += self.tcp
 
     def _listen_tls(self, port: int) -> None:
         def listen(host: str) -> None:
@@ -210,6 +201,4 @@ class ClientPorts:
     def _close_tcp(self) -> None:
         for port in self.tcp:
             close_port(port)
-            if port in self._busy.ports:
-                self._busy.ports.remove(port)
         self.tcp = []

@@ -10,11 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from twisted.internet.interfaces import IReadDescriptor
 from twisted.python.failure import Failure
 
-from miniredis.server.busy import BusyTurns
-from miniredis.server.listener import SessionPort
 from miniredis.server.protocol import SessionFactory
 
 
@@ -25,12 +22,9 @@ class EndpointFailed(Exception):
 class FurtherPorts:
     """The listening ports of one server's endpoints; `on_late_failure` is called if one fails after the start."""
 
-    def __init__(
-        self, reactor: Any, sessions: SessionFactory, busy: BusyTurns, on_late_failure: Callable[[str], object]
-    ) -> None:
+    def __init__(self, reactor: Any, sessions: SessionFactory, on_late_failure: Callable[[str], object]) -> None:
         self.reactor = reactor
         self.sessions = sessions
-        self.busy = busy
         self.ports: list[Any] = []
         self._on_late_failure = on_late_failure
         self._is_stopped = False
@@ -65,8 +59,6 @@ class FurtherPorts:
             port.stopListening()
             return
         self.ports.append(port)
-        if IReadDescriptor.providedBy(port) and not isinstance(port, SessionPort):
-            self.busy.ports.append(port)
 
     def _report_failure(self, done: object, failures: list[Failure], description: str) -> None:
         """Report an endpoint that failed after the start."""
@@ -77,6 +69,4 @@ class FurtherPorts:
         self._is_stopped = True
         for port in self.ports:
             port.stopListening()
-            if port in self.busy.ports:
-                self.busy.ports.remove(port)
         self.ports = []

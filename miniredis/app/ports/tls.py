@@ -151,7 +151,6 @@ class TlsService:
                 listening = self.reactor.listenTCP(port, factory, backlog, host)
             else:
                 listening = self.reactor.adoptStreamPort(inherited.fileno(), inherited.family, factory)
-            self.busy.ports.append(listening)
         self.ports.append(listening)
 
     def _call_soon(self, call: Callable[[], None]) -> None:
@@ -183,8 +182,6 @@ class TlsService:
     def close_ports(self) -> None:
         for port in self.ports:
             close_port(port)
-            if port in self.busy.ports:
-                self.busy.ports.remove(port)
         self.ports = []
 
     def stop(self) -> None:
