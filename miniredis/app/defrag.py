@@ -17,7 +17,6 @@ from miniredis.app.arenas import MIN_FALL_BYTES, empty_free_lists, release_arena
 from miniredis.app.defrag_walks import Region, describe_classes, first_sources, later_sources, missed_sources, walk
 from miniredis.app.memory import MemoryReturn
 from miniredis.datatypes.discarded import DISCARDED
-from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING, GATE_SNAPSHOT
 from miniredis.native import from_native, native_module
@@ -25,7 +24,6 @@ from miniredis.operating_system.allocator import can_return_holes
 
 #: The interval between two checks.
 EVERY_NS: Final = 1_000_000_000
-SLICE_NS: Final = 1_000_000
 #: A run is followed by a rest of so many times the time of its slices.
 REST: Final = 20
 PASSES: Final = 4
@@ -72,7 +70,7 @@ class Defragmentation:
         self._engine = engine
         self._memory = memory
         self._has_snapshot = has_snapshot
-        self._next: DelayedCall | None = None
+        self._job = engine.scheduler.job("defragmentation")
         self._check_ns = 0
         self._classes: dict[type, object] = {}
         self._rehearsal = self._rehearse()
@@ -96,7 +94,7 @@ class Defragmentation:
         if used_bytes >= REHEARSAL_BYTES:
             next(self._rehearsal, None)
         self._peak_bytes = max(self._peak_bytes, used_bytes, engine.memory.last_round_peak)
-        if self._next is not None or now_ns < self._check_ns:
+        if self._job.is_scheduled() or now_ns < self._check_ns:
             return
         self._check_ns = now_ns + EVERY_NS
         is_steady = abs(used_bytes - self._used_bytes) <= used_bytes // 32
@@ -106,12 +104,7 @@ class Defragmentation:
                 self._note_complete()
         elif is_steady and DISCARDED.pending == 0 and not self._must_yield():
             self._is_cancelled = False
-            self._next = engine.time.call_later(0, partial(self._run_slice, self._pass()))
-
-    def stop(self) -> None:
-        if self._next is not None and self._next.active():
-            self._next.cancel()
-        self._next = None
+            self._job.start(partial(self._run_slice, self._pass()))
 
     def _rehearse(self) -> Iterator[None]:
         self._memory.return_freed()
@@ -140,11 +133,11 @@ class Defragmentation:
         is_gated = engine.admission.gates & (GATE_LOADING | GATE_SNAPSHOT) != 0
         return has_changed or is_gated or not is_on or self._has_snapshot()
 
-    def _run_slice(self, steps: Steps) -> None:
+    def _run_slice(self, steps: Steps, end_ns: int) -> float | None:
         engine = self._engine
         begun_ns = engine.time.monotonic_ns()
         try:
-            wait_s = self._take_steps(steps, begun_ns + SLICE_NS)
+            wait_s = self._take_steps(steps, end_ns)
         except Exception as defect:
             engine.log.defect("defragmentation failed", defect)
             wait_s = None
@@ -153,17 +146,16 @@ class Defragmentation:
         self._spent_ns += spent_ns
         engine.stats.counters.defrag_ns += spent_ns
         engine.stats.note_latency(b"active-defrag-cycle", spent_ns)
-        if wait_s is not None:
-            percent = engine.platform.defrag_percent = engine.config.int("active-defrag-cycle-max")
-            wait_s += max(spent_ns, SLICE_NS) * (100 - percent) / percent / 1e9
-            self._next = engine.time.call_later(wait_s, partial(self._run_slice, steps))
-            return
-        self._next = engine.time.call_later(SETTLING_S, self._end_pass)
+        if wait_s is None:
+            self._job.start(self._end_pass, SETTLING_S)
+            return None
+        percent = engine.platform.defrag_percent = engine.config.int("active-defrag-cycle-max")
+        return wait_s + max(spent_ns, engine.scheduler.budget_ns) * (100 - percent) / percent / 1e9
 
-    def _end_pass(self) -> None:
+    def _end_pass(self, end_ns: int) -> None:
         """The objects of the pass itself are gone by now."""
         empty_free_lists()
-        self._next, self._engine.platform.defrag_percent = None, 0
+        self._engine.platform.defrag_percent = 0
         self._check_ns = self._engine.time.monotonic_ns() + EVERY_NS
         if self._passes == 0:
             self._check_ns += REST * self._spent_ns

@@ -223,7 +223,7 @@ class MiniRedisService(Service):
             self.upkeep.rounds.append(defrag.check)
             worker = Worker("memory")
             self._memory.in_thread = worker.run
-            self._stopping += [("ending the defragmentation", defrag.stop), ("ending a thread", worker.stop)]
+            self._stopping.append(("ending a thread", worker.stop))
 
     def _has_snapshot(self) -> bool:
         return self.persistence.persistence.has_child() or self.replication.replication.primary.full_syncs.is_making()
@@ -357,12 +357,11 @@ class MiniRedisService(Service):
             ("ending the periodic work", self._stop_loop),
             *self._stopping,
             ("ending replication", self.replication.stop),
-            ("ending the freeing of memory", self.engine.freeing.stop),
-            ("ending the shrinking of tables", self.upkeep.shrinking.stop),
             *([("ending the sentinel", self.sentinel.stop)] if self.sentinel is not None else []),
             ("saving the data", self.persistence.stop_for_good),
             ("closing the connections", self._sessions.close_connections),
             ("closing the hub", self._stop_hub),
+            ("ending the background jobs", self.engine.scheduler.stop),
         ]
 
     def _listener_steps(self) -> list[StopStep]:

@@ -9,12 +9,10 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 
-SLICE_NS: Final = 1_500_000
-PAUSE_SECONDS: Final = 0.002
+PAUSE_SECONDS: Final = 0.001
 #: Keys removed from the tracking table before the clock is read again.
 TRACKED_AT_ONCE: Final = 20
 
@@ -25,41 +23,20 @@ class Shrinking:
     def __init__(self, engine: Engine, own_session: Session) -> None:
         self.engine = engine
         self.own_session = own_session
-        self._next: DelayedCall | None = None
+        self._job = engine.scheduler.job("making room")
 
     def begin(self) -> None:
-        """Start if a limit is exceeded and no slice is scheduled."""
-        if self._next is None and self._is_too_much():
-            self._next = self.engine.time.call_later(0, self._run)
+        """Start if a limit is exceeded."""
+        if self._is_too_much():
+            self._job.start(self._slice)
 
-    def stop(self) -> None:
-        if self._next is not None and self._next.active():
-            self._next.cancel()
-        self._next = None
-
-    def _run(self) -> None:
-        self._next = None
-        self.engine.begin_turn()
-        try:
-            has_more = self._slice()
-        except Exception as defect:
-            # The next round of upkeep tries again.
-            self.engine.log.defect("making room failed", defect)
-            return
-        if has_more:
-            self._next = self.engine.time.call_later(PAUSE_SECONDS, self._run)
-
-    def _slice(self) -> bool:
-        """Run one slice; returns whether another one is needed."""
+    def _slice(self, end_ns: int) -> float | None:
         engine = self.engine
-        deadline_ns = engine.time.monotonic_ns() + SLICE_NS
         try:
-            while self._is_too_much():
-                if not self._step():
-                    return False
-                if engine.time.monotonic_ns() >= deadline_ns:
-                    return True
-            return False
+            while self._is_too_much() and self._step():
+                if engine.time.monotonic_ns() >= end_ns:
+                    return PAUSE_SECONDS
+            return None
         finally:
             engine.delivery.deliver_background(self.own_session)
 

@@ -147,10 +147,10 @@ class EngineEnvironment(Environment):
 
     def drop_keys(self, slots: list[int]) -> None:
         if not self._dropping:
-            self.engine.time.call_later(0, self._drop_some)
+            self.engine.scheduler.job("deleting the keys of lost slots").start(self._drop_some)
         self._dropping += slots
 
-    def _drop_some(self) -> None:
+    def _drop_some(self, end_ns: int) -> float | None:
         """Delete a slice of the keys that another node owns now; the deletions are replicated and logged."""
         left = DROP_SLICE
         while self._dropping:
@@ -162,8 +162,8 @@ class EngineEnvironment(Environment):
             if removed == 0:
                 self._dropping.pop()
             elif left <= 0:
-                self.engine.time.call_later(0, self._drop_some)
-                return
+                return 0.0
+        return None
 
     def remove_keys(self, slot: int, most: int, verb: bytes = b"DEL") -> int:
         """Delete up to `most` keys of a slot in every database, as a client's DEL would; return how many."""

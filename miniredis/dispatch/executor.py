@@ -52,6 +52,7 @@ from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.replying import Replying
 from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.routing import read_from_replica
+from miniredis.dispatch.scheduler import Scheduler
 from miniredis.dispatch.stats.call_timer import CallTimer
 from miniredis.dispatch.stats.command_log import LARGE_REQUEST, SmallRequests
 from miniredis.dispatch.stats.memory_usage import MemoryUsage
@@ -147,7 +148,8 @@ class Engine(Server):
 
         # Work in the background.
         self.active_expiry = ActiveExpiry(keyspace)
-        self.freeing = Freeing(time)
+        self.scheduler = Scheduler(time, self.log, self.begin_turn)
+        self.freeing = Freeing(self.scheduler, time)
 
         self.clients.on_reset += [self.acl.begin, self.monitors.remove, self.pubsub.forget, self.tracking.stop]
         self.begin_turn()

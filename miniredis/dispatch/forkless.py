@@ -19,7 +19,6 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.declaration import MAY_REPLICATE, READONLY, WRITE, Command
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_SNAPSHOT
 from miniredis.dispatch.routing import positions
@@ -27,7 +26,6 @@ from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.snapshot_forms import Form
 from miniredis.keyspace.view import KeyspaceView
 
-SLICE_NS: Final = 1_000_000
 #: A slice also ends after this many steps, so that it is short under a simulated clock too.
 SLICE_STEPS: Final = 64
 #: The pause between slices while no snapshot can go on.
@@ -171,7 +169,7 @@ class ForklessSnapshots(Rule):
         self._for_values: list[_Delayed] = []
         self._has_turn: Session | None = None  # a delayed client that need not queue again
         self._reads: bool = False
-        self._next: DelayedCall | None = None
+        self._job = engine.scheduler.job("a snapshot")
         self._listener: Callable[[Session, Command, list[bytes]], None] = self._after_command
         engine.admission.rules[GATE_SNAPSHOT] = self
 
@@ -182,7 +180,7 @@ class ForklessSnapshots(Rule):
             self.engine.admission.gates |= GATE_SNAPSHOT
             self.engine.timer.on_call = [*self.engine.timer.on_call, self._listener]
         self.running = [*self.running, snapshot]
-        self._schedule(0)
+        self._job.start(self._run_slice)
         return snapshot
 
     def remove(self, snapshot: ForklessSnapshot) -> None:
@@ -204,9 +202,8 @@ class ForklessSnapshots(Rule):
         self._end_slices()
 
     def _end_slices(self) -> None:
-        if self._next is not None and not self.running and not self._for_room and not self._for_values:
-            self._next.cancel()
-            self._next = None
+        if not self.running and not self._for_room and not self._for_values:
+            self._job.cancel()
 
     def is_full(self) -> bool:
         """Whether writes should wait."""
@@ -217,21 +214,16 @@ class ForklessSnapshots(Rule):
 
     # -- slices
 
-    def _schedule(self, delay_s: float) -> None:
-        if self._next is None:
-            self._next = self.engine.time.call_later(delay_s, self._run_slice)
-
-    def _run_slice(self) -> None:
-        self._next = None
+    def _run_slice(self, end_ns: int) -> float | None:
+        """The snapshots get equal parts of the slice; the delayed writes follow."""
         engine = self.engine
-        engine.begin_turn()
         began_ns = engine.time.monotonic_ns()
         goes_on = False
         try:
             running = self.running
             for number, snapshot in enumerate(running):
-                end_ns = began_ns + SLICE_NS * (number + 1) // len(running)
-                goes_on = snapshot.run_slice(end_ns, len(self._for_room) > 0 or self.is_full()) or goes_on
+                part_ns = (end_ns - began_ns) * (number + 1) // len(running)
+                goes_on = snapshot.run_slice(began_ns + part_ns, len(self._for_room) > 0 or self.is_full()) or goes_on
             spent_ns = engine.time.monotonic_ns() - began_ns
             self.longest_slice_ns = max(self.longest_slice_ns, spent_ns)
             engine.stats.note_latency(b"snapshot-slice", spent_ns)
@@ -239,15 +231,16 @@ class ForklessSnapshots(Rule):
         except Exception as defect:
             engine.log.defect("a snapshot failed", defect)
         if self.running or self._for_room or self._for_values:
-            self._schedule(0 if goes_on or not self.running else POLL_S)
+            return 0.0 if goes_on or not self.running else POLL_S
+        return None
 
     def _run_delayed(self) -> None:
-        """Run the writes that can go on, oldest first, for at most the time of a slice."""
+        """Run the writes that can go on, oldest first.  They are work of clients, with a time limit of its own."""
         self.engine.begin_turn()  # or the first command would be timed with the slice
         for_values, self._for_values = self._for_values, []
         self._for_room.extendleft(reversed(for_values))
         now_ns = self.engine.time.monotonic_ns
-        end_ns = now_ns() + SLICE_NS
+        end_ns = now_ns() + self.engine.scheduler.budget_ns
         while self._for_room and not self.is_full() and now_ns() < end_ns:
             delayed = self._for_room.popleft()
             if delayed.session.closed:

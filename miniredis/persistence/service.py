@@ -24,8 +24,6 @@ from miniredis.persistence.log_lock import LogLock
 from miniredis.persistence.persistence import Persistence
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 
-#: Duration of one loading step; between steps, clients get LOADING replies.
-SLICE_NS: Final = 10_000_000
 PROGRESS_EVERY_NS: Final = 5_000_000_000
 
 
@@ -79,6 +77,7 @@ class PersistenceService:
         provide_info(self.persistence)
         self._on_loaded: Callable[[], None] = _nothing
         self._on_failed: Callable[[str], None] = _ignore
+        self._job = engine.scheduler.job("loading")
         self._next_progress_ns = 0
         self.is_stopped = False
 
@@ -117,32 +116,35 @@ class PersistenceService:
             return
         self.engine.admission.gates |= GATE_LOADING
         self._next_progress_ns = self.engine.time.monotonic_ns() + PROGRESS_EVERY_NS
-        self.reactor.callLater(0, self._slice, loading, LoadDelay(self.engine.config))
+        self._job.start(partial(self._slice, loading, LoadDelay(self.engine.config)), is_urgent=True)
 
-    def _slice(self, loading: Loading, delay: LoadDelay) -> None:
-        if self.is_stopped:
-            return
-        now_ns = self.engine.time.monotonic_ns
-        end_ns = now_ns() + SLICE_NS
-        self.engine.begin_turn()
+    def _slice(self, loading: Loading, delay: LoadDelay, end_ns: int) -> float | None:
         try:
-            done = loading.step()
-            wait_s = delay.wait_s(loading.taken())
-            while not done and wait_s == 0 and now_ns() < end_ns:
-                done = loading.step()
-                wait_s = delay.wait_s(loading.taken())
+            return self._load_until(loading, delay, end_ns)
         except LoadError as problem:
             self._failed(str(problem))
-            return
+        except Exception as defect:
+            # Such as a MemoryError.  No slice follows, so clients would get LOADING replies for ever.
+            self.engine.log.defect("loading failed", defect)
+            self._failed(f"{defect!r}; {self.engine.config.string('logfile') or 'the log'} has the traceback")
+        return None
+
+    def _load_until(self, loading: Loading, delay: LoadDelay, end_ns: int) -> float | None:
+        now_ns = self.engine.time.monotonic_ns
+        while True:
+            done = loading.step()
+            wait_s = delay.wait_s(loading.taken())
+            if done or wait_s > 0 or now_ns() >= end_ns:
+                break
         if done and wait_s == 0:
             self.engine.admission.gates &= ~GATE_LOADING
             self._finish()
-            return
+            return None
         if now_ns() >= self._next_progress_ns:
             self._next_progress_ns += PROGRESS_EVERY_NS
             share = loading.loaded_bytes * 100 // max(loading.total_bytes, 1)
             self.engine.log("notice", f"Loading: {share}% of {loading.total_bytes} bytes, {loading.keys} keys")
-        self.reactor.callLater(wait_s, self._slice, loading, delay)
+        return wait_s
 
     def _finish(self) -> None:
         try:
@@ -182,6 +184,7 @@ class PersistenceService:
         if self.is_stopped:
             return
         self.is_stopped = True
+        self._job.cancel()
         steps: list[StopStep] = [
             ("closing the files", self.persistence.close),
             ("dropping delayed commands", forkless_snapshots(self.engine).forget_delayed),

@@ -19,7 +19,6 @@ from collections.abc import Callable
 from enum import Enum
 from typing import Final
 
-from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.aof import encode_command
 from miniredis.replication.handshake import Handshake
@@ -125,7 +124,7 @@ class PrimaryConnection(ConnectionUser):
         self._target_offset: int = 0
         self._is_paused: bool = False
         self._may_connect: bool = False
-        self._later: DelayedCall | None = None
+        self._job = engine.scheduler.job("replication")
         self._last_ack_ms: int = 0
         self._state_since_ms: int = 0
 
@@ -188,10 +187,7 @@ class PrimaryConnection(ConnectionUser):
         if link is not None:
             self._link = None
             link.close()
-        if self._later is not None:
-            if self._later.active():
-                self._later.cancel()
-            self._later = None
+        self._job.cancel()
         incoming = self.incoming
         if incoming is not None:
             self.incoming = None
@@ -299,17 +295,17 @@ class PrimaryConnection(ConnectionUser):
             if self._link is not None:
                 self._link.resume()
 
-    def _schedule(self, work: Callable[[], None], delay_s: float = 0.0) -> None:
-        def run() -> None:
-            self._later = None
-            self.engine.begin_turn()
-            try:
-                work()
-            except Exception as defect:
-                self.engine.log.defect("replication failed", defect)
-                self.retry("")
+    def _schedule(self, work: Callable[[int], None], delay_s: float = 0.0) -> None:
+        """Ask for one slice; reconnect if it fails."""
 
-        self._later = self.engine.time.call_later(delay_s, run)
+        def run(end_ns: int) -> None:
+            try:
+                work(end_ns)
+            except Exception:
+                self.retry("")
+                raise
+
+        self._job.start(run, delay_s, is_urgent=True)
 
 
 def _nothing() -> None:

@@ -17,8 +17,6 @@ from miniredis.replication.stream import PrimaryStream, StreamConnection
 from miniredis.resp.errors import ProtocolError
 from miniredis.resp.numbers import parse_int64
 
-#: Maximum time of one slice of loading or applying; clients are served between the slices.
-SLICE_NS: Final = 10_000_000
 COMMANDS_AT_ONCE: Final = 512
 #: Above this amount of unprocessed data, reading from the primary is paused.
 MAX_WAITING: Final = 4 << 20
@@ -56,8 +54,8 @@ class PrimaryLink(PrimaryConnection):
         if self.state == LinkState.CONNECTED and stream is not None:
             stream.session.bytes_in += len(data)
             stream.feed(data)
-            if self._later is None:
-                self._apply()
+            if not self._job.is_scheduled():
+                self._apply(self.engine.timer.mark_ns + self.engine.scheduler.urgent_budget_ns)
         elif self.incoming is not None:
             self._take_payload(data)
         else:
@@ -210,15 +208,14 @@ class PrimaryLink(PrimaryConnection):
             return
         if (payload.is_complete or incoming.unread_bytes > MAX_WAITING) and not self._is_paused:
             self._pause()
-        if incoming.may_step() and self._later is None:
+        if incoming.may_step():
             self._schedule(self._load)
 
-    def _load(self) -> None:
+    def _load(self, end_ns: int) -> None:
         incoming = self.incoming
         if incoming is None:
             return
         now_ns = self.engine.time.monotonic_ns
-        end_ns = now_ns() + SLICE_NS
         try:
             while incoming.may_step():
                 wait_s = incoming.delay.wait_s(incoming.keys())
@@ -266,7 +263,7 @@ class PrimaryLink(PrimaryConnection):
 
     # -- the stream
 
-    def _apply(self) -> None:
+    def _apply(self, end_ns: int) -> None:
         stream = self.stream
         if stream is None or self.state != LinkState.CONNECTED:
             return
@@ -281,7 +278,6 @@ class PrimaryLink(PrimaryConnection):
                 self._pause()
             return
         now_ns = self.engine.time.monotonic_ns
-        end_ns = now_ns() + SLICE_NS
         try:
             while stream.proceed(COMMANDS_AT_ONCE):
                 if self.stream is not stream or self.state != LinkState.CONNECTED:

@@ -55,7 +55,7 @@ class Process:
         self.engine.keyspace.memory.reporters.append(lambda: self.used)
         self.engine.platform.rss_bytes = lambda: self.resident
         clock = self.engine.time.monotonic_ns
-        self.engine.time.monotonic_ns = lambda: clock() + self.steps * defrag.SLICE_NS
+        self.engine.time.monotonic_ns = lambda: clock() + self.steps * self.engine.scheduler.budget_ns
         self.defrag = defrag.Defragmentation(self.new_walker, self.engine, self, lambda: self.has_snapshot)
         self.run(2)
 
@@ -175,7 +175,7 @@ def test_nothing_moves_while_memory_is_being_returned_or_after_the_stop(process)
     process.is_busy, steps = True, process.steps
     process.run(1)
     process.is_busy = False
-    process.defrag.stop()
+    process.engine.scheduler.stop()
     process.server.advance(1)
     assert process.steps == steps
 

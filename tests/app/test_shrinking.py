@@ -70,5 +70,5 @@ def test_eviction_can_start_again_after_an_exception(monkeypatch: pytest.MonkeyP
     server.advance(1)
     assert any("making room failed" in text for _, text in server.logged)
     upkeep.shrinking.begin()
-    upkeep.shrinking.stop()
+    server.engine.scheduler.stop()
     assert server.clock.getDelayedCalls() == []

@@ -8,11 +8,12 @@ from twisted.internet.task import Clock
 from miniredis.config.config import Config
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.delivery import Delivery
-from miniredis.dispatch.environment import TimeSource
+from miniredis.dispatch.environment import EngineLog, TimeSource
 from miniredis.dispatch.freeing import PAUSE_SECONDS, Freeing
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.rules import Rule
+from miniredis.dispatch.scheduler import Scheduler
 from miniredis.engine_commands.client_commands import group as client_commands
 from miniredis.engine_commands.connection import group as connection
 from miniredis.resp.errors import ReplyError
@@ -90,7 +91,9 @@ class TestFreeing:
     def setup_method(self) -> None:
         self.clock = Clock()
         self.ticks = 0
-        self.freeing = Freeing(TimeSource(lambda: 0, self.now_ns, self.clock.callLater, lambda seconds: None))
+        time = TimeSource(lambda: 0, self.now_ns, self.clock.callLater, lambda seconds: None)
+        self.scheduler = Scheduler(time, EngineLog(print), lambda: None)
+        self.freeing = Freeing(self.scheduler, time)
         while DISCARDED.free(1 << 30):
             pass
 
@@ -121,9 +124,9 @@ class TestFreeing:
     def test_stop_cancels_the_next_slice(self) -> None:
         self.fill(50)
         self.freeing.begin()
-        self.freeing.stop()
+        self.scheduler.stop()
         assert self.clock.getDelayedCalls() == []
-        self.freeing.stop()
+        self.scheduler.stop()
 
 
 def test_idle_clients_are_checked_in_parts_and_all_within_a_second():

@@ -105,7 +105,7 @@ def test_flushall_within_a_transaction_replies_at_once() -> None:
     client.send(b"MULTI\r\nFLUSHALL\r\nDBSIZE\r\nEXEC\r\n")
     assert client.received().endswith(b"*2\r\n+OK\r\n:0\r\n")
     server.advance(1)
-    server.engine.freeing.stop()
+    server.engine.scheduler.stop()
 
 
 def test_one_run_finds_the_few_expired_keys_among_many() -> None:

@@ -44,6 +44,7 @@ class ReactorServer(DiskServer):
     def __init__(self, folder: Path, **options: str) -> None:
         super().__init__(folder, None, **options)
         self.reactor = ThreadClock()
+        self.engine.time.call_later = self.reactor.callLater
         self.edge = PersistenceService(self.engine, self.reactor)
         self.persistence = self.edge.persistence
         self.outcome: list[str] = []
@@ -68,9 +69,9 @@ def test_loading_runs_in_time_slices_and_clients_receive_loading_errors(
     saved = start()
     fill(saved)
     saved.client().run("SAVE")
-    monkeypatch.setattr(service, "SLICE_NS", -1)
     monkeypatch.setattr(service, "PROGRESS_EVERY_NS", 0)
     server = ReactorServer(tmp_path)
+    server.engine.scheduler.urgent_budget_ns = -1
     server.begin()
     client = server.client()
     assert client.run("GET string") == b"-LOADING Redis is loading the dataset in memory\r\n"
@@ -121,6 +122,15 @@ def test_a_negative_key_load_delay_is_a_number_of_keys_for_each_microsecond() ->
     assert delay.wait_s(50) == 0
     assert delay.wait_s(200) == pytest.approx(2e-6)
     assert delay.wait_s(200) == 0
+
+
+def test_an_unexpected_exception_while_loading_is_fatal(start, tmp_path, monkeypatch) -> None:
+    start().client().run("SAVE")
+    monkeypatch.setattr(service.Loading, "step", lambda self: 1 / 0)
+    server = ReactorServer(tmp_path)
+    server.begin()
+    server.turn()
+    assert "ZeroDivisionError" in server.outcome[0] and server.said("Traceback")
 
 
 def test_damaged_files_are_reported_at_the_start(start: Start, tmp_path: Path) -> None:

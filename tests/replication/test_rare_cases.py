@@ -19,12 +19,6 @@ def world() -> World:
     return World()
 
 
-@pytest.fixture
-def short_slices(monkeypatch: pytest.MonkeyPatch) -> None:
-    """End every time slice after its first step."""
-    monkeypatch.setattr("miniredis.replication.primary_link.SLICE_NS", -1)
-
-
 # -- SYNC and snapshots without a stream
 
 
@@ -196,9 +190,9 @@ def test_a_replica_without_functions_logs_the_libraries_it_drops(world: World):
 
 
 @pytest.mark.parametrize("mode", ["disabled", "flush-before-load"])
-@pytest.mark.usefixtures("short_slices")
 def test_loading_and_applying_run_in_time_slices(world: World, mode: str):
     primary, replica = world.add(7001).start(), world.add(7002, repl_diskless_load=mode).start()
+    replica.engine.scheduler.urgent_budget_ns = -1
     for number in range(3000):
         primary.call("SET", f"key{number}", "x" * 50)
     replica.follow(primary)
@@ -222,13 +216,13 @@ def test_key_load_delay_slows_loading(world: World):
     assert replica.digest() == primary.digest()
 
 
-@pytest.mark.usefixtures("short_slices")
 def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world: World):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)
     primary_link = replica.replication.primary_link
     piece = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$100\r\n" + b"x" * 100 + b"\r\n"
+    replica.engine.scheduler.urgent_budget_ns = -1
     primary_link.link_received(piece * 60_000)
     assert primary_link._is_paused
     assert primary_link._link is not None

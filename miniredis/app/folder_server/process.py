@@ -108,7 +108,7 @@ class EmbeddedProcess(ServerProcess):
         if event.get("redis_level") == "warning" and event["text"] != build_warning():
             self._warnings.append(event["text"])
         elif "log_failure" in event and "redis_level" not in event:
-            # The reactor has caught it, for instance a MemoryError in a step of the load; no further step would follow.
+            # The reactor has caught it, so the start may never end.
             self.reactor.callLater(0, self._die, f"{event['log_failure'].value!r}; {LOG_FILE} has the traceback")
 
     def _ready(self) -> None:

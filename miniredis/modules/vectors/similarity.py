@@ -154,21 +154,20 @@ def _answer_later(ctx: Context, value: VectorSet, search: Search, options: _Opti
     session = session_of(ctx)
     reply: Deferred[object] = Deferred()
 
-    def continue_search() -> None:
+    def continue_search(end_ns: int) -> float | None:
         if session.closed:
             reply.callback(None)
-            return
+            return None
         try:
             found = search.advance()
-            if found is not None:
-                reply.callback(_reply(ctx, value, found, options))
-                return
+            if found is None:
+                return 0.0
+            reply.callback(_reply(ctx, value, found, options))
         except Exception:
             reply.errback()
-            return
-        engine.time.call_later(0, continue_search)
+        return None
 
-    engine.time.call_later(0, continue_search)
+    engine.scheduler.job("a vector search").start(continue_search)
     return reply
 
 

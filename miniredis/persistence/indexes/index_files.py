@@ -25,7 +25,6 @@ from miniredis.persistence.forkless_writer import PIECE_BYTES, SnapshotFile
 from miniredis.persistence.writers import Writers, new_label
 
 CHECKSUM_BYTES: Final = 32
-SLICE_NS: Final = 1_000_000
 #: Fewer changes are indexed again in a moment, and are no reason to write a file.
 MIN_CHANGES: Final = 256
 #: A file is due if one in so many of its items has changed: while writes go on, and when they have paused.
@@ -85,6 +84,7 @@ class IndexFiles:
         self._temporary_path = temporary_path
         self._states: dict[str, _State] = {}
         self._writing: _Writing | None = None
+        self._job = engine.scheduler.job("saving indexes")
         self._rest_until_ns = 0
 
     def _state(self, kind: IndexFile) -> _State:
@@ -141,10 +141,11 @@ class IndexFiles:
             if self._writing is None and (self._state(kind).is_requested or (is_logged and self._is_due(kind))):
                 self._writing = writing = self._begin(kind)
                 if writing is not None:
-                    self._engine.time.call_later(0, partial(self._slice, writing))
+                    self._job.start(partial(self._slice, writing))
 
     def cancel(self) -> None:
         """Stop writing in the background; the old file stays."""
+        self._job.cancel()
         writing, self._writing = self._writing, None
         if writing is not None:
             writing.file.cancel()
@@ -174,12 +175,9 @@ class IndexFiles:
         file = SnapshotFile(disk, self._temporary_path(new_label()), 0, lambda temporary: disk.rename(temporary, path))
         return _Writing(kind, path, file, self._engine.time.monotonic_ns())
 
-    def _slice(self, writing: _Writing) -> None:
+    def _slice(self, writing: _Writing, end_ns: int) -> None:
         """Make pieces for a moment, and pass them to the thread."""
-        if writing is not self._writing:
-            return
         now_ns = self._engine.time.monotonic_ns
-        end_ns = now_ns() + SLICE_NS
         data = bytearray()
         is_last = True
         try:
@@ -206,7 +204,7 @@ class IndexFiles:
             self._writing = None
             self._note_saved(writing)
         else:
-            self._engine.time.call_later(0, partial(self._slice, writing))
+            self._job.start(partial(self._slice, writing))
 
     def _note_saved(self, writing: _Writing) -> None:
         now_ns = self._engine.time.monotonic_ns()

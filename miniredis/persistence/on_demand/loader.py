@@ -25,7 +25,6 @@ from twisted.internet.defer import Deferred
 from miniredis.commands.declaration import Command
 from miniredis.config.values import Refused
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_ON_DEMAND
 from miniredis.dispatch.rules import Rule
@@ -48,7 +47,6 @@ LONG_TAIL_SHARE: Final = 1024
 LOADED_TAIL_SHARE: Final = 16
 #: A server that lives for this long loads the rest.
 BACKGROUND_AFTER_S: Final = 1.0
-SLICE_NS: Final = 2_000_000
 BASE_SUFFIX: Final = ".base.rdb"
 
 
@@ -65,7 +63,7 @@ class OnDemand(Rule):
         self._map_path = ""
         #: Why the rest cannot be loaded; empty if nothing has failed.
         self._damage = ""
-        self._timer: DelayedCall | None = None
+        self._job = engine.scheduler.job("loading")
         self._waiting: list[tuple[Session, list[bytes], Deferred[object]]] = []
 
     def is_partial(self) -> bool:
@@ -107,7 +105,7 @@ class OnDemand(Rule):
     def load_later(self) -> None:
         """Call this when the server is ready."""
         if self._base is not None:
-            self._schedule(BACKGROUND_AFTER_S)
+            self._job.start(self._slice, BACKGROUND_AFTER_S)
 
     # -- commands
 
@@ -119,7 +117,8 @@ class OnDemand(Rule):
             session.last_command = command
             deferred: Deferred[object] = Deferred()
             self._waiting.append((session, argv, deferred))
-            self._schedule(0)
+            self._job.cancel()
+            self._job.start(self._slice, is_urgent=True)
             return deferred
         try:
             if keys is None:
@@ -182,27 +181,14 @@ class OnDemand(Rule):
                 self._engine.admission.gates &= ~GATE_ON_DEMAND
                 self._engine.log("notice", "All keys are loaded")
 
-    def _schedule(self, delay_s: float) -> None:
-        self._cancel_timer()
-        self._timer = self._engine.time.call_later(delay_s, self._slice)
-
-    def _cancel_timer(self) -> None:
-        if self._timer is not None and self._timer.active():
-            self._timer.cancel()
-        self._timer = None
-
-    def _slice(self) -> None:
-        self._timer = None
-        self._engine.begin_turn()
-        now_ns = self._engine.time.monotonic_ns
-        end_ns = now_ns() + SLICE_NS
+    def _slice(self, end_ns: int) -> float | None:
         with suppress(OSError):  # the commands that wait get the error
             while self._base is not None:
                 self._step()
-                if now_ns() >= end_ns:
-                    self._schedule(0)
-                    return
+                if self._engine.time.monotonic_ns() >= end_ns:
+                    return 0.0
         self._run_waiting()
+        return None
 
     def _run_waiting(self) -> None:
         waiting, self._waiting = self._waiting, []
@@ -247,7 +233,7 @@ class OnDemand(Rule):
 
     def close(self) -> None:
         """Load nothing more."""
-        self._cancel_timer()
+        self._job.cancel()
         if self._base is not None:
             self._base.close()
             self._damage = self._damage or "the server is stopping"

@@ -213,10 +213,10 @@ def test_a_get_loads_only_its_range_and_a_large_value_has_its_own(begin: Start) 
     assert keyspace.total_keys() <= 1 + mapping.RANGE_KEYS
 
 
-def test_the_rest_is_loaded_in_slices_and_without_events(begin: Start, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(loader, "SLICE_NS", 0)
+def test_the_rest_is_loaded_in_slices_and_without_events(begin: Start) -> None:
     stop(filled(begin))
     server = begin(notify_keyspace_events="KEAn")
+    server.engine.scheduler.budget_ns = 0
     listener, client = server.client(), server.client()
     listener.run("PSUBSCRIBE *")
     size = client.run("DBSIZE")
@@ -259,8 +259,8 @@ def test_a_memory_limit_needs_all_keys(begin: Start) -> None:
 def test_clients_are_served_while_one_waits_for_all_keys(begin: Start, monkeypatch: pytest.MonkeyPatch) -> None:
     stop(filled(begin))
     server = begin()
-    schedule = server.persistence.on_demand._schedule
-    monkeypatch.setattr(server.persistence.on_demand, "_schedule", lambda delay_s: schedule(0.1))
+    call_later = server.engine.time.call_later
+    monkeypatch.setattr(server.engine.time, "call_later", lambda delay_s, call: call_later(0.1, call))
     waiting, gone, other = server.client(), server.client(), server.client()
     assert waiting.run("KEYS s7") == b""
     assert gone.run("FLUSHALL") == b""

@@ -32,7 +32,7 @@ from miniredis.modules.search.index.shared_values import trim_caches
 
 _NUMBER: Final = Struct("<cd")
 #: The pause between two slices of filling or cleaning an index.
-PAUSE_SECONDS: Final = 0.002
+PAUSE_SECONDS: Final = 0.0015
 #: The same if no client has run a command since the last slice: only a turn of the reactor.
 IDLE_PAUSE_SECONDS: Final = 0.000_001
 #: The saved documents that are compared with their keys in one step.
@@ -103,12 +103,15 @@ class Entry:
 
     def catch_up(self) -> None:
         """Index changes or existing keys for a slice of time.  Raises an error reply if the index was dropped."""
+        self.catch_up_until(self._indexer.slice_end_ns())
+
+    def catch_up_until(self, end_ns: int) -> None:
         if self.restoring is not None:
-            self._indexer.restore_slice(self, self.restoring)
+            self._indexer.restore_slice(self, self.restoring, end_ns)
         elif self.is_behind():
-            self._indexer.catch_up(self)
+            self._indexer.catch_up(self, end_ns)
         elif self.scan is not None:
-            self._indexer.fill_slice(self, self.scan)
+            self._indexer.fill_slice(self, self.scan, end_ns)
         elif self.awaits_scan:
             raise index_not_found(self.definition.name)
 
@@ -132,11 +135,14 @@ class Indexer:
         #: The prefixes of all indexes.
         self.prefixes = KeyPrefixes()
         self._by_prefix: dict[bytes, list[Entry]] = {}
-        self._is_filling = False
+        self._job = engine.scheduler.job("indexing")
         #: The time that all requests had taken when the last slice was scheduled.
         self._request_ns: int = -1
-        #: The longest time for one slice.
+        #: The longest time for one slice, also for one that a command runs itself.
         self.slice_ns: int = 1_500_000
+
+    def slice_end_ns(self) -> int:
+        return self.engine.time.monotonic_ns() + self.slice_ns
 
     def add_prefixes(self, entry: Entry) -> None:
         for prefix in _shortest_prefixes(entry.definition):
@@ -210,7 +216,7 @@ class Indexer:
         """Index a key; a long document only in part."""
         self._begin_to_index(entry, key)
         if entry.long_document is not None:
-            self.catch_up(entry)
+            self.catch_up(entry, self.slice_end_ns())
 
     def _begin_to_index(self, entry: Entry, key: bytes) -> None:
         """Index a key.  Log any exception: the write has already happened, and its command must not fail."""
@@ -230,12 +236,11 @@ class Indexer:
         """Index a key after a long document, and go on with that one, so that the number of waiting keys is limited."""
         entry.changed_keys[key] = None
         entry.changed_keys.move_to_end(key)
-        self.catch_up(entry)
+        self.catch_up(entry, self.slice_end_ns())
 
-    def catch_up(self, entry: Entry) -> None:
+    def catch_up(self, entry: Entry, end_ns: int) -> None:
         """Go on to index a long document, and then the keys that have changed since, for one slice."""
         monotonic_ns = self.engine.time.monotonic_ns
-        end_ns = monotonic_ns() + self.slice_ns
         while entry.is_behind():
             document = entry.long_document
             if document is None:
@@ -288,10 +293,9 @@ class Indexer:
 
     # -- saved indexes
 
-    def restore_slice(self, entry: Entry, restoring: Steps) -> None:
+    def restore_slice(self, entry: Entry, restoring: Steps, end_ns: int) -> None:
         """Go on to read a saved index for one slice; at its end begin to index the keys that it lacks."""
         monotonic_ns = self.engine.time.monotonic_ns
-        end_ns = monotonic_ns() + self.slice_ns
         for _ in restoring:
             if monotonic_ns() >= end_ns:
                 return
@@ -351,7 +355,7 @@ class Indexer:
             return
         entry.awaits_scan = entry.awaits_scan and entry.is_scanning()
         entry.scan = KeyScan(self.engine.keyspace.databases[0].size())
-        self.fill_slice(entry, entry.scan)
+        self.fill_slice(entry, entry.scan, self.slice_end_ns())
         if entry.is_scanning():
             self._fill_later()
 
@@ -363,21 +367,20 @@ class Indexer:
             entry.scan = scan
             entry.awaits_scan = True
         if entries:
-            self.fill_slice(entries[0], scan)
+            self.fill_slice(entries[0], scan, self.slice_end_ns())
             self._fill_later()
 
     def _fill_later(self) -> None:
-        if not self._is_filling:
-            self._is_filling = True
+        if not self._job.is_scheduled():
             request_ns = self.engine.stats.counters.request_ns
             is_idle, self._request_ns = request_ns == self._request_ns, request_ns
-            self.engine.time.call_later(IDLE_PAUSE_SECONDS if is_idle else PAUSE_SECONDS, self._fill_on)
+            self._job.start(self._fill_on, IDLE_PAUSE_SECONDS if is_idle else PAUSE_SECONDS)
 
-    def _fill_on(self) -> None:
-        self._is_filling = False
+    def _fill_on(self, end_ns: int) -> None:
+        end_ns = min(end_ns, self.slice_end_ns())
         behind = [entry for entry in self.entries.values() if entry.is_behind()]
         if behind:
-            self.catch_up(behind[0])
+            self.catch_up(behind[0], end_ns)
             self._fill_later()
             return
         waiting = [entry for entry in self.entries.values() if entry.is_scanning() or entry.cleaning is not None]
@@ -386,9 +389,9 @@ class Indexer:
         entry = waiting[0]
         try:
             if entry.is_scanning():
-                entry.catch_up()
+                entry.catch_up_until(end_ns)
             elif entry.cleaning is not None:
-                self._clean_slice(entry, entry.cleaning)
+                self._clean_slice(entry, entry.cleaning, end_ns)
         except Exception as defect:
             if entry.scan is not None:
                 entry.scan.stop()
@@ -397,9 +400,8 @@ class Indexer:
         if len(waiting) > 1 or entry.is_scanning() or entry.cleaning is not None:
             self._fill_later()
 
-    def _clean_slice(self, entry: Entry, cleaning: Steps) -> None:
+    def _clean_slice(self, entry: Entry, cleaning: Steps, end_ns: int) -> None:
         monotonic_ns = self.engine.time.monotonic_ns
-        end_ns = monotonic_ns() + self.slice_ns
         for _ in cleaning:
             if monotonic_ns() >= end_ns:
                 return
@@ -407,7 +409,7 @@ class Indexer:
         trim_caches(self.memory.indexes)
         self._note_change(entry)
 
-    def fill_slice(self, entry: Entry, scan: KeyScan) -> None:
+    def fill_slice(self, entry: Entry, scan: KeyScan, end_ns: int) -> None:
         """Go on with the scan of an index for one slice, also for the others that share it."""
         monotonic_ns = self.engine.time.monotonic_ns
         began_ns = monotonic_ns()
@@ -417,7 +419,7 @@ class Indexer:
             # Look at the clock after each document: one with a vector can take a millisecond.
             while keys and not self._index_scanned(keys.pop(), scan):
                 pass
-            if monotonic_ns() - began_ns > self.slice_ns:
+            if monotonic_ns() >= end_ns:
                 break
         entry.indexing_ns += monotonic_ns() - began_ns
 

@@ -21,9 +21,7 @@ from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, internal_error
 from miniredis.resp.replies import EncodedItems, MapReply, Preencoded
 
-#: A slice ends with the first step after this time.
-SLICE_NS: Final = 1_000_000
-#: The first slice is so many times as long: most queries end within it, and need not be scheduled.
+#: The command itself runs for so many times the scheduler's budget: most queries end within that, and need no job.
 FIRST_SLICE: Final = 2
 
 
@@ -80,7 +78,6 @@ class RunningQuery:
         #: 0: there is no timeout, or it was reached already.
         self.deadline_ns = 0
         self.begin_timeout()
-        self.slice_ns = FIRST_SLICE * SLICE_NS
         self._resp = resp
         self._deferred: Deferred[object]
 
@@ -90,7 +87,6 @@ class RunningQuery:
 
     def run_in_background(self) -> Deferred[object]:
         """Run the rest of the query between the commands of other clients."""
-        self.slice_ns = SLICE_NS
         self._deferred = Deferred()
         self._schedule_next()
         return self._deferred
@@ -98,15 +94,15 @@ class RunningQuery:
     def _schedule_next(self) -> None:
         pending, self.pending = self.pending, None
         if pending is None:
-            self.engine.time.call_later(0, self._next)
+            self.engine.scheduler.job("a search").start(self._next)
         else:
-            pending.addCallback(lambda _: self.engine.time.call_later(0, self._next))
+            pending.addCallback(lambda _: self._schedule_next())
 
-    def _next(self) -> None:
+    def _next(self, end_ns: int) -> None:
         platform = self.engine.platform
         platform.map_growing_memory(True)  # noqa: FBT003 (in C, without keywords)
         try:
-            if not run_slice(self):
+            if not run_slice(self, end_ns):
                 # Left alone, the collector would examine the objects of many slices at once, for tens of milliseconds.
                 platform.collect_new_objects()
                 self._schedule_next()
@@ -133,21 +129,19 @@ class RunningQuery:
 
 def free_in_slices(engine: Engine, unused: object) -> None:
     """Free a query or a cursor that may hold many objects, from the next turn on."""
-    engine.time.call_later(0, partial(_free_for_a_slice, engine.time, free_in_steps([unused])))
+    engine.scheduler.job("freeing a query").start(partial(_free_for_a_slice, engine.time, free_in_steps([unused])))
 
 
-def _free_for_a_slice(time: TimeSource, steps: Steps) -> None:
-    end_ns = time.monotonic_ns() + SLICE_NS
+def _free_for_a_slice(time: TimeSource, steps: Steps, end_ns: int) -> float | None:
     for _ in steps:
         if time.monotonic_ns() >= end_ns:
-            time.call_later(0, partial(_free_for_a_slice, time, steps))
-            return
+            return 0.0
+    return None
 
 
-def run_slice(running: RunningQuery) -> bool:
+def run_slice(running: RunningQuery, end_ns: int) -> bool:
     """Run the query for one time slice; returns whether it is finished."""
     monotonic_ns = running.engine.time.monotonic_ns
-    end_ns = monotonic_ns() + running.slice_ns
     for pause in running.steps:
         now_ns = monotonic_ns()
         if pause is Wait.FOR_INDEX:
@@ -166,7 +160,7 @@ def run_slice(running: RunningQuery) -> bool:
 def reply_in_slices(engine: Engine, query: SlicedQuery, timeout_ms: int, ctx: Context) -> object:
     """Run a query.  Returns the reply, or a Deferred if it takes long and the client can be blocked."""
     running = RunningQuery(engine, query, timeout_ms, ctx.resp)
-    while not run_slice(running):
+    while not run_slice(running, engine.time.monotonic_ns() + FIRST_SLICE * engine.scheduler.budget_ns):
         if ctx.may_block:
             return running.run_in_background()
     return running.reply_in_pieces() if ctx.may_block else query.reply()

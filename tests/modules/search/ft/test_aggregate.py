@@ -84,7 +84,7 @@ def test_other_clients_are_served_during_a_long_aggregation(
     server, client = served
     for number in range(1000):
         call(client, f"HSET d:{number} n {number}")
-    monkeypatch.setattr(scheduler, "SLICE_NS", -1)
+    monkeypatch.setattr(server.engine.scheduler, "budget_ns", -1)
     taken: list[bool] = []
     run_slice = scheduler.run_slice
 

@@ -203,7 +203,7 @@ def test_a_warning_names_the_search_with_too_many_expansions(client: MemoryClien
 def test_at_the_timeout_the_reply_has_what_was_found(client: MemoryClient, monkeypatch: pytest.MonkeyPatch) -> None:
     steps_in_time = 0
 
-    def run(running: scheduler.RunningQuery) -> bool:
+    def run(running: scheduler.RunningQuery, end_ns: int) -> bool:
         if all(advance(running.steps) for _ in range(steps_in_time)):
             running.query.time_is_over()
         run_to_end(running.steps)

@@ -93,7 +93,7 @@ def test_the_timeout_also_counts_while_a_query_is_parsed(monkeypatch: pytest.Mon
     call(client, "FT.CREATE i SCHEMA t TEXT")
     client.call(b"HSET", b"d", b"t", b"w1")
 
-    def run(running: scheduler.RunningQuery) -> bool:
+    def run(running: scheduler.RunningQuery, end_ns: int) -> bool:
         assert advance(running.steps)
         running.query.time_is_over()
         run_to_end(running.steps)

@@ -165,13 +165,13 @@ def test_a_command_waits_for_the_index_in_slices(
     behind: list[bool] = []
     run_slice = scheduler.run_slice
 
-    def run(running: scheduler.RunningQuery) -> bool:
+    def run(running: scheduler.RunningQuery, end_ns: int) -> bool:
         behind.append(served.entry().is_behind())
         if behind[-1]:
             served.server.clock.moved_s += 1
-        return run_slice(running)
+        return run_slice(running, end_ns)
 
-    monkeypatch.setattr(scheduler, "SLICE_NS", -1)
+    monkeypatch.setattr(served.server.engine.scheduler, "budget_ns", -1)
     monkeypatch.setattr(scheduler, "run_slice", run)
     assert reply in call(served.client, command)
     assert behind.count(True) > 5

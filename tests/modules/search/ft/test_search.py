@@ -243,7 +243,7 @@ def test_other_clients_are_served_during_a_long_search(
     server, client = served
     for number in range(1000):
         call(client, f"HSET d:{number} t hello n {number}")
-    monkeypatch.setattr(scheduler, "SLICE_NS", -1)
+    monkeypatch.setattr(server.engine.scheduler, "budget_ns", -1)
     client.send(b"FT.SEARCH i hello SORTBY n DESC LIMIT 0 2 NOCONTENT\r\n")
     other = server.connect()
     assert call(other, "DEL d:999") == b":1\r\n"

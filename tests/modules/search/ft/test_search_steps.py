@@ -102,7 +102,7 @@ def lines_of_steps(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
         found[-1] += event == "line"
         return trace
 
-    def run(running: scheduler.RunningQuery) -> bool:
+    def run(running: scheduler.RunningQuery, end_ns: int) -> bool:
         more = True
         while more:
             found.append(0)
@@ -214,7 +214,7 @@ def test_a_long_query_is_freed_in_steps(client: MemoryClient, monkeypatch: pytes
             yield
 
     monkeypatch.setattr(scheduler, "free_in_steps", counted)
-    monkeypatch.setattr(scheduler, "SLICE_NS", -1)
+    monkeypatch.setattr(client._server.engine.scheduler, "budget_ns", -1)
     gc.collect()
     reply = ask(client, command)
     client._server.advance(0)

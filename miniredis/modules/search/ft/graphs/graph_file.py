@@ -90,7 +90,7 @@ class GraphFile:
         if self._steps is None:
             return False
         monotonic_ns = self._engine.time.monotonic_ns
-        end_ns = monotonic_ns() + self._catalog.indexer.slice_ns
+        end_ns = self._catalog.indexer.slice_end_ns()
         for _ in self._steps:
             if monotonic_ns() >= end_ns:
                 return True
