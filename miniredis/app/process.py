@@ -17,8 +17,7 @@ from functools import partial
 from types import FrameType
 from typing import Any, Final
 
-from twisted.application.service import Service
-from twisted.internet.defer import Deferred, succeed
+from twisted.internet.defer import Deferred
 
 from miniredis import operating_system
 from miniredis.app.log import LogFile, ServerLog
@@ -28,6 +27,7 @@ from miniredis.app.platform import build_warning
 from miniredis.app.ports.activation import handed_over, inherited_sockets
 from miniredis.app.programs.options import Start, fatal, find_files, read_file
 from miniredis.app.service import ListenFailed, MiniRedisService
+from miniredis.app.services.ordered import OrderedService
 from miniredis.app.supervisor import Supervisor
 from miniredis.config.reader import ConfigError
 from miniredis.config.rewriter import rewrite
@@ -45,8 +45,8 @@ from miniredis.resp.errors import ReplyError, error
 STOP_MS: Final = 1 << 40
 
 
-class ServerProcess(Service):
-    """The service that both twistd and miniredis-server run."""
+class ServerProcess(OrderedService):
+    """The service that both twistd and miniredis-server run; its child is the server."""
 
     #: Servers may share a folder with each other, but not with that of `miniredis.open`.
     folder_lock_mode = LockMode.SHARED
@@ -76,20 +76,22 @@ class ServerProcess(Service):
             self.server.persistence.persistence.snapshots.writers.has_other_threads = lambda: False
         except ConfigError as problem:
             fatal(self.config.located(problem))
+        super().__init__(self.server.engine)
+        self.add_child("miniredis", self.server)
         self.on_reload.append(self.server.tls.reload)
         self.supervisor = Supervisor(self.config.text("supervised"), reactor)
-        self.server.engine.platform.supervised = self.supervisor.name
+        self.engine.platform.supervised = self.supervisor.name
         self.server.on_ready += [self.supervisor.ready, self._release_code_pages]
-        self.server.engine.process.shutdown = self._shut_down
-        self.server.engine.process.abort_shutdown = self._cancel_shutdown
-        self.server.engine.process.restart = self._restart
+        self.engine.process.shutdown = self._shut_down
+        self.engine.process.abort_shutdown = self._cancel_shutdown
+        self.engine.process.restart = self._restart
         self.server.on_fatal = self._die
         if start.config_file:
-            self.server.engine.process.config_file = start.config_file
-            self.server.engine.process.rewrite_config = self._rewrite_config
+            self.engine.process.config_file = start.config_file
+            self.engine.process.rewrite_config = self._rewrite_config
 
     def _release_code_pages(self) -> None:
-        engine = self.server.engine
+        engine = self.engine
         before = engine.platform.rss_bytes()
         release_code_pages()
         if before < WORTH_BYTES:
@@ -105,7 +107,7 @@ class ServerProcess(Service):
 
     def _shut_down(self, request: ShutdownRequest) -> object:
         """Handle SHUTDOWN: stop after this turn of the reactor, or return a Deferred to wait for replicas first."""
-        may_wait = not request.now and not self.server.engine.admission.gates & GATE_BUSY
+        may_wait = not request.now and not self.engine.admission.gates & GATE_BUSY
         if may_wait and self._waits_for_replicas(partial(self._stop_after_waiting, request)):
             waiting: Deferred[object] = Deferred()
             self._waiting.append(waiting)
@@ -114,7 +116,7 @@ class ServerProcess(Service):
         return None
 
     def _waits_for_replicas(self, done: Callable[[], None]) -> bool:
-        replication = self.server.engine.role.replication
+        replication = self.engine.role.replication
         return replication is not None and replication.wait_for_replicas(
             self.config.int("shutdown-timeout") * 1000, done
         )
@@ -127,7 +129,7 @@ class ServerProcess(Service):
 
     def _cancel_shutdown(self) -> bool:
         """Cancel a shutdown that waits for replicas; returns whether there was one."""
-        replication = self.server.engine.role.replication
+        replication = self.engine.role.replication
         was_waiting = replication is not None and replication.stop_waiting_for_replicas()
         waiting, self._waiting = self._waiting, []
         for each in waiting:
@@ -138,7 +140,7 @@ class ServerProcess(Service):
         if not self._save_for_stop(request.save, request.force) and not request.force:
             raise error(b"Errors trying to SHUTDOWN. Check logs.")
         self._end_commands()
-        if self.server.engine.admission.gates & GATE_BUSY:
+        if self.engine.admission.gates & GATE_BUSY:
             # Called within a script that may never end: the reactor would not get to stop.
             self._die("", 0)
         self.reactor.callLater(0, self.reactor.stop)
@@ -158,7 +160,7 @@ class ServerProcess(Service):
     def _end_commands(self) -> None:
         """Block all commands after the data was saved: later changes would be lost although the client gets a reply."""
         self._stopping = True
-        self.server.engine.pause.begin(STOP_MS, writes_only=False, reason=FOR_SHUTDOWN)
+        self.engine.pause.begin(STOP_MS, writes_only=False, reason=FOR_SHUTDOWN)
 
     def _die(self, reason: str, status: int = 1) -> None:
         """Exit at once, without saving anything."""
@@ -181,7 +183,7 @@ class ServerProcess(Service):
             if not self.server.prepare_stop(None):
                 return False
         self.server.log("warning", "Restarting, as asked by DEBUG.")
-        self.server.engine.time.sleep(delay_ms / 1000)
+        self.engine.time.sleep(delay_ms / 1000)
         os.chdir(self.start.folder)
         operating_system.replace_process([sys.executable, *sys.orig_argv[1:]])
 
@@ -216,7 +218,7 @@ class ServerProcess(Service):
             raise SystemExit(1) from problem
         self.server.inherited = inherited_sockets(handed_over())
         try:
-            self.server.privilegedStartService()
+            super().privilegedStartService()  # type: ignore[no-untyped-call]
         except ListenFailed as problem:
             # The reasons are in the log.
             raise SystemExit(1) from problem
@@ -250,18 +252,18 @@ class ServerProcess(Service):
     def startService(self) -> None:
         self.running = 1
         Allocator().keep_ready()
-        self.server.engine.platform.map_growing_memory = growth_switch()
+        self.engine.platform.map_growing_memory = growth_switch()
         # Before other programs can see that the server is ready, and again after the reactor has installed its own.
         self._install_signal_handlers()
         self.reactor.callWhenRunning(self._install_signal_handlers)
         self.supervisor.starting()
-        modules = self.server.engine.parts.find(LoadedModules)
+        modules = self.engine.parts.find(LoadedModules)
         if modules is not None and self.imports_modules_early:
             modules.import_small()
         # Data may be loaded at once, but the start is not complete before the reactor runs.
         self.server.on_ready.append(partial(self.reactor.callWhenRunning, self.start.launcher.report_start))
         self.start.launcher.limit_wait(self.reactor)
-        self.server.startService()
+        super().startService()
         path = self.config.string("port-file")
         if path:
             try:
@@ -274,14 +276,13 @@ class ServerProcess(Service):
     def stopService(self) -> Deferred[None]:
         self.running = 0
         self._stopping = True
-        run_stop_steps(self.server.engine, self.stop_steps())
-        return succeed(None)
+        # The server limits the time of each of its children, and must get as far as saving.
+        return run_stop_steps(self.engine, self.stop_steps(), may_give_up=False)
 
     def stop_steps(self) -> list[StopStep]:
-        """The steps of a stop, in order.  None may rely on the success of another."""
         return [
             ("telling the supervisor", self.supervisor.stopping),
-            ("stopping the server", self.server.stopService),
+            *super().stop_steps(),
             ("unlocking the folder", self._unlock_folder),
         ]
 
@@ -321,7 +322,7 @@ class ServerProcess(Service):
                     reload()
                 except Exception as problem:
                     # The data that was read before stays in use.
-                    self.server.engine.log.defect("reloading files failed", problem)
+                    self.engine.log.defect("reloading files failed", problem)
             self.supervisor.ready()
         elif not self._stopping:
             self.server.log("warning", f"Received {signal.Signals(number).name} scheduling shutdown...")

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from operator import call
 from random import SystemRandom
 from typing import Any, Final
 
+from twisted.application.service import Service
 from twisted.internet.error import CannotListenError
 from twisted.internet.task import LoopingCall
 
@@ -18,18 +21,32 @@ from miniredis.cluster.protocol.participant import TICK_MS
 from miniredis.config.saved_text import NotText
 from miniredis.config.values import Refused
 from miniredis.dispatch.executor import Engine
+from miniredis.server.listener import ListenFailed, bind_addresses
 
 MIN_CONNECT_S: Final = 0.5
 
 
-class ClusterFailed(Exception):
+class ClusterFailed(ListenFailed):
     """The server must not start: its identity is unclear, or other nodes could not reach it."""
 
 
-class ClusterService:
-    """The cluster part of one server.  `fatal` stops the server after an error that it must not survive."""
+class ClusterService(Service):
+    """The cluster part of one server.
 
-    def __init__(self, engine: Engine, reactor: Any, fatal: Any) -> None:
+    `fatal` stops the server after an error that it must not survive.  `client_port` returns the TCP port of clients,
+    and `when_loaded` calls a function once the data is loaded.
+    """
+
+    def __init__(
+        self,
+        engine: Engine,
+        reactor: Any,
+        fatal: Callable[[str], object],
+        client_port: Callable[[], int],
+        when_loaded: Callable[[Callable[[], None]], None] = call,
+    ) -> None:
+        self._client_port = client_port
+        self._when_loaded = when_loaded
         config = engine.config
         self.engine = engine
         self.reactor = reactor
@@ -43,11 +60,12 @@ class ClusterService:
         self._ticks = LoopingCall(self._tick)
         self._ticks.clock = reactor
 
-    def prepare(self, port: int) -> None:
+    def privilegedStartService(self) -> None:
         """Lock and read nodes.conf, and listen on the bus port.  Raises `ClusterFailed`."""
         try:
-            self._prepare(port)
-        except ClusterFailed:
+            self._prepare(self._client_port())
+        except ClusterFailed as problem:
+            self.engine.log("warning", str(problem))
             self.file.unlock()
             raise
 
@@ -104,35 +122,39 @@ class ClusterService:
                 "Cluster bus port number too high: the port for clients must be 55535 or less, or cluster-port be set."
             )
         bound = 0
-        words = [word.decode() for word in self.engine.config.words("bind")]
-        for word in words:
-            host = word.removeprefix("-")
+        addresses = bind_addresses(self.engine.config.words("bind"))
+        for host, is_optional in addresses:
             try:
-                self.bus.listen(port, {"*": "0.0.0.0", "::*": "::"}.get(host, host))
+                self.bus.listen(port, host)
                 bound += 1
             except CannotListenError as problem:
-                if not word.startswith("-"):
+                if not is_optional:
                     raise ClusterFailed(
                         f"Failed listening on port {port} (cluster): {problem.socketError}"
                     ) from problem
         if bound == 0:
             raise ClusterFailed(f"Failed listening on port {port} (cluster)")
-        source = words[0].removeprefix("-")
-        if source not in ("*", "0.0.0.0", "::*", "::"):
+        source = addresses[0][0]
+        if source not in ("0.0.0.0", "::"):
             # Other nodes then see the address that clients use.
             self.bus.source_address = source
 
-    def start(self) -> None:
-        """Join the cluster after the data is loaded."""
+    def startService(self) -> None:
+        self.running = 1
+        self._when_loaded(self._join)
+
+    def _join(self) -> None:
         assert self.cluster is not None
         self.cluster.begin()
         self._ticks.start(TICK_MS / 1000, now=True).addErrback(self._failed)
 
-    def stop(self) -> None:
-        if self._ticks.running:
+    def stopService(self) -> None:
+        self.running = 0
+        has_joined = self._ticks.running
+        if has_joined:
             self._ticks.stop()
         self.bus.stop()
-        if self.cluster is not None and self.cluster.view.is_dirty:
+        if has_joined and self.cluster is not None and self.cluster.view.is_dirty:
             self.cluster.participant.save_now()
         self.file.unlock()
 

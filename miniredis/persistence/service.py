@@ -10,6 +10,7 @@ from functools import partial
 from queue import Queue
 from typing import Any, Final
 
+from twisted.application.service import Service
 from twisted.logger import Logger
 from twisted.python.threadpool import ThreadPool
 
@@ -17,6 +18,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.load_delay import LoadDelay
+from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.info import provide_info
 from miniredis.persistence.loading import LoadError, Loading
@@ -58,8 +60,8 @@ class Worker:
             del work  # it may refer to much data
 
 
-class PersistenceService:
-    """Starts and stops the persistence of one server."""
+class PersistenceService(Service):
+    """Loads the data at its start, keeps the append-only file and the snapshots, and saves at its stop."""
 
     def __init__(self, engine: Engine, reactor: Any, disk: Disk | None = None) -> None:
         self.engine = engine
@@ -75,8 +77,10 @@ class PersistenceService:
         writers.has_other_threads = has_other_threads
         self.persistence.files.lock = LogLock(self._describe)
         provide_info(self.persistence)
-        self._on_loaded: Callable[[], None] = _nothing
-        self._on_failed: Callable[[str], None] = _ignore
+        #: Called with the reason if the data cannot be loaded, or cannot be stored as configured.
+        self.on_failed: Callable[[str], None] = engine.process.give_up
+        #: The functions that wait for the data; None once it is loaded.
+        self._on_loaded: list[Callable[[], None]] | None = []
         self._job = engine.scheduler.job("loading")
         self._next_progress_ns = 0
         self.is_stopped = False
@@ -100,12 +104,22 @@ class PersistenceService:
 
     # -- start
 
-    def start(self, on_loaded: Callable[[], None], on_failed: Callable[[str], None]) -> None:
-        """Load the data; clients get LOADING replies until `on_loaded` is called."""
+    def when_loaded(self, call: Callable[[], None]) -> None:
+        """Call a function once the data is loaded, which may be now; never if loading fails."""
+        if self._on_loaded is None:
+            call()
+        else:
+            self._on_loaded.append(call)
+
+    def startService(self) -> None:
+        """Begin to load the data; meanwhile clients get LOADING replies."""
+        config = self.engine.config
+        if self.is_stopped and (config.save_points() or config.flag("appendonly")):
+            raise RuntimeError("a server that has closed its files cannot start again: create a new one")
+        refuse_writes(self.engine.admission, "stopped", b"")
+        self.running = 1
         self._uses_threads = True
-        self._on_loaded = on_loaded
-        self._on_failed = on_failed
-        self.persistence.on_fatal = on_failed
+        self.persistence.on_fatal = self.on_failed
         try:
             loading = self.persistence.plan_load()
         except LoadError as problem:
@@ -152,12 +166,14 @@ class PersistenceService:
         except LoadError as problem:
             self._failed(str(problem))
             return
-        self._on_loaded()
+        waiting, self._on_loaded = self._on_loaded or [], None
+        for call in waiting:
+            call()
 
     def _failed(self, reason: str) -> None:
         self.engine.log("warning", f"Fatal error loading the DB: {reason}. Exiting.")
         self.persistence.files.release()
-        self._on_failed(reason)
+        self.on_failed(reason)
 
     # -- stop
 
@@ -170,10 +186,12 @@ class PersistenceService:
         self.close()
         return True
 
-    def stop_for_good(self) -> None:
-        """Stop a server that cannot refuse to: save what can be saved."""
+    def stopService(self) -> None:
+        """Save what can be saved.  Without a start nothing was loaded, and a snapshot would replace the data."""
+        was_running, self.running = self.running, 0
+        refuse_writes(self.engine.admission, "stopped", b"MISCONF The persistence of this server is stopped.")
         try:
-            if not self.is_stopped:
+            if was_running and not self.is_stopped:
                 run_stop_steps(self.engine, [("completing the append only file", self.persistence.finish_first_base)])
                 self.stop(None)
         finally:
@@ -208,11 +226,3 @@ def _outcome(work: Callable[[], None]) -> OSError | None:
     except OSError as problem:
         return problem
     return None
-
-
-def _nothing() -> None:
-    """The default callback."""
-
-
-def _ignore(reason: str) -> None:
-    """The default callback."""

@@ -12,7 +12,10 @@ import os
 import re
 from collections.abc import Callable
 from contextlib import suppress
+from operator import call
 from typing import Any, Final, Protocol
+
+from twisted.application.service import Service
 
 from miniredis import REDIS_VERSION, operating_system
 from miniredis.dispatch.executor import Engine
@@ -346,8 +349,8 @@ class FileStorage(Storage):
         return 0 <= self.available_bytes() < MIN_BYTES
 
 
-class ReplicationService:
-    """Starts and stops the replication of one server."""
+class ReplicationService(Service):
+    """The replication of one server.  `when_loaded` calls a function once the data is loaded."""
 
     def __init__(
         self,
@@ -357,7 +360,9 @@ class ReplicationService:
         may_fork: MayFork,
         available_bytes: Callable[[], int] = _not_known,
         writers: Writers | None = None,
+        when_loaded: Callable[[Callable[[], None]], None] = call,
     ) -> None:
+        self._when_loaded = when_loaded
         forked = ForkedSource(engine, start_child, may_fork)
         self.source: SnapshotSource = forked if writers is None else PolicySource(forked, writers)
         self.network = TcpNetwork(engine, reactor)
@@ -365,15 +370,17 @@ class ReplicationService:
         provide_info(self.replication)
 
     def tick(self) -> None:
-        self.replication.tick()
+        if self.running:
+            self.replication.tick()
 
-    def prepare(self) -> None:
-        """Set the configured role, before data is loaded."""
+    def privilegedStartService(self) -> None:
+        """Set the configured role: it decides whether loading drops expired keys."""
         self.replication.prepare()
 
-    def start(self) -> None:
-        """Connect to the primary, after data was loaded."""
-        self.replication.begin()
+    def startService(self) -> None:
+        self.running = 1
+        self._when_loaded(self.replication.begin)
 
-    def stop(self) -> None:
+    def stopService(self) -> None:
+        self.running = 0
         self.replication.stop()

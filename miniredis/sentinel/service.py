@@ -12,6 +12,7 @@ import subprocess
 from collections.abc import Callable
 from typing import Any
 
+from twisted.application.service import Service
 from twisted.internet.abstract import isIPAddress, isIPv6Address
 from twisted.internet.defer import Deferred
 from twisted.internet.task import LoopingCall
@@ -36,7 +37,7 @@ WATCHDOG_S = 1.0
 SILENT_LEVELS = ("debug",)
 
 
-class SentinelService:
+class SentinelService(Service):
     """A sentinel in its process: implements `Environment` with Twisted and files."""
 
     def __init__(self, engine: Engine, reactor: Any) -> None:
@@ -58,7 +59,8 @@ class SentinelService:
 
     # -- start and stop
 
-    def start(self) -> None:
+    def startService(self) -> None:
+        self.running = 1
         sentinel = self.sentinel
         if not self._save_first():
             self.engine.log("warning", "Sentinel config file is not writable: nothing would survive a restart.")
@@ -75,7 +77,8 @@ class SentinelService:
             return False
         return True
 
-    def stop(self) -> None:
+    def stopService(self) -> None:
+        self.running = 0
         if self._watchdog is not None and self._watchdog.active():
             self._watchdog.cancel()
         self._watchdog = None

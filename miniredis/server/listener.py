@@ -28,6 +28,16 @@ ACCEPTS_A_TURN = 128
 PAUSE_WITHOUT_DESCRIPTORS_S = 0.1
 
 
+class ListenFailed(Exception):
+    """The server cannot listen on an address that is configured.  The reason is in the log."""
+
+
+def bind_addresses(words: list[bytes]) -> list[tuple[str, bool]]:
+    """The hosts that a directive such as `bind` names, each with whether it is optional."""
+    hosts = [(word.decode().removeprefix("-"), word.startswith(b"-")) for word in words]
+    return [({"*": "0.0.0.0", "::*": "::"}.get(host, host), is_optional) for host, is_optional in hosts]
+
+
 def bind_tcp(host: str, port: int, backlog: int) -> socket.socket:
     """A listening socket; raises OSError if the address cannot be used."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET

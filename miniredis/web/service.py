@@ -5,16 +5,20 @@ from __future__ import annotations
 import socket
 from collections.abc import Mapping, Sequence
 from functools import partial
-from types import MappingProxyType
 from typing import Any
 
+from twisted.application.service import Service
+from twisted.internet.error import CannotListenError
+
 from miniredis.dispatch.executor import Engine
+from miniredis.server.endpoint import close_port
+from miniredis.server.listener import ListenFailed, bind_addresses
 from miniredis.web.figures import ProcessFigures
 from miniredis.web.origin import is_loopback
 
 
-class WebService:
-    """The services on metrics-port and web-port."""
+class WebService(Service):
+    """The sites on metrics-port and web-port."""
 
     def __init__(self, engine: Engine, reactor: Any, figures: ProcessFigures) -> None:
         self.engine = engine
@@ -22,12 +26,24 @@ class WebService:
         self.figures = figures
         self._ports: list[Any] = []
         self._console: Any = None
-        self._inherited: Mapping[str, Sequence[socket.socket]] = {}
+        #: The sockets that systemd has opened for "metrics" and "web".
+        self.inherited: Mapping[str, Sequence[socket.socket]] = {}
 
-    def listen(self, inherited: Mapping[str, Sequence[socket.socket]] = MappingProxyType({})) -> None:
-        """Open the configured ports, or use `inherited` sockets.  Raises `CannotListenError`."""
-        config = self.engine.config
-        self._inherited = inherited
+    def privilegedStartService(self) -> None:
+        """Open the configured ports, or use the inherited sockets.  Raises `ListenFailed`."""
+        try:
+            self._open()
+        except CannotListenError as problem:
+            self.engine.log("warning", f"Could not open an HTTP port (web-port, metrics-port): {problem}")
+            raise ListenFailed(str(problem)) from problem
+
+    def startService(self) -> None:
+        self.running = 1
+        if not self._ports:
+            self.privilegedStartService()
+
+    def _open(self) -> None:
+        config, inherited = self.engine.config, self.inherited
         if config.int("metrics-port") or inherited.get("metrics"):
             from miniredis.web.exposition import metrics_root
             from miniredis.web.latencies import latency_text
@@ -48,21 +64,18 @@ class WebService:
 
         config = self.engine.config
         port = config.int(f"{name}-port")
-        given = self._inherited.get(name, ())
+        given = self.inherited.get(name, ())
         for listening in given:
             site = QuietSite(resource, self.reactor)
             self._ports.append(self.reactor.adoptStreamPort(listening.fileno(), listening.family, site))
             self.engine.log("notice", f"HTTP ({name}) on a socket from systemd")
         if given:
             return
-        for word in config.words(f"{name}-bind"):
-            host = word.decode()
-            optional = host.startswith("-")
-            host = {"*": "0.0.0.0", "::*": "::"}.get(host.removeprefix("-"), host.removeprefix("-"))
+        for host, is_optional in bind_addresses(config.words(f"{name}-bind")):
             try:
                 self._ports.append(self.reactor.listenTCP(port, QuietSite(resource, self.reactor), interface=host))
             except Exception as problem:
-                if optional:
+                if is_optional:
                     continue
                 self.engine.log("warning", f"Could not create the {name} listening socket {host}:{port}: {problem}")
                 raise
@@ -72,10 +85,11 @@ class WebService:
                     "warning", "The console is open to the network, unencrypted: put a proxy with TLS before it."
                 )
 
-    def stop(self) -> None:
+    def stopService(self) -> None:
         """Close the ports, and end all logins of the console."""
+        self.running = 0
         for port in self._ports:
-            port.stopListening()
+            close_port(port)
         self._ports = []
         if self._console is not None:
             self._console.close()

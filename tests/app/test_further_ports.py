@@ -15,8 +15,6 @@ from twisted.internet.error import CannotListenError
 from miniredis.app.ports.further_ports import EndpointFailed, FurtherPorts
 from miniredis.app.service import ListenFailed, MiniRedisService
 from miniredis.config.config import Config
-from miniredis.server.protocol import SessionFactory
-from miniredis.testing.memory import MemoryServer
 
 Serve = Callable[..., MiniRedisService]
 
@@ -67,7 +65,7 @@ def taken_port() -> socket.socket:
 
 
 def port_of(service: MiniRedisService, number: int = 0) -> int:
-    port: int = service._further.ports[number].getHost().port
+    port: int = service.ports.further.ports[number].getHost().port
     return port
 
 
@@ -107,7 +105,7 @@ def test_fast_endpoint_no_serves_clients_by_the_reactor(serve: Serve) -> None:
     service = serve(fast_endpoint=b"no", port=b"%d" % free())
     answer = ask(service, ("127.0.0.1", service.tcp_port()), words=b"INFO server")
     assert b"endpoint:reactor" in answer
-    assert service._sessions.hub is None
+    assert service.factory.hub is None
     fast = serve(port=b"%d" % free())
     assert b"endpoint:hub" in ask(fast, ("127.0.0.1", fast.tcp_port()), words=b"INFO server")
 
@@ -144,13 +142,12 @@ def late(monkeypatch: pytest.MonkeyPatch) -> LateEndpoint:
 
 
 def further_ports(warnings: list[str]) -> FurtherPorts:
-    engine = MemoryServer().engine
-    return FurtherPorts(None, SessionFactory(engine, lambda call: None), warnings.append)
+    return FurtherPorts(None, warnings.append)
 
 
 def test_an_endpoint_that_listens_late_is_added(late: LateEndpoint) -> None:
     ports = further_ports([])
-    ports.listen([b"slow"])
+    ports.listen([b"slow"], None)
     listening = Listening()
     late.done.callback(listening)
     assert ports.ports == [listening]
@@ -160,7 +157,7 @@ def test_an_endpoint_that_listens_late_is_added(late: LateEndpoint) -> None:
 
 def test_an_endpoint_that_listens_after_the_stop_is_closed(late: LateEndpoint) -> None:
     ports = further_ports([])
-    ports.listen([b"slow"])
+    ports.listen([b"slow"], None)
     ports.stop()
     listening = Listening()
     late.done.callback(listening)
@@ -170,7 +167,7 @@ def test_an_endpoint_that_listens_after_the_stop_is_closed(late: LateEndpoint) -
 
 def test_an_endpoint_that_fails_late_stops_the_server(late: LateEndpoint) -> None:
     warnings: list[str] = []
-    further_ports(warnings).listen([b"slow"])
+    further_ports(warnings).listen([b"slow"], None)
     late.done.errback(CannotListenError("127.0.0.1", 1, OSError("taken")))
     assert len(warnings) == 1 and warnings[0].startswith("listen-endpoint slow: ")
 
@@ -178,7 +175,7 @@ def test_an_endpoint_that_fails_late_stops_the_server(late: LateEndpoint) -> Non
 def test_an_endpoint_that_fails_after_the_stop_is_ignored(late: LateEndpoint) -> None:
     warnings: list[str] = []
     ports = further_ports(warnings)
-    ports.listen([b"slow"])
+    ports.listen([b"slow"], None)
     ports.stop()
     late.done.errback(EndpointFailed("gone"))
     assert warnings == []

@@ -364,7 +364,7 @@ def test_the_stop_removes_the_unix_socket_if_it_still_exists(start: Start, has_h
     process.privilegedStartService()
     if is_deleted:
         os.unlink("s")
-    process.server._ports.close()
+    process.server.ports.close()
     assert not os.path.exists("s")
 
 
@@ -560,9 +560,9 @@ def test_an_empty_bind_stops_listening_on_tcp(start: Start) -> None:
     process.privilegedStartService()
     process.startService()
     process.config.set_many([(b"bind", b"")])
-    assert process.server._ports.tcp == []
+    assert process.server.ports.tcp == []
     process.config.set_many([(b"bind", b"127.0.0.1")])
-    assert [port.getHost().host for port in process.server._ports.tcp] == ["127.0.0.1"]
+    assert [port.getHost().host for port in process.server.ports.tcp] == ["127.0.0.1"]
 
 
 def test_an_empty_bind_at_the_start_opens_only_the_unix_socket(start: Start) -> None:
@@ -571,7 +571,7 @@ def test_an_empty_bind_at_the_start_opens_only_the_unix_socket(start: Start) -> 
         each.config.assign("bind", b"")
     process.privilegedStartService()
     process.startService()
-    assert process.server._ports.tcp == []
+    assert process.server.ports.tcp == []
     with pytest.raises(SystemExit):
         without_socket.privilegedStartService()
 
@@ -581,8 +581,8 @@ def test_config_set_applies_hz_and_keepalive_immediately(start: Start) -> None:
     process.privilegedStartService()
     process.startService()
     process.config.set_many([(b"hz", b"50"), (b"tcp-keepalive", b"7")])
-    assert process.server._loop.interval == 1 / 50
-    assert process.server._sessions.keepalive_s() == 7
+    assert process.server.upkeep.loop.interval == 1 / 50
+    assert process.server.factory.keepalive_s() == 7
 
 
 def test_systemd_is_notified_of_start_reload_and_stop(start: Start, supervisor: socket.socket) -> None:
@@ -632,7 +632,7 @@ def test_a_unix_socket_passed_by_systemd_is_served_and_its_file_left_as_it_is(
         process.privilegedStartService()
         with socket.socket(socket.AF_UNIX) as client:
             client.connect(str(tmp_path / "socket"))
-            process.server._ports.unix[0].doRead()
+            process.server.ports.unix[0].doRead()
             assert len(process.server.engine.clients.sessions) == 1
         process.stopService()
     assert (tmp_path / "socket").stat().st_mode & 0o777 == 0o600

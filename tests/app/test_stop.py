@@ -20,7 +20,7 @@ from persistence.harness import DiskServer
 
 STORES = {"snapshot": {"save": "3600 1", "appendonly": "no"}, "log": {"save": "", "appendonly": "yes"}}
 #: Without these, nothing saves; their own steps fail in turn instead.
-SAVING = {"stopping the server", "saving the data"}
+SAVING = {"stopping miniredis", "stopping persistence"}
 
 
 def raises(*_: object) -> None:
@@ -53,7 +53,12 @@ def serving(start: Start, store: str) -> ServerProcess:  # noqa: F811
 
 def lists_of_steps(process: ServerProcess) -> list[tuple[Any, str]]:
     server = process.server
-    return [(process, "stop_steps"), (server, "stop_steps"), (server.persistence.persistence, "writer_stop_steps")]
+    return [
+        (process, "stop_steps"),
+        (server, "stop_steps"),
+        (server.ports, "stop_steps"),
+        (server.persistence.persistence, "writer_stop_steps"),
+    ]
 
 
 def stored(folder: Path, store: str) -> bytes:

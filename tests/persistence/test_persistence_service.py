@@ -50,7 +50,9 @@ class ReactorServer(DiskServer):
         self.outcome: list[str] = []
 
     def begin(self) -> None:
-        self.edge.start(lambda: self.outcome.append("ready"), self.outcome.append)
+        self.edge.on_failed = self.outcome.append
+        self.edge.when_loaded(lambda: self.outcome.append("ready"))
+        self.edge.startService()
 
     def turn(self) -> None:
         self.reactor.advance(0)

@@ -289,8 +289,8 @@ def test_a_replica_follows_its_primary_over_real_sockets(reactor: PollReactor, t
     client = primary.connect()
     client.call(b"SET", b"k", b"x" * 100_000)
     for _, edge, _ in servers:
-        edge.prepare()
-        edge.start()
+        edge.privilegedStartService()
+        edge.startService()
     watcher = replica.connect()
 
     def is_there() -> bool:
@@ -304,7 +304,7 @@ def test_a_replica_follows_its_primary_over_real_sockets(reactor: PollReactor, t
     turn(reactor, is_there)
     assert watcher.call(b"STRLEN", b"k") == b":100000\r\n"
     for _, edge, _ in servers:
-        edge.stop()
+        edge.stopService()
     assert first.replication.replicas() != []
 
 

@@ -430,11 +430,11 @@ def test_a_file_that_cannot_be_written_is_reported(edge, client):
     edge.engine.process.rewrite_config = refuse
     assert client("SENTINEL FLUSHCONFIG").startswith(b"-ERR Failed to save config file")
     assert any("No space left on device" in line for line in edge.logged)
-    edge.start()
+    edge.startService()
     assert any("not writable" in line for line in edge.logged)
     edge.engine.process.rewrite_config = None
     assert client("SENTINEL FLUSHCONFIG") == b"+OK\r\n"
-    edge.stop()
+    edge.stopService()
 
 
 # -- links
@@ -480,7 +480,7 @@ class Wire(StringTransport):
 
 def test_links_authenticate_set_their_name_and_send_info(edge):
     edge.sentinel.primaries["m"].settings.password = b"secret"
-    edge.start()
+    edge.startService()
     wire = connected(edge, 0)
     sent = wire.value()
     assert sent.startswith(encode_command([b"AUTH", b"secret"]))
@@ -488,13 +488,13 @@ def test_links_authenticate_set_their_name_and_send_info(edge):
     assert sent.endswith(encode_command([b"PING"]) + encode_command([b"INFO"]))
     subscription = connected(edge, 1)
     assert subscription.value().endswith(encode_command([b"SUBSCRIBE", b"__sentinel__:hello"]))
-    edge.stop()
+    edge.stopService()
     assert wire.ended
     assert subscription.ended
 
 
 def test_links_process_replies_and_hello_messages(edge):
-    edge.start()
+    edge.startService()
     commands, subscription = connected(edge, 0), connected(edge, 1)
     commands.answer(b"+OK\r\n+PONG\r\n")
     edge.reactor.advance(0.1)
@@ -503,20 +503,20 @@ def test_links_process_replies_and_hello_messages(edge):
     subscription.answer(b"+OK\r\n*3\r\n$9\r\nsubscribe\r\n$18\r\n__sentinel__:hello\r\n:1\r\n")
     subscription.answer(b"*3\r\n$7\r\nmessage\r\n$18\r\n__sentinel__:hello\r\n$%d\r\n%s\r\n" % (len(line), line))
     assert RUN_ID.decode() in edge.sentinel.primaries["m"].sentinels
-    edge.stop()
+    edge.stopService()
 
 
 def test_links_to_sentinels_use_the_sentinel_credentials(edge):
     edge.sentinel.user, edge.sentinel.password = b"u", b"p"
-    edge.start()
+    edge.startService()
     reactor: Any = edge.reactor
     place = next(at for at, each in enumerate(reactor.tcpClients) if each[0] == "10.0.1.2")
     assert connected(edge, place).value().startswith(encode_command([b"AUTH", b"u", b"p"]))
-    edge.stop()
+    edge.stopService()
 
 
 def test_a_failed_connection_is_retried(edge):
-    edge.start()
+    edge.startService()
     reactor: Any = edge.reactor
     from twisted.internet.error import ConnectError
     from twisted.python.failure import Failure
@@ -526,21 +526,21 @@ def test_a_failed_connection_is_retried(edge):
     assert edge.sentinel.primaries["m"].link.commands is None
     reactor.pump([0.1] * 12)
     assert len(reactor.tcpClients) > tries
-    edge.stop()
+    edge.stopService()
 
 
 def test_an_invalid_reply_closes_only_its_connection(edge):
-    edge.start()
+    edge.startService()
     wire = connected(edge, 0)
     wire.answer(b"what is this\r\n")
     assert wire.ended
     wire.far.connectionLost()
     assert edge.sentinel.primaries["m"].link.commands is None
-    edge.stop()
+    edge.stopService()
 
 
 def test_an_exception_in_a_callback_closes_only_its_connection(edge):
-    edge.start()
+    edge.startService()
     wire = connected(edge, 0)
 
     def defect(reply: object) -> None:
@@ -550,33 +550,33 @@ def test_an_exception_in_a_callback_closes_only_its_connection(edge):
     wire.answer(b"+OK\r\n+PONG\r\n$0\r\n\r\n+PONG\r\n")
     assert wire.ended
     assert any("ZeroDivisionError" in line for line in edge.logged)
-    edge.stop()
+    edge.stopService()
 
 
 def test_a_connection_that_opens_after_disconnecting_is_closed(edge):
-    edge.start()
+    edge.startService()
     reactor: Any = edge.reactor
     channel = edge.sentinel.primaries["m"].link.commands
     assert channel.local_host() == ""
     edge.sentinel.disconnect(edge.sentinel.primaries["m"].link)
     assert connected(edge, 0).ended
     assert reactor.connectors[0].stoppedConnecting
-    edge.stop()
+    edge.stopService()
 
 
 def test_a_single_bind_address_is_used_for_outgoing_connections():
     edge = start(LINES + b"bind 127.0.0.7\n")
-    edge.start()
+    edge.startService()
     reactor: Any = edge.reactor
     assert reactor.tcpClients[0][4] == ("127.0.0.7", 0)
-    edge.stop()
+    edge.stopService()
 
 
 # -- ticks
 
 
 def test_ticks_continue_after_an_exception(edge, monkeypatch):
-    edge.start()
+    edge.startService()
     monkeypatch.setattr(watch, "tick", broken)
     edge.reactor.advance(0.1)
     assert any("a tick of the sentinel failed" in line for line in edge.logged)
@@ -587,7 +587,7 @@ def test_ticks_continue_after_an_exception(edge, monkeypatch):
     monkeypatch.setattr(edge, "_run_scripts", broken)
     edge.reactor.advance(0.1)
     assert any("the sentinel's scripts failed" in line for line in edge.logged)
-    edge.stop()
+    edge.stopService()
 
 
 def broken(*words: object) -> None:
@@ -601,29 +601,29 @@ def ticks_again(edge: SentinelService) -> bool:
 
 
 def test_a_loop_stopped_by_an_exception_is_restarted(edge, monkeypatch):
-    edge.start()
+    edge.startService()
     monkeypatch.setattr(edge._loop, "f", broken)
     edge.reactor.advance(0.1)
     assert not edge._loop.running
     assert any("loop has stopped" in line for line in edge.logged)
     assert ticks_again(edge)
-    edge.stop()
+    edge.stopService()
 
 
 def test_a_loop_that_waits_for_a_deferred_is_restarted(edge, monkeypatch):
-    edge.start()
+    edge.startService()
     monkeypatch.setattr(edge._loop, "f", Deferred)
     edge.reactor.advance(0.1)
     assert ticks_again(edge)
     assert any("started anew" in line for line in edge.logged)
-    edge.stop()
+    edge.stopService()
 
 
 def test_stop_cancels_all_delayed_calls(edge):
-    edge.start()
-    edge.stop()
+    edge.startService()
+    edge.stopService()
     assert edge.reactor.getDelayedCalls() == []
-    edge.stop()
+    edge.stopService()
 
 
 # -- scripts
@@ -668,7 +668,7 @@ def test_scripts_are_killed_when_the_server_stops(edge, tmp_path):
     edge.sentinel.scripts.add([script(tmp_path, "exec sleep 60\n")])
     edge._run_scripts(edge.now_ms())
     (process,) = edge._scripts.values()
-    edge.stop()
+    edge.stopService()
     assert process.wait(10) == -9
 
 

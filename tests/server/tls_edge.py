@@ -11,7 +11,7 @@ from typing import Any
 
 from twisted.internet.epollreactor import EPollReactor
 
-from miniredis.app.ports.tls import TlsService
+from miniredis.app.ports.tls import ServerTls
 from miniredis.app.programs.gencert import CertificateOptions, make_all
 from miniredis.config.config import Config
 from miniredis.server.busy import BusyTurns
@@ -43,10 +43,10 @@ class Edge:
         if with_hub:
             self.sessions.hub = HubReader(self.engine, self.reactor)
             self.sessions.hub.start()
-        self.tls = TlsService(self.engine, self.reactor, self.sessions, self.busy)
+        self.tls = ServerTls(self.engine, self.reactor, self.sessions, self.busy)
         self.clients: list[Any] = []
         self.tls.start()
-        self.tls.listen(0, "127.0.0.1", 2000)
+        self.tls.listen(self.sessions, 0, "127.0.0.1", 2000)
         self.port: int = self.tls.ports[0].getHost().port
 
     def turn(self, count: int = 1) -> None:

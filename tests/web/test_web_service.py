@@ -13,6 +13,7 @@ from twisted.internet.error import CannotListenError
 from twisted.internet.testing import MemoryReactorClock
 
 from miniredis.config.config import Config
+from miniredis.server.listener import ListenFailed
 from miniredis.testing.memory import MemoryServer
 from miniredis.web.figures import ProcessFigures
 from miniredis.web.service import WebService
@@ -61,39 +62,39 @@ def edge() -> Edge:
 
 def test_no_http_port_is_opened_by_default(edge: Edge) -> None:
     web, reactor, _ = edge()
-    web.listen()
+    web.privilegedStartService()
     assert reactor.addresses() == []
-    web.stop()
+    web.stopService()
 
 
 def test_http_ports_listen_on_loopback_by_default(edge: Edge) -> None:
     web, reactor, server = edge(metrics_port="9121", web_port="8081")
-    web.listen()
+    web.privilegedStartService()
     assert reactor.addresses() == [("127.0.0.1", 9121), ("127.0.0.1", 8081)]
     assert ("notice", "HTTP (web) at http://127.0.0.1:8081/") in server.logged
-    web.stop()
+    web.stopService()
     assert reactor.stopped == 2
 
 
 def test_metrics_bind_sets_the_addresses(edge: Edge) -> None:
     web, reactor, server = edge(metrics_port="9121", metrics_bind="* -::1")
     reactor.taken.add("::1")
-    web.listen()
+    web.privilegedStartService()
     assert reactor.addresses() == [("0.0.0.0", 9121)]
     assert server.logged == [("notice", "HTTP (metrics) at http://0.0.0.0:9121/")]
 
 
 def test_a_console_on_a_public_address_causes_a_warning(edge: Edge) -> None:
     web, _, server = edge(web_port="8081", web_bind="0.0.0.0")
-    web.listen()
+    web.privilegedStartService()
     assert [level for level, text in server.logged if "unencrypted" in text] == ["warning"]
 
 
 def test_an_http_address_in_use_is_logged(edge: Edge) -> None:
     web, reactor, server = edge(web_port="8081", web_bind="::1")
     reactor.taken.add("::1")
-    with pytest.raises(CannotListenError):
-        web.listen()
+    with pytest.raises(ListenFailed):
+        web.privilegedStartService()
     level, text = server.logged[0]
     assert level == "warning"
     assert text.startswith("Could not create the web listening socket ::1:8081")

@@ -5,51 +5,56 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from twisted.application.service import Service
+from twisted.internet.defer import Deferred
 from twisted.internet.error import CannotListenError
 from twisted.python.failure import Failure
 
 from miniredis.app.ports.activation import Inherited
-from miniredis.app.ports.tls import TlsFailed, TlsService
+from miniredis.app.ports.further_ports import EndpointFailed, FurtherPorts
+from miniredis.app.ports.tls import ServerTls, TlsFailed
 from miniredis.app.ports.unix_port import UnixPortFailed, listen_unix
-from miniredis.config.config import Config
 from miniredis.config.values import Refused
 from miniredis.operating_system import Feature, has
+from miniredis.persistence.stop_steps import StopStep, run_stop_steps
+from miniredis.server.busy import BusyTurns
 from miniredis.server.endpoint import HubEndpoint, close_port, ordinary_endpoint
-from miniredis.server.listener import SessionPort, UnixSessionPort
+from miniredis.server.listener import ListenFailed, SessionPort, UnixSessionPort, bind_addresses
 from miniredis.server.protocol import SessionFactory
 
 
-class ListenFailed(Exception):
-    """The server cannot listen on an address that is configured."""
+class PortsService(Service):
+    """The listening ports of one server; those for TLS are kept by `tls`.  Its stop leaves the connections open."""
 
-
-class ClientPorts:
-    """The listening ports of one server; those for TLS are kept by `tls`."""
-
-    def __init__(
-        self,
-        config: Config,
-        sessions: SessionFactory,
-        tls: TlsService,
-        log: Callable[[str, str], None],
-        is_running: Callable[[], bool],
-    ) -> None:
-        self.config = config
-        self.reactor = tls.reactor
-        self.tls = tls
-        self.log = log
+    def __init__(self, sessions: SessionFactory, reactor: Any) -> None:
+        engine = sessions.engine
+        self.config = config = engine.config
+        self.reactor = reactor
+        self.log = engine.log
+        #: Builds the protocols of all these ports.  A program may wrap it before the start.
+        self.factory: Any = sessions
+        #: Sockets that systemd opened for this process.
+        self.inherited = Inherited()
+        busy = BusyTurns(sessions, reactor)
+        engine.process.while_busy = busy.run
+        self.tls = ServerTls(engine, reactor, sessions, busy)
+        self.further = FurtherPorts(reactor, engine.process.give_up)
         self.tcp: list[Any] = []
         self.unix: list[Any] = []
+        self.is_open = False
         #: Ports that no directive describes.
         self._added: list[Any] = []
         self._sessions = sessions
-        self._is_running = is_running
         config.on_change("port", self._port_changed)
         config.on_change("tls-port", self._tls_port_changed)
         config.on_change("bind", self._bind_changed)
 
-    def open(self, inherited: Inherited) -> None:
+    def privilegedStartService(self) -> None:
         """Listen as configured, or on inherited sockets.  Logs the reason and raises `ListenFailed` if that fails."""
+        if self.is_open:
+            return
+        self.is_open = True
+        inherited = self.inherited
         if inherited.has_clients():
             self._adopt(inherited)
         else:
@@ -59,6 +64,27 @@ class ClientPorts:
             if self.config.text("unixsocket") and not self._can_do_without_unix():
                 self._listen_unix()
         self._begin_tls(inherited)
+        try:
+            self.further.listen(self.config.words("listen-endpoint"), self.factory)
+        except EndpointFailed as problem:
+            self.log("warning", f"Could not listen on the endpoint {problem}")
+            raise ListenFailed(f"listen-endpoint {problem}") from problem
+
+    def startService(self) -> None:
+        self.privilegedStartService()
+        self.running = 1
+
+    def stopService(self) -> Deferred[None]:
+        self.running = 0
+        self.is_open = False
+        return run_stop_steps(self._sessions.engine, self.stop_steps())
+
+    def stop_steps(self) -> list[StopStep]:
+        return [
+            ("closing the TLS ports", self.tls.stop),
+            ("closing the further endpoints", self.further.stop),
+            ("closing the client ports", self.close),
+        ]
 
     def add(self, listen: Callable[[SessionFactory], object]) -> None:
         """Serve one more port, which `listen` opens; CONFIG SET does not change it."""
@@ -81,19 +107,19 @@ class ClientPorts:
         sessions = self._sessions
         for listening in inherited.tcp:
             if sessions.hub is not None:
-                port: Any = SessionPort(sessions.hub, sessions, 0, "", 0)
+                port: Any = SessionPort(sessions.hub, self.factory, 0, "", 0)
                 port.adopt(listening)
             else:
-                port = self.reactor.adoptStreamPort(listening.fileno(), listening.family, sessions)
+                port = self.reactor.adoptStreamPort(listening.fileno(), listening.family, self.factory)
                 listening.close()  # the reactor has a copy, and this one would go on listening after a stop
             self.tcp.append(port)
         for listening in inherited.unix:
-            port = UnixSessionPort(self.reactor, sessions, listening)
+            port = UnixSessionPort(self.reactor, self.factory, listening)
             self.unix.append(port)
 
     def _listen_unix(self) -> None:
         try:
-            listening = listen_unix(self.reactor, self.config, self._sessions)
+            listening = listen_unix(self.reactor, self.config, self.factory)
         except UnixPortFailed as problem:
             self.log("warning", str(problem))
             raise ListenFailed(str(problem)) from problem
@@ -108,7 +134,7 @@ class ClientPorts:
             raise ListenFailed("Failed to configure TLS. Check logs for more info.") from problem
         port = self.config.int("tls-port")
         for listening in inherited.tls:
-            self.tls.listen(0, "", 0, listening)
+            self.tls.listen(self.factory, 0, "", 0, listening)
         if port != 0 and not inherited.tls:
             self._listen_tls(port)
 
@@ -116,7 +142,7 @@ class ClientPorts:
         def listen(host: str) -> None:
             backlog = self.config.int("tcp-backlog")
             kind = HubEndpoint if self._sessions.hub is not None else ordinary_endpoint
-            listening = kind(self.reactor, port, host, backlog).listen(self._sessions)
+            listening = kind(self.reactor, port, host, backlog).listen(self.factory)
             listening.addCallback(self.tcp.append)
             failures: list[Failure] = []
             listening.addErrback(failures.append)
@@ -127,7 +153,7 @@ class ClientPorts:
 
     def _listen_tls(self, port: int) -> None:
         def listen(host: str) -> None:
-            self.tls.listen(port, host, self.config.int("tcp-backlog"))
+            self.tls.listen(self.factory, port, host, self.config.int("tcp-backlog"))
 
         self._listen_everywhere("tls", port, listen, self.tls.close_ports)
 
@@ -139,15 +165,12 @@ class ClientPorts:
         Logs the reason and raises `ListenFailed` if an address cannot be used.
         """
         bound = 0
-        for word in self.config.words("bind"):
-            text = word.decode()
-            host = text.removeprefix("-")
-            host = {"*": "0.0.0.0", "::*": "::"}.get(host, host)
+        for host, is_optional in bind_addresses(self.config.words("bind")):
             try:
                 listen(host)
                 bound += 1
             except CannotListenError as problem:
-                if text.startswith("-"):
+                if is_optional:
                     continue
                 reason = getattr(problem.socketError, "strerror", None) or str(problem)
                 if host.startswith("#"):
@@ -157,7 +180,7 @@ class ClientPorts:
                 close()
                 raise ListenFailed(f"Failed listening on port {port} ({kind})") from problem
         # Without any address, the server needs open connections or a Unix socket to be of use.
-        if bound == 0 and (self.config.words("bind") or not (self._is_running() or self.config.text("unixsocket"))):
+        if bound == 0 and (self.config.words("bind") or not (self.running or self.config.text("unixsocket"))):
             self.log("warning", f"Failed listening on port {port} ({kind}), aborting.")
             raise ListenFailed(f"Failed listening on port {port} ({kind})")
 
@@ -176,7 +199,7 @@ class ClientPorts:
 
         If that fails, CONFIG SET restores the old addresses and calls this again.
         """
-        if not self._is_running():
+        if not self.running:
             return
         self._close_tcp()
         port = self.config.int("port")
@@ -187,7 +210,7 @@ class ClientPorts:
                 raise Refused(refusal) from problem
 
     def _reopen_tls(self, refusal: bytes) -> None:
-        if not self._is_running():
+        if not self.running:
             return
         self.tls.close_ports()
         port = self.config.int("tls-port")

@@ -12,7 +12,7 @@ from typing import Any
 
 from twisted.python.failure import Failure
 
-from miniredis.server.protocol import SessionFactory
+from miniredis.server.endpoint import close_port
 
 
 class EndpointFailed(Exception):
@@ -22,26 +22,25 @@ class EndpointFailed(Exception):
 class FurtherPorts:
     """The listening ports of one server's endpoints; `on_late_failure` is called if one fails after the start."""
 
-    def __init__(self, reactor: Any, sessions: SessionFactory, on_late_failure: Callable[[str], object]) -> None:
+    def __init__(self, reactor: Any, on_late_failure: Callable[[str], object]) -> None:
         self.reactor = reactor
-        self.sessions = sessions
         self.ports: list[Any] = []
         self._on_late_failure = on_late_failure
         self._is_stopped = False
 
-    def listen(self, descriptions: list[bytes]) -> None:
+    def listen(self, descriptions: list[bytes], factory: Any) -> None:
         """Listen on all endpoints.  If one fails, close the others and raise `EndpointFailed`."""
         self._is_stopped = False
         for description in descriptions:
-            self._listen_on(description.decode("utf-8", "surrogateescape"))
+            self._listen_on(description.decode("utf-8", "surrogateescape"), factory)
 
-    def _listen_on(self, description: str) -> None:
+    def _listen_on(self, description: str, factory: Any) -> None:
         # Imported here: the module is large, and few servers need it.
         from twisted.internet.endpoints import serverFromString
 
         failures: list[Failure] = []
         try:
-            listening = serverFromString(self.reactor, description).listen(self.sessions)
+            listening = serverFromString(self.reactor, description).listen(factory)
         except Exception as problem:
             # Endpoint parsers raise various exceptions: ValueError, TypeError for a missing argument, ImportError.
             self.stop()
@@ -68,5 +67,5 @@ class FurtherPorts:
     def stop(self) -> None:
         self._is_stopped = True
         for port in self.ports:
-            port.stopListening()
+            close_port(port)
         self.ports = []

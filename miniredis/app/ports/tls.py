@@ -30,7 +30,7 @@ class TlsFailed(Exception):
     """TLS is configured but cannot be used."""
 
 
-class TlsService:
+class ServerTls:
     """Manages TLS of one server; `sessions` and `busy` are those of the plain ports."""
 
     def __init__(self, engine: Engine, reactor: Any, sessions: SessionFactory, busy: BusyTurns) -> None:
@@ -128,7 +128,7 @@ class TlsService:
 
     # -- clients
 
-    def listen(self, port: int, host: str, backlog: int, inherited: socket.socket | None = None) -> None:
+    def listen(self, factory: Any, port: int, host: str, backlog: int, inherited: socket.socket | None = None) -> None:
         """Open a port, or use a socket from systemd.  Raises Twisted's CannotListenError."""
         sessions = self.sessions
         listening: Any
@@ -137,7 +137,7 @@ class TlsService:
 
             if self.handshakes is None:
                 self.handshakes = Handshakes(self.engine, self._call_soon, self._new_connection, self._entered)
-            listening = TlsSessionPort(sessions.hub, sessions, port, host, backlog, self.handshakes)
+            listening = TlsSessionPort(sessions.hub, factory, port, host, backlog, self.handshakes)
             if inherited is None:
                 listening.startListening()
             else:
@@ -145,7 +145,7 @@ class TlsService:
         else:
             from miniredis.server.tls_wrapping import TlsSessions, wrap_server
 
-            inner = TlsSessions(sessions, self._entered)
+            inner = TlsSessions(factory, self._entered)
             factory = wrap_server(inner, lambda: self.contexts.client, self.busy)
             if inherited is None:
                 listening = self.reactor.listenTCP(port, factory, backlog, host)

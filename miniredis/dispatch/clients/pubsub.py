@@ -69,6 +69,8 @@ class PubSub(Rule):
     """All subscriptions of one server."""
 
     def __init__(self) -> None:
+        #: Whether clients may subscribe.
+        self.is_open = True
         self.channels: dict[bytes, Subscribers] = {}
         self.patterns: dict[bytes, Subscribers] = {}
         #: The parsed form of each key of `patterns`.
@@ -91,6 +93,7 @@ class PubSub(Rule):
     # -- subscriptions
 
     def subscribe(self, session: Session, channel: bytes) -> None:
+        self._require_open()
         self.channels.setdefault(channel, {})[session] = None
         if channel not in session.channels:
             session.channels[channel] = None
@@ -105,6 +108,7 @@ class PubSub(Rule):
             self._mark(session)
 
     def subscribe_pattern(self, session: Session, pattern: bytes) -> None:
+        self._require_open()
         if pattern not in self.patterns:
             self._globs[pattern] = Glob(pattern)
         self.patterns.setdefault(pattern, {})[session] = None
@@ -123,6 +127,7 @@ class PubSub(Rule):
             self._mark(session)
 
     def subscribe_shard(self, session: Session, channel: bytes) -> None:
+        self._require_open()
         self.shard_channels.setdefault(channel, {})[session] = None
         if channel not in session.shard_channels:
             session.shard_channels[channel] = None
@@ -144,6 +149,10 @@ class PubSub(Rule):
             self.unsubscribe_pattern(session, pattern)
         for channel in list(session.shard_channels):
             self.unsubscribe_shard(session, channel)
+
+    def _require_open(self) -> None:
+        if not self.is_open:
+            raise ReplyError(b"ERR pub/sub is stopped on this server")
 
     def _mark(self, session: Session) -> None:
         if session.subscriptions() > 0:
@@ -170,13 +179,16 @@ class PubSub(Rule):
     def publish_shard(self, channel: bytes, message: bytes) -> int:
         return deliver(self.shard_channels.get(channel), [b"smessage", channel, message])
 
-    def clients(self) -> int:
-        """The number of clients with at least one subscription."""
-        found: set[int] = set()
+    def subscribers(self) -> Subscribers:
+        """The clients with at least one subscription."""
+        found: Subscribers = {}
         for table in (self.channels, self.patterns, self.shard_channels):
             for subscribers in table.values():
-                found.update(session.id for session in subscribers)
-        return len(found)
+                found.update(subscribers)
+        return found
+
+    def clients(self) -> int:
+        return len(self.subscribers())
 
     def _check(self) -> None:
         assert list(self._globs) == list(self.patterns)

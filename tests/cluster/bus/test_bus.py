@@ -51,12 +51,12 @@ class Server:
             time.sleep,
         )
         self.engine: Engine = build_engine(config, source, Random(port), lambda _, text: self.logged.append(text))
-        self.edge = ClusterService(self.engine, wires, self.fatal.append)
+        self.edge = ClusterService(self.engine, wires, self.fatal.append, lambda: self.port)
         self.port = port
 
     def start(self) -> Server:
-        self.edge.prepare(self.port)
-        self.edge.start()
+        self.edge.privilegedStartService()
+        self.edge.startService()
         return self
 
     @property
@@ -218,7 +218,7 @@ def test_miniredis_nodes_exchange_zones_and_forgotten_nodes(wires: Wires, tmp_pa
     wires.run(4)
     for server in (first, third):
         assert server.cluster.view.nodes[second.cluster.view.myself.id].zone == b"zone-7002"
-    third.edge.stop()
+    third.edge.stopService()
     name = third.cluster.view.myself.id
     first.call("CLUSTER", "FORGET", name.decode())
     wires.run(2)
@@ -374,21 +374,21 @@ def test_a_link_over_cluster_link_sendbuf_limit_is_closed(wires: Wires, tmp_path
 
 def test_a_stopped_node_is_marked_as_failed_until_it_returns(wires: Wires, tmp_path: Path) -> None:
     first, second = pair(wires, tmp_path)
-    second.edge.stop()
+    second.edge.stopService()
     wires.run(3)
     assert b"fail" in first.cluster.view.nodes[second.cluster.view.myself.id].flag_names()
     again = Server(wires, 7002, tmp_path).start()
     assert again.cluster.view.myself.id == second.cluster.view.myself.id
     wires.run(3)
     assert b"fail" not in first.cluster.view.nodes[second.cluster.view.myself.id].flag_names()
-    first.edge.stop()
+    first.edge.stopService()
 
 
 def test_errors_that_stop_the_start_of_a_cluster_node(wires: Wires, tmp_path: Path) -> None:
     running = Server(wires, 7001, tmp_path).start()
     with pytest.raises(ClusterFailed, match="already used by a different server"):
         Server(wires, 7001, tmp_path).start()
-    running.edge.stop()
+    running.edge.stopService()
     (tmp_path / "nodes-7002.conf").write_bytes(b"nonsense\n")
     with pytest.raises(ClusterFailed, match="corrupted cluster config file"):
         Server(wires, 7002, tmp_path).start()
