@@ -11,8 +11,8 @@ from fuzz.loop import Target
 from fuzz.reference import glob
 from fuzz.values import Server
 from miniredis.cluster.bus import binary_codec
+from miniredis.cluster.bus.bus import FrameReceiver
 from miniredis.cluster.bus.codec import BadFrame, Decoder, encode
-from miniredis.cluster.bus.framing import Frames, is_binary
 from miniredis.cluster.bus.seal import NotAuthentic, Seal
 from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.messages import NO_AGE, Fail, Gossip, Header, Message, Ping, Publish, Update, Vote
@@ -286,26 +286,31 @@ FRAMES = Target(
 )
 
 
+class RoundTrips(FrameReceiver):
+    """A parsed binary frame is the same after encoding and parsing it again."""
+
+    def frame_received(self, frame: bytes, is_binary: bool) -> None:
+        if not is_binary:
+            return
+        message, _ = binary_codec.decode(frame, 0, False)
+        if message is None:
+            return
+        dialect = binary_codec.Dialect(False, message.header is None)
+        again, _ = binary_codec.decode(binary_codec.encode(message, dialect, 0, False), 0, False)
+        if isinstance(message, Ping) and isinstance(again, Ping):
+            assert (again.kind, again.gossip, again.header.slots) == (
+                message.kind, message.gossip, message.header.slots,
+            )  # fmt: skip
+        else:
+            assert again == message, (message, again)
+
+
 def run_binary_frames(data: bytes) -> None:
-    """Frames cut from the bytes of a link; a parsed frame is the same after encoding and parsing it again."""
-    frames = Frames()
-    frames.keeps_published = True
-    frames.add(data)
+    link = RoundTrips()
+    link.keeps_published = True
     with contextlib.suppress(BadFrame):
-        while (frame := frames.next()) is not None:
-            if not is_binary(frame):
-                continue
-            message, _ = binary_codec.decode(frame, 0, False)
-            if message is None:
-                continue
-            dialect = binary_codec.Dialect(False, message.header is None)
-            again, _ = binary_codec.decode(binary_codec.encode(message, dialect, 0, False), 0, False)
-            if isinstance(message, Ping) and isinstance(again, Ping):
-                assert (again.kind, again.gossip, again.header.slots) == (
-                    message.kind, message.gossip, message.header.slots,
-                )  # fmt: skip
-            else:
-                assert again == message, (message, again)
+        link.dataReceived(data[: len(data) // 2])
+        link.dataReceived(data[len(data) // 2 :])
 
 
 BINARY_FRAMES = Target(

@@ -11,14 +11,24 @@ from secrets import token_bytes
 from typing import Any, Final
 
 from twisted.internet.protocol import Factory, connectionDone
+from twisted.protocols.basic import LineReceiver
 from twisted.python.failure import Failure
 
 from miniredis.cluster.bus import binary_codec
-from miniredis.cluster.bus.binary_codec import OURS, UNKNOWN, Dialect, decode
+from miniredis.cluster.bus.binary_codec import (
+    LIGHT,
+    MODULE,
+    OURS,
+    PUBLISHING,
+    SIGNATURE,
+    START,
+    UNKNOWN,
+    Dialect,
+    decode,
+)
 from miniredis.cluster.bus.codec import BadFrame, Decoder, encode, holds_all, sender_of
-from miniredis.cluster.bus.framing import Frames, is_binary
 from miniredis.cluster.bus.seal import NONCE_BYTES, NotAuthentic, Seal
-from miniredis.cluster.protocol.messages import Message, Publish
+from miniredis.cluster.protocol.messages import MAX_PUBLISHED, Message, Publish
 from miniredis.cluster.protocol.node import ClusterNode, Link
 from miniredis.cluster.protocol.participant import Participant
 from miniredis.private_names import unsent_bytes
@@ -26,9 +36,71 @@ from miniredis.server.outgoing import OutgoingProtocol, Wrap, without_tls
 
 #: The default limit for frames that wait for a slow peer; the configuration can change it.
 HARD_LIMIT_BYTES: Final = 256 * 1024 * 1024
+#: Longer published messages are thrown away: Redis lets its clients publish up to 512 MB.
+MAX_KEPT: Final = MAX_PUBLISHED + 4096
 
 
-class BusProtocol(OutgoingProtocol):
+class FrameReceiver(LineReceiver):
+    """Receives lines in line mode, and the binary frames of Redis and Valkey in raw mode.  Raises `BadFrame`.
+
+    A binary frame may follow any line and need not contain a delimiter, so the first bytes of each frame are examined
+    in raw mode.  Memory grows with the bytes received, never with the length announced.
+    """
+
+    delimiter = b"\n"
+    #: The limit of a line with its seal; the codec's MAX_LINE is the limit without it.
+    MAX_LENGTH = 16384
+    line_mode = 0
+
+    def __init__(self) -> None:
+        #: False while the sender is no known node: its published messages are thrown away as they come.
+        self.keeps_published = False
+        self._frame = bytearray()
+        self._missing = 0  # bytes still to come of a binary frame
+        self._is_kept = False
+
+    def frame_received(self, frame: bytes, is_binary: bool) -> None:
+        raise NotImplementedError
+
+    def lineReceived(self, line: bytes) -> None:
+        self.setRawMode()  # type: ignore[no-untyped-call]
+        self.frame_received(line, is_binary=False)
+
+    def lineLengthExceeded(self, line: bytes) -> None:
+        raise BadFrame("too long")
+
+    def rawDataReceived(self, data: bytes) -> None:
+        while data and not self.paused:
+            if not self._missing:
+                data = self._take_frame() + data
+                if not data.startswith(SIGNATURE[: len(data)]):
+                    self.setLineMode(data)  # type: ignore[no-untyped-call]
+                    return
+                if len(data) < START.size:
+                    self._frame += data
+                    return
+                self._begin_frame(data)
+            part, data = data[: self._missing], data[self._missing :]
+            self._missing -= len(part)
+            if self._is_kept:
+                self._frame += part
+                if not self._missing:
+                    self.frame_received(self._take_frame(), is_binary=True)
+
+    def _begin_frame(self, start: bytes) -> None:
+        _, length, _, _, kind, _ = START.unpack_from(start)
+        if not START.size <= length <= binary_codec.most_bytes(kind):
+            raise BadFrame(f"a frame of {length} bytes")
+        kind &= ~LIGHT
+        self._missing = length
+        self._is_kept = (self.keeps_published and length <= MAX_KEPT) if kind in PUBLISHING else kind != MODULE
+
+    def _take_frame(self) -> bytes:
+        frame, self._frame = self._frame, bytearray()
+        return bytes(frame)
+
+
+class BusProtocol(OutgoingProtocol, FrameReceiver):
     """One connection of the bus, incoming or outgoing.
 
     The node that connects begins in binary, like Redis, with a mark that it also reads lines.  If both nodes read
@@ -38,17 +110,16 @@ class BusProtocol(OutgoingProtocol):
     """
 
     def __init__(self, bus: Bus, link: BusLink) -> None:
+        super().__init__()
         self.bus = bus
         self.link = link
         link.protocol = self
         self.seal: Seal | None = None
         self.decoder = Decoder()
-        self.frames = Frames()
         self.dialect = UNKNOWN
         self.writes_lines = bool(bus.secret) or (link.node is not None and link.node.reads_lines_only)
         self.reads_binary = not self.writes_lines
         self.has_received = False
-        self._is_dropped = False
         #: Bytes of lines that are not yet a complete message.
         self._received = 0
 
@@ -60,25 +131,23 @@ class BusProtocol(OutgoingProtocol):
         self.bus.protocols.add(self)
         if self.bus.secret:
             self.seal = Seal(self.bus.secret, token_bytes(NONCE_BYTES), link.node is not None)
-            self._send(self.seal.hello() + b"\n")
+            self.sendLine(self.seal.hello())  # type: ignore[no-untyped-call]
         else:
             self.bus.link_ready(link)
 
     def dataReceived(self, data: bytes) -> None:
         try:
-            self.frames.add(data)
-            while not self._is_dropped:
-                frame = self.frames.next()
-                if frame is None:
-                    return
-                message = self._read_binary(frame) if is_binary(frame) else self._read_line(frame)
-                if message is not None:
-                    size, self._received = self._received, 0
-                    self.bus.received(self.link, message, size)
+            super().dataReceived(data)
         except (BadFrame, NotAuthentic) as problem:
             self.bus.refused += 1
             self.bus.log("warning", f"A frame from {self.link.peer_ip.decode()} was refused: {problem}")
             self.drop()
+
+    def frame_received(self, frame: bytes, is_binary: bool) -> None:
+        message = self._read_binary(frame) if is_binary else self._read_line(frame)
+        if message is not None:
+            size, self._received = self._received, 0
+            self.bus.received(self.link, message, size)
 
     def _read_line(self, line: bytes) -> Message | None:
         if self.seal is not None:
@@ -104,7 +173,7 @@ class BusProtocol(OutgoingProtocol):
         self._note_frame(writes_lines=self.writes_lines or self.dialect.reads_lines)
         self._received += len(frame)
         if message is not None and message.header is not None:
-            self.frames.keeps_published = self.bus.knows(message.header.node_id)
+            self.keeps_published = self.bus.knows(message.header.node_id)
         return message
 
     def _note_frame(self, writes_lines: bool) -> None:
@@ -116,7 +185,7 @@ class BusProtocol(OutgoingProtocol):
 
     def drop(self) -> None:
         """Close the connection at once, and ignore the data that it has already received."""
-        self._is_dropped = True
+        self.paused = True
         self.abort()
 
     def write(self, message: Message) -> int:
@@ -127,11 +196,8 @@ class BusProtocol(OutgoingProtocol):
             data = b"\n".join([*self.bus.lines_of(message), b""])
         else:
             data = b"".join([self.seal.close(line) + b"\n" for line in self.bus.lines_of(message)])
-        self._send(data)
-        return len(data)
-
-    def _send(self, data: bytes) -> None:
         self.transport.write(data)
+        return len(data)
 
     def connection_failed(self, reason: Failure) -> None:
         self.link.protocol = None

@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 from miniredis.cluster.bus import binary_codec
 from miniredis.cluster.bus.binary_codec import UNKNOWN, Dialect, bitmap_of, decode, encode, ranges_in
 from miniredis.cluster.bus.codec import BadFrame
-from miniredis.cluster.bus.framing import MAX_SEALED_LINE, Frames
 from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.messages import (
     NO_AGE,
@@ -30,6 +29,7 @@ from miniredis.cluster.protocol.messages import (
 from miniredis.cluster.protocol.ranges import ranges_of
 
 from cluster.bus.test_cluster_codec import GOSSIP, HEADER, ID, OTHER, gossip, headers, numbers, slot_sets
+from cluster.frames import Frames
 
 NOW_MS = 1_798_108_657_250
 REDIS = Dialect(True, False)
@@ -224,45 +224,52 @@ def test_messages_of_unknown_types_are_skipped() -> None:
 # -- frames from a stream
 
 
-def cut(frames: Frames, data: bytes, step: int) -> list[bytes]:
-    found: list[bytes] = []
-    for at in range(0, len(data), step):
-        frames.add(data[at : at + step])
-        while (frame := frames.next()) is not None:
-            found.append(frame)
-    return found
-
-
 @pytest.mark.parametrize("step", [1, 700, 100_000])
 def test_lines_and_binary_frames_are_separated(step: int) -> None:
-    frames = Frames()
-    frames.keeps_published = True
     parts = [GOOD, b"M1 PING", b"", b"RCm", LIGHT, b"Rather a line", PUBLISHED]
     data = b"".join([part if part.startswith(b"RCmb") else part + b"\n" for part in parts])
-    assert cut(frames, data, step) == parts
+    assert Frames().cut(data, step) == parts
+
+
+def test_frames_may_be_split_at_any_byte_and_contain_line_ends_or_none() -> None:
+    with_ends = encode(Publish(HEADER, b"\n", b"\nRCmb\n", False), VALKEY, NOW_MS, False)
+    assert b"\n" not in LIGHT
+    data = b"R\n" + with_ends + b"M1 RCmb\n" + LIGHT
+    for step in range(1, len(data)):
+        assert Frames().cut(data, step) == [b"R", with_ends, b"M1 RCmb", LIGHT]
+
+
+def test_thousands_of_changes_of_mode_in_one_chunk_do_not_exhaust_the_stack() -> None:
+    assert Frames().cut((LIGHT + b"x\n") * 2000, 1 << 20) == [LIGHT, b"x"] * 2000
+
+
+@pytest.mark.parametrize("step", [4096, 100_000])
+def test_the_limit_of_lines_is_exact_and_does_not_apply_to_binary_frames(step: int) -> None:
+    line, long = b"x" * 16384, encode(Publish(HEADER, b"c", b"x" * 50_000, False), VALKEY, NOW_MS, False)
+    assert Frames().cut(line + b"\n" + long, step) == [line, long]
+    with pytest.raises(BadFrame, match="too long"):
+        Frames().cut(line + b"x\n", step)
 
 
 @pytest.mark.parametrize("step", [1, 1000, 10_000_000])
 def test_module_messages_and_published_ones_of_unknown_nodes_are_not_buffered(step: int) -> None:
     module = changed(encode(Publish(HEADER, b"c", b"x" * 5000, False), UNKNOWN, NOW_MS, False), 12, b"\x00\x09")
     light = encode(Publish(HEADER, b"c", b"x" * 5000, False), VALKEY, NOW_MS, False)
-    frames = Frames()
-    assert cut(frames, light + module + PUBLISHED + GOOD, step) == [GOOD]
-    assert not frames._buffer
+    frames = Frames(keeps_published=False)
+    assert frames.cut(light + module + PUBLISHED + GOOD + light[:-1], step) == [GOOD]
+    assert not frames._buffer + frames._frame
 
 
 def test_published_messages_over_the_limit_are_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("miniredis.cluster.bus.framing.MAX_KEPT", 5000)
-    frames = Frames()
-    frames.keeps_published = True
+    monkeypatch.setattr("miniredis.cluster.bus.bus.MAX_KEPT", 5000)
     long = encode(Publish(HEADER, b"c", b"x" * 5000, False), UNKNOWN, NOW_MS, False)
-    assert cut(frames, long + PUBLISHED, 1000) == [PUBLISHED]
+    assert Frames().cut(long + PUBLISHED, 1000) == [PUBLISHED]
 
 
 @pytest.mark.parametrize(
     "data",
     [
-        b"x" * (MAX_SEALED_LINE + 1),
+        b"x" * (Frames.MAX_LENGTH + 1),
         changed(GOOD, 4, b"\x00\x00\x00\x0f"),
         changed(GOOD, 4, b"\xff\xff\xff\xff"),
         changed(GOOD, 4, (binary_codec.MAX_GOSSIP_BYTES + 1).to_bytes(4, "big")),
@@ -270,7 +277,5 @@ def test_published_messages_over_the_limit_are_skipped(monkeypatch: pytest.Monke
     ],
 )
 def test_invalid_lengths_are_refused_before_the_data_arrives(data: bytes) -> None:
-    frames = Frames()
-    frames.add(data[: max(16, len(data) if data[:1] == b"x" else 0)])
     with pytest.raises(BadFrame):
-        frames.next()
+        Frames().cut(data if data[:1] == b"x" else data[:16])

@@ -16,7 +16,6 @@ from miniredis.cluster.bus import binary_codec
 from miniredis.cluster.bus.binary_codec import UNKNOWN, Dialect
 from miniredis.cluster.bus.bus import BusLink, BusProtocol
 from miniredis.cluster.bus.codec import BadFrame, encode
-from miniredis.cluster.bus.framing import Frames
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.protocol.messages import Gossip, Header, Message, Ping, PingKind, Publish
 from miniredis.cluster.service import ClusterFailed, ClusterService
@@ -25,6 +24,7 @@ from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.executor import Engine
 
+from cluster.frames import Frames
 from cluster.wires import Wires
 
 REDIS = Dialect(True)
@@ -168,6 +168,19 @@ def test_frames_of_unknown_nodes_are_answered_and_change_nothing(wires: Wires, t
     assert len(first.cluster.view.nodes) == 2
 
 
+@pytest.mark.parametrize("is_binary", [False, True])
+def test_frames_behind_the_one_that_closes_a_link_are_ignored(wires: Wires, tmp_path: Path, is_binary: bool) -> None:
+    server = Server(wires, 7001, tmp_path).start()
+    ping = Ping(server.cluster.participant.header(), PingKind.PING, [])
+    closed = []
+    server.cluster.participant.receive = lambda link, message: closed.append(link.close())
+    stranger = Stranger()
+    wires.connectTCP("127.0.0.1", 17001, stranger)
+    wires.flow()
+    stranger.say(wires, 2 * (binary_codec.encode(ping, UNKNOWN, 0, False) if is_binary else encode(ping)[0] + b"\n"))
+    assert len(closed) == 1
+
+
 def lines_only(server: Server, wires: Wires) -> None:
     """Make it behave like the first release of miniredis: anything but a line ends the link."""
 
@@ -242,11 +255,9 @@ class RealNode(Stranger):
         self.say(self.wires, binary_codec.encode(message, self.dialect, 0, False))
 
     def heard(self) -> list[Message | None]:
-        frames = Frames()
-        frames.keeps_published = True
-        frames.add(self.received)
+        frames = Frames().cut(self.received)
         self.received = b""
-        return [binary_codec.decode(frame, 0, False)[0] for frame in iter(frames.next, None)]
+        return [binary_codec.decode(frame, 0, False)[0] for frame in frames]
 
 
 @pytest.fixture
