@@ -81,9 +81,11 @@ class AtOnce(TLSMemoryBIOFactory):
     Our protocols write once per turn, and the end of the connection must not overtake buffered data.
     """
 
+    protocol: Any = HalfCloseableTls
+
     def buildProtocol(self, addr: Any) -> Any:
         wrapped = self.wrappedFactory.buildProtocol(addr)
-        return None if wrapped is None else HalfCloseableTls(self, wrapped)  # None refuses the connection
+        return None if wrapped is None else self.protocol(self, wrapped)  # None refuses the connection
 
 
 def wrap_server(factory: Any, context: ContextNow, clock: Any) -> Any:
@@ -121,7 +123,7 @@ class TlsSessions(WrappingFactory[TlsClient]):
     noisy = False
 
     def __init__(self, factory: Any, enter: Callable[[Session, Any], None]) -> None:
-        super().__init__(factory)
+        super().__init__(factory)  # type: ignore[no-untyped-call]
         self.enter = enter
 
     def buildProtocol(self, addr: Any) -> Any:

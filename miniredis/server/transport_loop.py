@@ -79,10 +79,10 @@ class HubTransport(HubConnection):
     def abortConnection(self) -> None:
         self._close(Failure(ConnectionAborted()))
 
-    def getPeer(self) -> object:
+    def getPeer(self) -> Any:
         return self._peer
 
-    def getHost(self) -> object:
+    def getHost(self) -> Any:
         return self._host
 
     def getHandle(self) -> object:

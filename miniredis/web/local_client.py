@@ -10,7 +10,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 from twisted.internet.defer import Deferred, succeed
 from twisted.internet.interfaces import IAddress
@@ -148,7 +148,7 @@ class LocalClient(ConsoleClient):
         """Open a new connection; returns the reply of HELLO, which may be an error."""
         self.close()
         self.db = 0
-        self._protocol = self._factory.buildProtocol(None)
+        self._protocol = cast(SessionProtocol, self._factory.buildProtocol(None))
         self._protocol.makeConnection(self)
         if self._protocol.session is not None:
             self._protocol.session.is_console = self._is_of_page

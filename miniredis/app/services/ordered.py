@@ -21,8 +21,8 @@ class OrderedService(MultiService):
         self.engine = engine
 
     def add_child(self, name: str, child: Child) -> Child:
-        child.setName(name)
-        child.setServiceParent(self)
+        child.setName(name)  # type: ignore[no-untyped-call]
+        child.setServiceParent(self)  # type: ignore[no-untyped-call]
         return child
 
     def startService(self) -> None:
