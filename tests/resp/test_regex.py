@@ -9,7 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from miniredis.resp.regex import BadPattern, Regex
+from miniredis.resp.automaton import BadPattern
+from miniredis.resp.regex import Regex
 
 ATOMS = st.sampled_from(
     ["a", "b", "c", "1", "_", " ", ".", "[ab]", "[^a]", "[a-c1]", r"\w", r"\W", r"\s", r"\d", "^", "$"]
@@ -119,6 +120,11 @@ def test_patterns_with_nested_repetition_take_linear_time():
     regex = Regex(b"^(a*)*(a|aa)+$")
     assert not regex.search(b"a" * 5000 + b"b")
     assert regex.search(b"a" * 5000)
+
+
+@pytest.mark.parametrize("pattern", [b"a()" + b"{255}" * 5, b"a" + b"??" * 1020], ids=["of nothing", "deep"])
+def test_repeated_repetitions_are_compiled_without_recursion(pattern):
+    assert Regex(pattern).search(b"a")
 
 
 def test_the_cache_of_state_sets_is_bounded():

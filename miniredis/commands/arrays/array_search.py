@@ -10,10 +10,11 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.datatypes.arrays import ArrayValue
+from miniredis.resp.automaton import BadPattern
 from miniredis.resp.errors import error, syntax_error, wrong_number_of_arguments
 from miniredis.resp.glob import Glob
 from miniredis.resp.numbers import INT64_MAX, INT64_MIN, parse_double, parse_int64
-from miniredis.resp.regex import BadPattern, Regex
+from miniredis.resp.regex import Regex
 
 if TYPE_CHECKING:
     from decimal import Decimal

@@ -1,8 +1,6 @@
-"""Regular expressions of JSONPath filters.  They run in linear time, because clients send the patterns.
+"""The syntax of regular expressions in JSONPath filters, on Unicode text; resp/automaton.py matches them.
 
-Python's `re` backtracks, which takes exponential time for some patterns.  This module follows all possible matches at
-once, one character at a time (Thompson's construction).  It supports the common syntax of Rust's `regex`; a pattern
-with anything else is invalid.  ARGREP has another syntax, on bytes: resp/regex.py.
+It is the common syntax of Rust's `regex`; a pattern with anything else is invalid.
 """
 
 from __future__ import annotations
@@ -11,32 +9,23 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Final
 
+from miniredis.resp import automaton
+from miniredis.resp.automaton import EMPTY, END, START, WORD, Automaton, BadPattern, Fragment, assertion
+
 #: Returns whether a character matches.
 Accepts = Callable[[str], bool]
 
 MAX_STATES: Final = 2000
 MAX_DEPTH: Final = 50
+#: Small, because compiled patterns are kept between commands.
+CACHE_SIZE: Final = 2000
 SIMPLE_ESCAPES: Final = {"n": "\n", "r": "\r", "t": "\t", "f": "\f", "v": "\v", "a": "\a"}
-
-
-class BadPattern(Exception):
-    """The pattern is invalid, too large, or uses unsupported syntax."""
-
-
-class State:
-    """A state of the automaton: it reads a character, checks an assertion, or branches."""
-
-    __slots__ = ("accepts", "assertion", "next", "number")
-
-    def __init__(self, number: int) -> None:
-        self.number = number
-        self.accepts: Accepts | None = None
-        self.assertion = ""
-        self.next: list[State] = []
-
-
-#: The first and the last state of a part of the pattern; the last has no successors yet.
-Part = tuple[State, State]
+ASSERTIONS: Final = {
+    "A": START,
+    "z": END,
+    "b": assertion(lambda before, after: (before == WORD) != (after == WORD)),
+    "B": assertion(lambda before, after: (before == WORD) == (after == WORD)),
+}
 
 
 def _is_word(letter: str) -> bool:
@@ -50,7 +39,11 @@ def _not(accepts: Accepts) -> Accepts:
     return lambda letter: not accepts(letter)
 
 
-class _Builder:
+def _reads(accepts: Accepts) -> Fragment:
+    return automaton.symbol(lambda code: accepts(chr(code)))
+
+
+class _Parser:
     """Parses a pattern and creates its states."""
 
     def __init__(self, pattern: str) -> None:
@@ -59,17 +52,18 @@ class _Builder:
         self._count = 0
         self._ignores_case = False
 
-    def build(self) -> Part:
+    def parse(self) -> Fragment:
         part = self._alternatives(0)
         if self._at < len(self._pattern):
             raise BadPattern("a parenthesis too many")
         return part
 
-    def _state(self) -> State:
+    def _limited(self, part: Fragment) -> Fragment:
+        """Stop early in a huge pattern, also in one whose parts have no states."""
         self._count += 1
-        if self._count > MAX_STATES:
+        if max(self._count, len(part)) > MAX_STATES:
             raise BadPattern("too large")
-        return State(self._count)
+        return part
 
     def _peek(self) -> str:
         return self._pattern[self._at] if self._at < len(self._pattern) else ""
@@ -81,44 +75,29 @@ class _Builder:
         self._at += 1
         return letter
 
-    def _empty(self) -> Part:
-        begin, end = self._state(), self._state()
-        begin.next.append(end)
-        return begin, end
-
-    def _reads(self, accepts: Accepts) -> Part:
-        begin, end = self._empty()
-        begin.accepts = accepts
-        return begin, end
-
-    def _alternatives(self, depth: int) -> Part:
+    def _alternatives(self, depth: int) -> Fragment:
         if depth > MAX_DEPTH:
             raise BadPattern("too deep")
-        begin, end = self._state(), self._state()
-        while True:
-            first, last = self._sequence(depth)
-            begin.next.append(first)
-            last.next.append(end)
-            if self._peek() != "|":
-                return begin, end
+        part = self._sequence(depth)
+        while self._peek() == "|":
             self._at += 1
+            part = self._limited(automaton.choice(part, self._sequence(depth)))
+        return part
 
-    def _sequence(self, depth: int) -> Part:
-        begin, end = self._empty()
+    def _sequence(self, depth: int) -> Fragment:
+        part = EMPTY
         while self._peek() not in ("", "|", ")"):
-            first, last = self._repeated(depth)
-            end.next.append(first)
-            end = last
-        return begin, end
+            part = self._limited(automaton.sequence(part, self._repeated(depth)))
+        return part
 
-    def _repeated(self, depth: int) -> Part:
-        place = self._at
+    def _repeated(self, depth: int) -> Fragment:
         part = self._atom(depth)
         while self._peek() and self._peek() in "*+?{":
             least, most = self._bounds()
+            self._count += max(least, most, 0) if part else 0
             if self._peek() == "?":
                 self._at += 1  # lazy or greedy makes no difference to whether the pattern matches
-            part = self._repeat(part, least, most, place, depth)
+            part = self._limited(automaton.repeat(part, least, most))
         return part
 
     def _bounds(self) -> tuple[int, int]:
@@ -133,59 +112,29 @@ class _Builder:
             raise BadPattern("bounds that are none")
         least = int(low)
         most = int(high) if high else -1 if comma else least
-        if 0 <= most < least or least > MAX_STATES:
+        if 0 <= most < least or max(least, most) > MAX_STATES:
             raise BadPattern("bounds that are none")
         return least, most
 
-    def _repeat(self, part: Part, least: int, most: int, place: int, depth: int) -> Part:
-        """Repeat a part; to copy it, the pattern is parsed again from `place`."""
-        after = self._at
-        begin, end = self._empty()
-        copies = max(least, most, 1)
-        for number in range(copies):
-            if number:
-                self._at = place
-                part = self._atom(depth)
-            first, last = part
-            end.next.append(first)
-            if number >= least:
-                skip = self._state()
-                end.next.append(skip)
-                last.next.append(skip)
-                if most < 0:
-                    last.next.append(first)
-                end = skip
-                continue
-            if most < 0 and number == copies - 1:
-                last.next.append(first)
-            end = last
-        self._at = after
-        return begin, end
-
-    def _atom(self, depth: int) -> Part:
+    def _atom(self, depth: int) -> Fragment:
         letter = self._take()
         if letter == "(":
             return self._group(depth)
         if letter == "[":
-            return self._reads(self._set())
+            return _reads(self._set())
         if letter == ".":
-            return self._reads(lambda each: each != "\n")
+            return _reads(lambda each: each != "\n")
         if letter in "^$":
-            begin, end = self._empty()
-            begin.assertion = letter
-            return begin, end
+            return START if letter == "^" else END
         if letter == "\\":
-            if self._peek() in ("b", "B", "A", "z"):
-                begin, end = self._empty()
-                begin.assertion = {"A": "^", "z": "$"}.get(self._peek(), self._peek())
-                self._at += 1
-                return begin, end
-            return self._reads(self._escaped())
+            if self._peek() in ASSERTIONS:
+                return ASSERTIONS[self._take()]
+            return _reads(self._escaped())
         if letter in "*+?{)":
             raise BadPattern("nothing to repeat")
-        return self._reads(self._same(letter))
+        return _reads(self._same(letter))
 
-    def _group(self, depth: int) -> Part:
+    def _group(self, depth: int) -> Fragment:
         ignores_case = self._ignores_case
         if self._peek() == "?":
             self._at += 1
@@ -202,7 +151,7 @@ class _Builder:
                 raise BadPattern("unknown flags")
             self._ignores_case = ignores_case or flags == "i"
             if flags != ":" and self._take() == ")":
-                return self._empty()  # the flags apply to the rest of the enclosing group
+                return EMPTY  # the flags apply to the rest of the enclosing group
         part = self._alternatives(depth + 1)
         if self._take() != ")":
             raise BadPattern("a parenthesis is missing")
@@ -262,34 +211,10 @@ class _Builder:
         return lambda each: letter <= each <= last
 
 
-def _holds(assertion: str, text: str, at: int) -> bool:
-    if assertion == "^":
-        return at == 0
-    if assertion == "$":
-        return at == len(text)
-    before = at > 0 and _is_word(text[at - 1])
-    after = at < len(text) and _is_word(text[at])
-    return (before != after) == (assertion == "b")
-
-
-def _reached(states: list[State], text: str, at: int) -> dict[int, State]:
-    """The states, and all that can be reached from them without reading a character."""
-    found: dict[int, State] = {}
-    waiting = list(states)
-    while waiting:
-        state = waiting.pop()
-        if state.number in found or (state.assertion and not _holds(state.assertion, text, at)):
-            continue
-        found[state.number] = state
-        if state.accepts is None:
-            waiting += state.next
-    return found
-
-
 @lru_cache(maxsize=64)
-def _compiled(pattern: str) -> Part | None:
+def _compiled(pattern: str, *, is_whole: bool) -> Automaton | None:
     try:
-        return _Builder(pattern).build()
+        return Automaton(_Parser(pattern).parse(), lambda code: _is_word(chr(code)), CACHE_SIZE, is_whole)
     except BadPattern:
         return None
 
@@ -299,28 +224,8 @@ def matches(pattern: str, text: str, is_whole: bool = False, count: Callable[[in
 
     `count` receives the work for each letter, and may end the search with an exception.
     """
-    part = _compiled(pattern)
-    if part is None:
+    compiled = _compiled(pattern, is_whole=is_whole)
+    if compiled is None:
         return False
-    begin, end = part
-    states = [begin]
-    for at in range(len(text) + 1):
-        reached = _reached(states, text, at)
-        if count is not None:
-            count(4 + len(reached) // 4 + len(pattern) // 256)  # a long pattern may have a long character class
-        if end.number in reached and (not is_whole or at == len(text)):
-            return True
-        if at == len(text):
-            break
-        letter = text[at]
-        states = [
-            following
-            for state in reached.values()
-            if state.accepts is not None and state.accepts(letter)
-            for following in state.next
-        ]
-        if not is_whole:
-            states.append(begin)
-        elif not states:
-            return False
-    return False
+    least = 4 + len(pattern) // 256  # a long pattern may have a long character class
+    return compiled.search(map(ord, text), None if count is None else lambda states: count(least + states // 4))
