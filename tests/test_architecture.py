@@ -279,11 +279,15 @@ def test_inner_packages_use_no_clock_random_numbers_files_or_sockets() -> None:
     for source in inner_sources():
         for item in source.imports:
             top = item.module.split(".")[0]
+            if (item.module, item.name) == ("datetime", "date"):  # arithmetic, apart from the methods below
+                continue
             if (top in IMPURE or imported_package(item) == "operating_system") and not item.typing:
                 wrong.append(f"{source.at(item.line)}: imports {item.module}")
             if top == "random" and item.name and item.name not in RANDOM_NAMES:
                 wrong.append(f"{source.at(item.line)}: imports random.{item.name}")
         for node in ast.walk(source.tree):
+            if isinstance(node, ast.Attribute) and node.attr in ("today", "fromtimestamp", "strftime"):
+                wrong.append(f"{source.at(node.lineno)}: {node.attr} uses the clock, time zone or locale")
             if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == "random":
                 plain = any(item.module == "random" and not item.name for item in source.imports)
                 if plain and node.attr not in RANDOM_NAMES:

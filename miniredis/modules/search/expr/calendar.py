@@ -1,18 +1,23 @@
 """Convert seconds since 1970 to dates of the Gregorian calendar and back, and format them like C's strftime.
 
-Python's own functions do not fit: they need the clock's module, end at the year 9999 or depend on the locale.
+`datetime` ends at the year 9999, so dates are shifted by *eras* of 400 years, after which the calendar and its weekdays
+repeat.  Its strftime and strptime do not fit: they depend on the locale and the system, and differ from those of glibc.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from datetime import date as civil_date
 from functools import partial
 from typing import Final
 
 DAY: Final = 86400
 HOUR: Final = 3600
 MINUTE: Final = 60
+ERA_YEARS: Final = 400
+ERA_DAYS: Final = 146097
+EPOCH_ORDINAL: Final = civil_date(1970, 1, 1).toordinal()
 
 MONTHS: Final = b"January February March April May June July August September October November December".split()
 WEEKDAYS: Final = b"Sunday Monday Tuesday Wednesday Thursday Friday Saturday".split()
@@ -42,36 +47,23 @@ class Date:
         self.hour = rest // HOUR
         self.minute = rest % HOUR // MINUTE
         self.second = rest % MINUTE
-        self.weekday = (days + 4) % 7
-        # Years begin in March here, so that the leap day is the last day of a year.
-        era, day_of_era = divmod(days + 719468, 146097)
-        year_of_era = (day_of_era - day_of_era // 1460 + day_of_era // 36524 - day_of_era // 146096) // 365
-        day_of_year = day_of_era - (365 * year_of_era + year_of_era // 4 - year_of_era // 100)
-        march_month = (5 * day_of_year + 2) // 153
-        self.day = day_of_year - (153 * march_month + 2) // 5 + 1
-        self.month = march_month + 3 if march_month < 10 else march_month - 9
-        self.year = year_of_era + era * 400 + int(self.month <= 2)
+        era, day_of_era = divmod(days, ERA_DAYS)
+        shifted = civil_date.fromordinal(EPOCH_ORDINAL + day_of_era)
+        self.year, self.month, self.day = shifted.year + era * ERA_YEARS, shifted.month, shifted.day
+        iso_year, self.iso_week, iso_weekday = shifted.isocalendar()
+        self.iso_year = iso_year + era * ERA_YEARS
+        self.weekday = iso_weekday % 7
         self.day_of_year = days - days_before(self.year, 1, 1)
 
     def week(self, first_weekday: int) -> int:
         """The week of the year; week 1 begins with the year's first `first_weekday`."""
         return (self.day_of_year + 7 - (self.weekday - first_weekday) % 7) // 7
 
-    def iso_week(self) -> tuple[int, int]:
-        """Year and week by ISO 8601: a week belongs to the year of its Thursday."""
-        thursday = Date(self.seconds + (3 - (self.weekday - 1) % 7) * DAY)
-        return thursday.year, thursday.day_of_year // 7 + 1
-
 
 def days_before(year: int, month: int, day: int) -> int:
-    """Days from 1970 to a date.  Month and day may be out of range: they carry over."""
-    year += (month - 1) // 12
-    month = (month - 1) % 12 + 1
-    if month <= 2:
-        year -= 1
-    era, year_of_era = divmod(year, 400)
-    day_of_year = (153 * (month + (-3 if month > 2 else 9)) + 2) // 5 + day - 1
-    return era * 146097 + year_of_era * 365 + year_of_era // 4 - year_of_era // 100 + day_of_year - 719468
+    """Days from 1970 to a date.  The day may be out of range: it carries over."""
+    era, year_of_era = divmod(year - 1, ERA_YEARS)
+    return era * ERA_DAYS + civil_date(year_of_era + 1, month, 1).toordinal() + day - 1 - EPOCH_ORDINAL
 
 
 # -- writing
@@ -81,7 +73,6 @@ def _letter(date: Date, letter: bytes) -> bytes | None:
     """The text for one format letter, or None if the letter is unknown."""
     twelve = (date.hour + 11) % 12 + 1
     if letter in b"YmdHMSjyCGgVUWIlke":
-        year, week = date.iso_week()
         numbers = {
             b"Y": (b"%d", date.year),
             b"m": (b"%02d", date.month),
@@ -92,9 +83,9 @@ def _letter(date: Date, letter: bytes) -> bytes | None:
             b"j": (b"%03d", date.day_of_year + 1),
             b"y": (b"%02d", date.year % 100),
             b"C": (b"%02d", date.year // 100),
-            b"G": (b"%d", year),
-            b"g": (b"%02d", year % 100),
-            b"V": (b"%02d", week),
+            b"G": (b"%d", date.iso_year),
+            b"g": (b"%02d", date.iso_year % 100),
+            b"V": (b"%02d", date.iso_week),
             b"U": (b"%02d", date.week(0)),
             b"W": (b"%02d", date.week(1)),
             b"I": (b"%02d", twelve),
