@@ -1,8 +1,5 @@
-"""CRC64 of Redis, computed by the package and by the table."""
+"""CRC64 of Redis."""
 
-import sys
-
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -22,10 +19,10 @@ def test_the_checksum_can_be_computed_in_parts(first: bytes, second: bytes) -> N
 
 @settings(max_examples=examples(50))
 @given(st.binary(max_size=300), st.integers(0, 2**64 - 1))
-def test_the_table_and_the_package_give_equal_checksums(data: bytes, start: int) -> None:
-    assert crc64.table_crc64(data, start) == crc64.crc64(data, start)
-
-
-def test_the_table_is_used_without_the_package(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "anycrc", None)
-    assert crc64.find_implementation()(b"123456789", 0) == 0xE9C6D914C4B8D9CA
+def test_the_checksum_equals_a_division_bit_by_bit(data: bytes, start: int) -> None:
+    crc = start
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = (crc >> 1) ^ (0x95AC9329AC4BC9B5 if crc & 1 else 0)
+    assert crc64.crc64(data, start) == crc
