@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import re
+import subprocess
 import sys
 from pathlib import Path
 from types import SimpleNamespace
@@ -58,3 +59,17 @@ def test_a_twin_has_the_name_of_its_function():
     pairs = [pair for path in (ROOT / "miniredis").rglob("*.py") for pair in calls.findall(path.read_text("utf-8"))]
     assert len(pairs) > 50
     assert [(name, twin) for name, twin in pairs if name != twin] == []
+
+
+@pytest.mark.slow
+def test_mypy_knows_the_types_of_the_stub_and_of_the_twin():
+    program = """
+import native.server.clock
+from miniredis.native import from_native
+reveal_type(from_native("clock", "monotonic_ns", None))
+from_native("clock", "misspelt", None)
+"""
+    command = [sys.executable, "-m", "mypy", "--follow-imports", "silent", "-c", program]
+    said = subprocess.run(command, capture_output=True, text=True, cwd=ROOT, timeout=250).stdout
+    assert re.search(r"Revealed type is .*def \(\) -> .*int.* \| None", said), said
+    assert ":5: error: from_native needs" in said

@@ -19,7 +19,7 @@ from miniredis.app.memory import MemoryReturn
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING, GATE_SNAPSHOT
-from miniredis.native import from_native, native_module
+from miniredis.native import from_native
 from miniredis.operating_system.allocator import can_return_holes
 
 #: The interval between two checks.
@@ -49,10 +49,10 @@ NewWalker = Callable[[dict[type, object], int], Any]
 
 def prepare_walkers() -> NewWalker | None:
     """Prepare the process.  None without the module in C, or with other allocators."""
-    if not can_return_holes() or native_module("defrag") is None:
+    if not can_return_holes():
         return None
-    from_native("defrag", "align_arenas", None)()
-    new_walker: NewWalker = from_native("defrag", "Walker", None)
+    from_native("defrag", "align_arenas", lambda: None)()
+    new_walker: NewWalker | None = from_native("defrag", "Walker", None)
     return new_walker
 
 

@@ -30,6 +30,9 @@ def native_module(module: str) -> ModuleType | None:
 
 
 def from_native(module: str, name: str, twin: object) -> Any:
-    """A function or class of a module, or `twin` if the module was not built.  A built module must have the name."""
+    """A function or class of a module, or `twin` if the module was not built.  A built module must have the name.
+
+    For mypy, tools/native_types.py replaces `Any` by the types of the stub and of the twin.
+    """
     found = native_module(module)
     return twin if found is None else getattr(found, name)

@@ -17,7 +17,7 @@ from array import array
 from collections.abc import Callable
 from functools import partial
 from importlib import import_module
-from typing import Final, Protocol
+from typing import Any, Final, Protocol
 
 from miniredis.datatypes.vectors.vector_bytes import Blob
 from miniredis.native import from_native, native_module
@@ -156,7 +156,7 @@ def packed_node(node_id: int, norm: float, largest: float, levels: list[list[int
     return words.tobytes()
 
 
-def _call_twin(module: str, name: str, *arguments: object) -> object:
+def _call_twin(module: str, name: str, *arguments: object) -> Any:
     return getattr(import_module(f"miniredis.datatypes.vectors.{module}"), name)(*arguments)
 
 
