@@ -32,8 +32,6 @@ CONVERTED: Final = 64
 #: From here on, only the codec of the type can save the value.
 PRIVATE: Final = 128
 PRIVATE_HASHES_AND_SETS: Final = 128
-PRIVATE_SORTED_SETS: Final = 144
-PRIVATE_LISTS_AND_STREAMS: Final = 160
 PRIVATE_MODULES: Final = 192
 
 #: The flat form -> the value.

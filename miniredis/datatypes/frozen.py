@@ -76,10 +76,6 @@ class FrozenTable(TableGuard):
         self._held_here += size
         self._held.count += size
 
-    def changed_among(self, keys: list[bytes]) -> list[bytes]:
-        """Those of `keys` for which something is kept."""
-        return self.old.choose(keys, wanted=True) if self.old.size() > 0 else []
-
     def end_of(self, count: int) -> int:
         """The position after about `count` more keys."""
         return min(self.table.advance(self.position, count), self.old.advance(self.position, count))

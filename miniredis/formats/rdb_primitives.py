@@ -20,10 +20,7 @@ from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_items import decode_strings, encode_strings
 from miniredis.resp.numbers import parse_double, parse_int64
 
-# Results of read_length_or_encoding for strings that are not stored as plain text.
-ENCODED_INT8: Final = -1
-ENCODED_INT16: Final = -2
-ENCODED_INT32: Final = -3
+#: From read_length_or_encoding, for a compressed string; -1, -2 and -3 stand for integers of 1, 2 and 4 bytes.
 ENCODED_LZF: Final = -4
 
 #: The maximum length in bytes: adding a larger one to a position could overflow 64 bits.
@@ -158,7 +155,7 @@ class RdbSource:
         return self._data[position:end]
 
     def read_length_or_encoding(self) -> int:
-        """Read a length, or one of ENCODED_*."""
+        """Read a length, or the negative number of an encoding (see ENCODED_LZF)."""
         position = self.position
         if position >= self._end:
             raise self._too_short(position + 1)

@@ -75,7 +75,7 @@ class Options:
         return self.fix or self.renew or self.until_s >= 0
 
 
-class Refusal(Exception):
+class LogCheckError(Exception):
     """The files cannot be loaded, or changed as asked; the message says why."""
 
 
@@ -135,7 +135,7 @@ def _note(report: AofReport, reader: AofReader, event: int, start: int, until_s:
 
 
 class LogCheck:
-    """Checks and repairs the log of a manifest, or a single file.  The methods raise Refusal and OSError."""
+    """Checks and repairs the log of a manifest, or a single file.  The methods raise LogCheckError and OSError."""
 
     def __init__(self, named: str, options: Options, say: Say) -> None:
         self._disk: Disk = Disk()
@@ -181,7 +181,7 @@ class LogCheck:
             return
         except (FormatError, FileNotFoundError) as problem:
             if not options.fix and not options.renew:
-                raise Refusal(f"{path}: {problem}") from None
+                raise LogCheckError(f"{path}: {problem}") from None
             self._say(f"{path}: {problem}")
         if options.renew:
             self._manifest = parse_manifest(self._disk.read_file(path), verify=False)
@@ -189,7 +189,7 @@ class LogCheck:
             prefix = os.fsencode(os.path.basename(path).removesuffix(MANIFEST_SUFFIX))
             guessed = guess_manifest(prefix, [os.fsencode(name) for name in self._disk.list(self._folder or ".")])
             if guessed is None:
-                raise Refusal(f"{path}: not replaced, since the folder has not just one base and its increment")
+                raise LogCheckError(f"{path}: not replaced, since the folder has not just one base and its increment")
             self._manifest = guessed
         self._write_manifest()
 
@@ -239,11 +239,11 @@ class LogCheck:
         is_torn = report.is_only_torn and not is_followed and (report.size >= entries[place].size or not later)
         if not is_torn and report.good_up_to == 0 and (place == 0 or self._named != self._manifest_path):
             advice = WRONG_CHECKSUM if report.fault == aof.WRONG_CHECKSUM else ""
-            raise Refusal(f"{report.path}: not cut, since nothing would be left.{advice}")
+            raise LogCheckError(f"{report.path}: not cut, since nothing would be left.{advice}")
         if place == 0 and later and not is_torn:
-            raise Refusal(f"{report.path}: not cut, since the log needs its whole base. Restore a backup.")
+            raise LogCheckError(f"{report.path}: not cut, since the log needs its whole base. Restore a backup.")
         if not options.fix or not (is_torn or options.force):
-            raise Refusal(
+            raise LogCheckError(
                 "--fix cuts a torn end and accepts removed commands, --renew-checksums accepts any edit, and "
                 "--fix --force ends the log before other damage."
             )
@@ -318,19 +318,23 @@ class LogCheck:
             has_stamps = has_stamps or report.has_stamps
             first_time_s = report.first_time_s if first_time_s < 0 else first_time_s
             if first_time_s > until_s:
-                raise Refusal(
+                raise LogCheckError(
                     f"{report.path}: the log goes back only to {first_time_s} ({_shown(first_time_s)}), since a "
                     "rewrite keeps no earlier data. Nothing was changed: restore a backup instead."
                 )
             if report.stamp_offset >= 0:
                 if entry is not entries[-1]:
-                    raise Refusal(f"{report.path}: other files follow that time, and only the last one can be cut")
+                    raise LogCheckError(
+                        f"{report.path}: other files follow that time, and only the last one can be cut"
+                    )
                 self._cut(report, report.stamp_offset, "before what was written later")
                 return
             if report.problem:
-                raise Refusal(f"{report.path}: {report.problem}. Nothing was changed: repair it with --fix first.")
+                raise LogCheckError(
+                    f"{report.path}: {report.problem}. Nothing was changed: repair it with --fix first."
+                )
         if not has_stamps:
-            raise Refusal(f"{self._named}: the log notes no times (aof-timestamp-enabled). Nothing was changed.")
+            raise LogCheckError(f"{self._named}: the log notes no times (aof-timestamp-enabled). Nothing was changed.")
         self._say(f"{self._named}: nothing was written after that time")
 
 
@@ -367,7 +371,7 @@ def run(words: Sequence[str], say: Say) -> int:
         LogCheck(rest[0], options, say).run()
     except LogInUse as problem:
         say(f"{problem}. Nothing was changed: stop that server first.")
-    except Refusal as problem:
+    except LogCheckError as problem:
         say(str(problem))
     except (FormatError, OSError) as problem:
         say(f"{rest[0]}: {problem}")

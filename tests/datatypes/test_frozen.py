@@ -44,11 +44,11 @@ def test_closed_blocks_keep_neither_guards_nor_copies() -> None:
     assert (held.count, [each.guards for each in slices]) == (0, [None, None])
 
 
-def test_a_frozen_table_tells_which_keys_have_changed() -> None:
+def test_a_frozen_table_keeps_only_the_keys_that_have_changed() -> None:
     table, keys = Table(), [b"same", b"replaced", b"new"]
     table.set_all(keys[:2], [1, 2])
     frozen = FrozenTable(table, HeldBytes())
-    assert frozen.changed_among(keys) == []
+    assert frozen.old.choose(keys, wanted=True) == []
     table.set_all(keys[1:], [3, 4])
-    assert frozen.changed_among(keys) == keys[1:]
+    assert frozen.old.choose(keys, wanted=True) == keys[1:]
     frozen.close()

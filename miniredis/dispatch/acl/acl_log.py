@@ -12,7 +12,7 @@ ENTRIES_COMPARED: Final = 10
 GROUPING_MS: Final = 60_000
 
 
-class Refusal:
+class AclLogEntry:
     """An entry.  `reason`: command, key, channel, database or auth.  `context`: toplevel, multi, lua or module."""
 
     def __init__(
@@ -28,7 +28,7 @@ class Refusal:
         self.updated_ms = now_ms
         self.count = 1
 
-    def is_like(self, other: Refusal) -> bool:
+    def is_like(self, other: AclLogEntry) -> bool:
         return (
             self.reason == other.reason
             and self.context == other.context
@@ -68,12 +68,12 @@ class AclLog:
     """The ACL log of one server."""
 
     def __init__(self) -> None:
-        self.entries: list[Refusal] = []
+        self.entries: list[AclLogEntry] = []
         self.longest: int = 128
         self._next: int = 0
 
     def note(self, reason: bytes, context: bytes, shown: bytes, user: bytes, client: bytes, now_ms: int) -> None:
-        refusal = Refusal(self._next, reason, context, shown, user, client, now_ms)
+        refusal = AclLogEntry(self._next, reason, context, shown, user, client, now_ms)
         for at, known in enumerate(self.entries[:ENTRIES_COMPARED]):
             if known.is_like(refusal):
                 known.count += 1

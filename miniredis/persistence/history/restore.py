@@ -21,7 +21,7 @@ from miniredis.persistence.history.archive import copy_in_steps, path_in
 from miniredis.persistence.history.show import (
     ATTEMPTS,
     PATH_HELP,
-    Refusal,
+    HistoryError,
     find_manifest,
     read_timeline,
     shown_flush,
@@ -38,7 +38,7 @@ PREFIX: Final = b"appendonly.aof"
 
 
 def parse_time(text: str, now_s: int) -> int:
-    """Raises Refusal."""
+    """Raises HistoryError."""
     text = text.strip()
     if found := re.fullmatch(rf"([0-9]{{1,12}}) *({'|'.join(UNITS_S)})s? +ago", text.lower()):
         return now_s - int(found[1]) * UNITS_S[found[2]]
@@ -47,11 +47,11 @@ def parse_time(text: str, now_s: int) -> int:
     try:
         return int(datetime.fromisoformat(text).timestamp())
     except (ValueError, OverflowError, OSError):
-        raise Refusal(f"{text!r} is not a time. Write {TIME_FORMS}") from None
+        raise HistoryError(f"{text!r} is not a time. Write {TIME_FORMS}") from None
 
 
 def write_folder(disk: Disk, point: Point, new: str) -> None:
-    """Create the folder, for its owner only, with the log up to this point, or nothing.  Raises Refusal, OSError."""
+    """Create a private folder with the log up to this point, or nothing.  Raises HistoryError, OSError."""
     parent, name = os.path.split(new)
     disk.make_folder(parent)
     temporary = tempfile.mkdtemp(".tmp", f"{name}.", parent)
@@ -70,7 +70,7 @@ def write_folder(disk: Disk, point: Point, new: str) -> None:
             for _ in copy_in_steps(disk, source, path_in(folder, entry), size):
                 pass
             if problem := check_aof(path_in(folder, entry)).problem:
-                raise Refusal(f"{source} is damaged: {problem}")
+                raise HistoryError(f"{source} is damaged: {problem}")
             entry.size = -1 if is_last else size
         disk.replace(os.path.join(folder, PREFIX.decode() + ".manifest"), manifest.format(checksum=True))
         disk.sync_folder(temporary)
@@ -86,26 +86,26 @@ def _choose(timeline: Timeline, options: Namespace, now_s: int) -> tuple[Point, 
         moment_s = parse_time(options.to, now_s)
         point = timeline.point_at(moment_s)
         if point is None:
-            raise Refusal(f"{shown_time(moment_s)} is out of reach. {shown_spans(timeline)}")
+            raise HistoryError(f"{shown_time(moment_s)} is out of reach. {shown_spans(timeline)}")
         return point, f"of {shown_time(moment_s)}"
     flushes = timeline.flushes
     if not flushes:
-        raise Refusal(f"the history has no flush. {shown_spans(timeline)}")
+        raise HistoryError(f"the history has no flush. {shown_spans(timeline)}")
     if options.before_flush and timeline.may_lack_last_flush:
-        raise Refusal("the last flush may be in what was left out. Choose one with --before-flush-number")
+        raise HistoryError("the last flush may be in what was left out. Choose one with --before-flush-number")
     number = len(flushes) if options.before_flush else options.before_flush_number
     if not 1 <= number <= len(flushes):
-        raise Refusal(f"the flushes have the numbers 1 to {len(flushes)}")
+        raise HistoryError(f"the flushes have the numbers 1 to {len(flushes)}")
     return flushes[number - 1].point, f"from before {shown_flush(flushes[number - 1])}"
 
 
 def _restore(options: Namespace, now_s: int) -> str:
     manifest_path, new = find_manifest(options.path), os.path.abspath(options.new)
     if os.path.lexists(new):
-        raise Refusal(f"{new} exists. Name a new folder")
+        raise HistoryError(f"{new} exists. Name a new folder")
     old = Path(manifest_path).parent if os.path.isfile(options.path) else Path(options.path)
     if Path(new).resolve().is_relative_to(old.resolve()):
-        raise Refusal(f"{new} is inside {old}. Name a folder outside it")
+        raise HistoryError(f"{new} is inside {old}. Name a folder outside it")
     if options.to is not None:
         parse_time(options.to, now_s)  # before the slow part
     attempts = ATTEMPTS
@@ -134,7 +134,7 @@ def main(words: Sequence[str]) -> int:
     options = parser.parse_args(words)
     try:
         print(_restore(options, int(time.time())))
-    except (Refusal, OSError) as problem:
+    except (HistoryError, OSError) as problem:
         print(f"miniredis restore: {problem}", file=sys.stderr)
         return 1
     return 0

@@ -20,14 +20,14 @@ PATH_HELP: Final = "the dir of a server, a folder of miniredis.open, or the mani
 ATTEMPTS: Final = 3
 
 
-class Refusal(Exception):
+class HistoryError(Exception):
     """The message says why nothing was done."""
 
 
 def find_manifest(path: str) -> str:
-    """The absolute path of the manifest that a user means.  Raises Refusal."""
+    """The absolute path of the manifest that a user means.  Raises HistoryError."""
     if not os.path.exists(path):
-        raise Refusal(f"{path} does not exist")
+        raise HistoryError(f"{path} does not exist")
     path = os.path.abspath(path)
     if os.path.isfile(path) and path.endswith(".manifest"):
         return path
@@ -37,21 +37,21 @@ def find_manifest(path: str) -> str:
         if ".unread-" not in os.path.basename(os.path.dirname(each))
     ]
     if not found:
-        raise Refusal(f"{path} has no append-only file. A history needs appendonly yes and aof-history-seconds")
+        raise HistoryError(f"{path} has no append-only file. A history needs appendonly yes and aof-history-seconds")
     if len(found) > 1:
-        raise Refusal(f"there are several append-only files. Name one of: {', '.join(sorted(found))}")
+        raise HistoryError(f"there are several append-only files. Name one of: {', '.join(sorted(found))}")
     return found[0]
 
 
 def read_timeline(manifest_path: str, now_s: int) -> Timeline:
-    """Raises Refusal and OSError."""
+    """Raises HistoryError and OSError."""
     try:
         for _ in range(ATTEMPTS):
             timeline = Timeline(Disk(), manifest_path, now_s)
             if not timeline.problems:
                 break
     except FormatError as problem:
-        raise Refusal(f"{manifest_path}: {problem}") from None
+        raise HistoryError(f"{manifest_path}: {problem}") from None
     for text in timeline.problems:
         print(f"Left out: {text}", file=sys.stderr)
     return timeline
@@ -84,7 +84,7 @@ def main(words: Sequence[str]) -> int:
     path = parser.parse_args(words).path
     try:
         timeline = read_timeline(find_manifest(path), int(time.time()))
-    except (Refusal, OSError) as problem:
+    except (HistoryError, OSError) as problem:
         print(f"miniredis history: {problem}", file=sys.stderr)
         return 1
     print(shown_spans(timeline))
