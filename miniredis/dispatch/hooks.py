@@ -88,7 +88,7 @@ class ScriptHooks:
 
 
 class IndexFile(Protocol):
-    """A kind of index with a file beside the snapshot; persistence/indexes/index_files.py writes and reads it."""
+    """A kind of index with a file beside the snapshot; persistence/index_files.py writes and reads it."""
 
     #: Follows the name of the snapshot.  embedded/copies.py lists it too.
     suffix: str

@@ -21,7 +21,7 @@ from miniredis.keyspace.snapshot_forms import RdbForm
 from miniredis.persistence.child import Child, Progress
 from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.functions import StoredFunctions
-from miniredis.persistence.indexes.index_files import IndexFiles
+from miniredis.persistence.index_files import IndexFiles
 from miniredis.persistence.log_lock import is_locked
 from miniredis.persistence.on_demand.loader import OnDemand
 from miniredis.persistence.writers import Content, Writer, Writers, method_of

@@ -42,8 +42,8 @@ PROGRAMS = {
     "miniredis-cluster": "miniredis.app.main:cluster",
     "miniredis-benchmark": "miniredis.benchmark.main:main",
     "miniredis-gencert": "miniredis.app.programs.gencert:main",
-    "miniredis-check-aof": "miniredis.persistence.check_aof:main",
-    "miniredis-check-rdb": "miniredis.persistence.check_rdb:main",
+    "miniredis-check-aof": "miniredis.persistence.checks.check_aof:main",
+    "miniredis-check-rdb": "miniredis.persistence.checks.check_rdb:main",
     "twistd": "twisted.scripts.twistd:run",
 }
 #: The output that shows that a long-running program is ready.

@@ -20,7 +20,7 @@ from miniredis.modules.items import ItemReader, ItemWriter, read_item
 from miniredis.modules.measuring import SHARE_NS
 from miniredis.modules.value_codecs import ModuleCodec, module_type_id
 from miniredis.modules.values import ModuleValue
-from miniredis.persistence.check_rdb import check_rdb
+from miniredis.persistence.checks.check_rdb import check_rdb
 from miniredis.testing.memory import MemoryServer
 from modules.sample import Tally
 from modules.servers import call, serving

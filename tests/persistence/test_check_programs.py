@@ -12,7 +12,7 @@ import pytest
 
 from miniredis import REDIS_VERSION, __version__
 from miniredis.formats.aof import encode_command
-from miniredis.persistence import check_aof, check_rdb
+from miniredis.persistence.checks import check_aof, check_rdb
 from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer, fill
 
@@ -216,7 +216,7 @@ def test_check_programs_exit_with_their_status(program: object, monkeypatch: pyt
 @pytest.mark.slow
 def test_check_programs_answer_help_and_version(module: str, name: str) -> None:
     def ask(*words: str) -> subprocess.CompletedProcess[str]:
-        script = f"from miniredis.persistence.{module} import main; main()"
+        script = f"from miniredis.persistence.checks.{module} import main; main()"
         return subprocess.run([sys.executable, "-c", script, *words], capture_output=True, text=True, timeout=60)
 
     text = ask("--help")

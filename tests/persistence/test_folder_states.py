@@ -16,7 +16,7 @@ import pytest
 
 import miniredis
 from miniredis.embedded.folder import PRIVATE_FOLDER
-from miniredis.persistence import check_aof
+from miniredis.persistence.checks import check_aof
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from miniredis.formats.manifest import BASE, INCREMENT, Manifest, ManifestEntry
-from miniredis.persistence.check_aof import check_aof
+from miniredis.persistence.checks.check_aof import check_aof
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.history.archive import copy_in_steps, path_in
 from miniredis.persistence.history.show import (

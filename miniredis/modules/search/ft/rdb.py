@@ -20,9 +20,9 @@ from miniredis.modules.search.base.schema import (
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.definitions import definition_commands
-from miniredis.modules.search.ft.graphs.graph_file import GraphFile
+from miniredis.modules.search.ft.index_files.graph_file import GraphFile
+from miniredis.modules.search.ft.index_files.term_file import TermFile
 from miniredis.modules.search.ft.saved_vectors import listed, load_vector, save_vector, vector_marks
-from miniredis.modules.search.ft.terms.term_file import TermFile
 from miniredis.modules.search.index.definition import MAX_TEMPORARY_S, add_new_field
 from miniredis.resp.errors import ReplyError
 

@@ -12,8 +12,8 @@ from random import Random
 import pytest
 
 from miniredis.datatypes.vectors.vector_index import IS_NATIVE
-from miniredis.modules.search.ft.graphs import graph_file, links
 from miniredis.modules.search.ft.index_access import catalog_of
+from miniredis.modules.search.ft.index_files import graph_file, links
 from miniredis.modules.search.index.vector import VectorField
 from modules.servers import call
 from persistence.harness import DiskServer, FaultyDisk

@@ -12,8 +12,7 @@ from random import Random
 import pytest
 
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.graphs import graph_file
-from miniredis.modules.search.ft.terms import term_file
+from miniredis.modules.search.ft.index_files import graph_file, term_file
 from modules.servers import call
 from persistence.harness import DiskServer, FaultyDisk
 

@@ -35,12 +35,12 @@ from miniredis.modules.search.ft.coordinator.info_merging import merged_info
 from miniredis.modules.search.ft.coordinator.new_nodes import watch_new_nodes
 from miniredis.modules.search.ft.coordinator.shards import shards_of
 from miniredis.modules.search.ft.formatting import short_text
-from miniredis.modules.search.ft.graphs.graph_file import GraphFile
 from miniredis.modules.search.ft.index_access import catalog_of, demand_access, find_alias, find_index, readable_index
+from miniredis.modules.search.ft.index_files.graph_file import GraphFile
+from miniredis.modules.search.ft.index_files.term_file import TermFile
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import after_changes
 from miniredis.modules.search.ft.rdb import SavedDictionaries, SavedIndexes
-from miniredis.modules.search.ft.terms.term_file import TermFile
 from miniredis.modules.search.index.definition import ArgumentReader, add_new_field, parse_definition, parse_field
 from miniredis.modules.search.index.libraries import missing_libraries
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments

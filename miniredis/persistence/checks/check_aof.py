@@ -18,7 +18,7 @@ from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import BASE, Manifest, ManifestEntry, guess_manifest, parse_manifest
-from miniredis.persistence.check_rdb import CHUNK, Say, check_rdb, run_program
+from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, run_program
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import MAGICS
 from miniredis.persistence.log_lock import LOCK_SUFFIX, LogInUse, LogLock

@@ -1,1 +1,0 @@
-"""Keep indexes in a file, so that a start need not analyse the documents again."""
