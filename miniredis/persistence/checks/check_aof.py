@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import re
+from argparse import ArgumentError, ArgumentParser
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -344,37 +345,43 @@ def _shown(time_s: int) -> str:
     return "no date"
 
 
+def _parse_options(words: Sequence[str]) -> Options | None:
+    """None if they are invalid: argparse would exit with status 2, where redis-check-aof has 1."""
+    parser = ArgumentParser(add_help=False, allow_abbrev=False, exit_on_error=False)
+    parser.add_argument("--fix", action="store_true")
+    parser.add_argument("--force", action="store_true")
+    parser.add_argument("--renew-checksums", dest="renew", action="store_true")
+    parser.add_argument("--truncate-to-timestamp", dest="until_s", type=_timestamp)
+    with suppress(ArgumentError):
+        options, unknown = parser.parse_known_args(words, Options())
+        return None if unknown else options
+    return None
+
+
+def _timestamp(text: str) -> int:
+    if not text.isascii() or not text.isdigit():
+        raise ValueError(text)
+    return int(text)
+
+
 def run(words: Sequence[str], say: Say) -> int:
     """Check the files and return the exit status: 0 if they are valid or were repaired."""
-    options = Options()
-    rest = list(words)
-    while rest and rest[0].startswith("--"):
-        option = rest.pop(0)
-        if option == "--fix":
-            options.fix = True
-        elif option == "--force":
-            options.force = True
-        elif option == "--renew-checksums":
-            options.renew = True
-        elif option == "--truncate-to-timestamp" and rest and rest[0].isascii() and rest[0].isdigit():
-            options.until_s = int(rest.pop(0))
-        else:
-            rest = []
-    if len(rest) != 1:
+    options = _parse_options(words[:-1])
+    if options is None or not words or (path := words[-1]).startswith("--"):
         say(USAGE)
         return 1
     lock = LogLock(lambda: f"miniredis-check-aof with PID {os.getpid()}")
     try:
         if options.repairs():
             with suppress(OSError):  # no server can have a lock there either
-                lock.acquire(_log_name(os.path.realpath(rest[0])) + LOCK_SUFFIX)
-        LogCheck(rest[0], options, say).run()
+                lock.acquire(_log_name(os.path.realpath(path)) + LOCK_SUFFIX)
+        LogCheck(path, options, say).run()
     except LogInUse as problem:
         say(f"{problem}. Nothing was changed: stop that server first.")
     except LogCheckError as problem:
         say(str(problem))
     except (FormatError, OSError) as problem:
-        say(f"{rest[0]}: {problem}")
+        say(f"{path}: {problem}")
     else:
         return 0
     finally:
