@@ -2,6 +2,18 @@
 
 The limit applies to used_memory, our own count (`MemoryUsage.counted`), not to the memory of the process: the
 count falls as soon as a key is deleted, and is always the same for the same data and clients.
+
+1. With a limit, GATE_MEMORY is set, so admission.py calls `apply` before commands.
+2. `make_room` evicts until the count is within the limit, but at most EVICTIONS_A_COMMAND keys.  It evicts nothing
+   during a busy script, loading, a pause or an import, and by default not on a replica.
+3. keyspace/eviction.py chooses each key from samples: by its expiry, by the stamp of its use (keyspace/usage.py), or
+   at random.  For the policies that go by the last change, `ModifiedKeys` sets the stamps.
+4. `Database.evict` deletes the key and records a DEL and the event `evicted`.  These are delivered at once, so logs,
+   replicas and indexes get them before the command.
+5. If the policy finds no key, commands with the flag DENYOOM get an OOM error, and the others run.
+
+app/shrinking.py calls `make_room` in the background too, so that a lowered limit applies without any command.
+app/wiring.py passes the directives on.
 """
 
 from __future__ import annotations

@@ -19,6 +19,11 @@ unless the loaded files are known to contain all their data.
 `on` alone does not prove that: the RDB file may be a backup that was put in place, or the log may be an older or
 another one.  So either the log still has exactly that STATE, or it has recorded this very file as the last one that
 its server wrote or loaded, and has only grown since (`AofFiles.note_snapshot`).
+
+`Persistence.plan_load` locks the log if it is on (log_lock.py), and calls `StartFiles.choose`, which gets the log's
+files from its manifest (aof_files.py).  Nothing changes that choice later: loading.py reads the files in order, and
+on_demand/loader.py may only postpone the base.  A file that cannot be loaded ends the start, with the advice of
+remedies.py.
 """
 
 from __future__ import annotations
