@@ -35,6 +35,7 @@ ORDER = (
     "dispatch",
     "engine_commands",
     "scripting",
+    "remote",
     "server",
     "persistence",
     "replication",
@@ -53,7 +54,7 @@ INNER = ORDER[ORDER.index("native") : ORDER.index("scripting") + 1]
 SEARCH_LAYERS = ("base", "analysis", "expr", "index", "query", "execution", "aggregation", "ft")
 #: These packages use the engine through its interfaces and never import each other.
 STRANGERS = {"persistence", "replication", "cluster", "sentinel"}
-TWISTED_PACKAGES = {"server", "web", "app", "client", "benchmark", "testing"}
+TWISTED_PACKAGES = {"remote", "server", "web", "app", "client", "benchmark", "testing"}
 TWISTED_FILES = {"service.py", "bus.py", "link.py"}
 #: Modules that read a clock, random numbers, a file or a socket: inner packages get these as arguments.
 IMPURE = {
@@ -198,8 +199,8 @@ def test_packages_import_only_from_packages_before_them() -> None:
                 continue  # miniredis.open
             if not source.package:
                 wrong.append(f"{source.at(item.line)}: the top of the package imports {target}")
-            elif source.package == "client" and target != "resp":
-                wrong.append(f"{source.at(item.line)}: client needs resp only, not {target}")
+            elif source.package in ("client", "remote") and target not in ("resp", "remote"):
+                wrong.append(f"{source.at(item.line)}: {source.package} needs resp and remote only, not {target}")
             elif ORDER.index(target) > ORDER.index(source.package):
                 wrong.append(f"{source.at(item.line)}: {source.package} imports {target}, which stands below it")
             elif {source.package, target} <= STRANGERS:
@@ -330,6 +331,53 @@ def test_only_one_package_knows_the_operating_system() -> None:
         for line, text in platform_knowledge(source.tree)
     ]
     assert not wrong, "use miniredis.operating_system, or isinstance for hasattr:\n" + "\n".join(wrong)
+
+
+#: The marks of a client of RESP, and the only places outside `remote` that may have them.
+CLIENT_MARKS = {
+    # These convert replies that are at hand, or find their ends for the console's JSON.
+    r"\bReplyParser\(": ("modules/search/ft/coordinator/broadcast.py", "testing/data.py", "web/node_client.py"),
+    # Protocols that are no ClientProtocol: the server's side, gossip, and the stream of replication.
+    r"^class \w+\((?!ClientProtocol|LaneProtocol).*\n(?:(?: .*)?\n)*? +def (?:data|line|rawData)Received": (
+        "server/",
+        "cluster/bus/bus.py",
+        "replication/link.py",
+    ),
+    # Blocking writes: the messages of `miniredis.open` are JSON.
+    r"\.sendall\(": ("embedded/channel.py",),
+    # The server writes redirections, and the client has an exception for them.
+    r"""["'(|]-?MOVED\b""": ("dispatch/", "cluster/host.py", "client/errors.py"),
+}
+
+
+def client_marks(name: str, code: str) -> list[str]:
+    return [
+        mark
+        for mark, places in CLIENT_MARKS.items()
+        if not name.startswith(("remote/", *places)) and re.search(mark, code, re.MULTILINE)
+    ]
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "parser = ReplyParser()",
+        "class Own(Protocol):\n    size = 0\n\n    def dataReceived(self, data): ...",
+        "connection.sendall(request)",
+        "reply.startswith(b'-MOVED ')",
+    ],
+)
+def test_a_further_client_is_found_in_any_form(code: str) -> None:
+    assert client_marks("web/new.py", code)
+
+
+def test_only_one_package_matches_replies_and_follows_redirections() -> None:
+    wrong = {
+        source.name: marks
+        for source in SOURCES
+        if (marks := client_marks("/".join(source.parts), "".join(source.text.split('"""')[::2])))
+    }
+    assert not wrong, "use ClientProtocol, BlockingClient or Route of miniredis.remote"
 
 
 def test_no_folder_has_too_many_files() -> None:

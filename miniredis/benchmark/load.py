@@ -6,19 +6,22 @@ next.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from random import Random
 from typing import Any
 
 from twisted.internet.defer import Deferred, DeferredList, FirstError, succeed
 from twisted.internet.endpoints import connectProtocol
-from twisted.internet.interfaces import IStreamClientEndpoint, ITCPTransport
-from twisted.internet.protocol import Protocol
+from twisted.internet.interfaces import IStreamClientEndpoint
+from twisted.internet.protocol import connectionDone
 from twisted.python.failure import Failure
 
 from miniredis.benchmark.histogram import Histogram
-from miniredis.benchmark.replies import BadReply, ReplyCounter
 from miniredis.benchmark.workloads import Workload
+from miniredis.remote.protocol import ClientProtocol, Request
+from miniredis.resp.errors import ProtocolError, ReplyError
 
 
 class LoadFailed(Exception):
@@ -53,69 +56,48 @@ class Result:
         return self.requests / self.seconds if self.seconds > 0 else 0.0
 
 
-class LoadClient(Protocol):
-    """One connection of a run."""
+def errors_in(replies: list[object]) -> list[str]:
+    return [reply.message.decode("latin-1") for reply in replies if type(reply) is ReplyError]
 
-    out: Any
 
-    def __init__(self, run: Run) -> None:
-        self.run = run
-        self.replies = ReplyCounter()
-        self.greetings = 0  # replies to the greeting that are missing
-        self.waiting = 0
-        self.batch = 0
-        self.sent_at = 0.0
+class LoadClient(ClientProtocol[Request]):
+    """One connection.  `fail` is called at most once; `lost` is its text for a lost connection, with the {reason}."""
 
-    def connectionMade(self) -> None:
-        self.out = self.transport
-        if ITCPTransport.providedBy(self.out):
-            self.out.setTcpNoDelay(True)
+    def __init__(self, fail: Callable[[LoadFailed], None], lost: str = "a connection was lost: {reason}") -> None:
+        super().__init__()
+        self._on_failure = fail
+        self._lost = lost
+        self._required = Request(b"", 0)
 
-    def begin(self) -> None:
-        greeting = self.run.shape.greeting
-        self.greetings = len(greeting)
-        if greeting:
-            self.out.write(b"".join(greeting))
-        else:
-            self.send()
+    def require(self, requests: list[bytes], then: Callable[[], None]) -> None:
+        """Send requests that must all succeed."""
 
-    def send(self) -> None:
-        """Send the next batch, if there is one."""
-        count = self.run.take()
-        if count == 0:
-            self.run.idle(self)
-            return
-        self.batch = self.waiting = count
-        self.out.write(self.run.workload.requests(count, self.run.random))
-        self.sent_at = self.run.reactor.seconds()
+        def answered(replies: list[object]) -> None:
+            if errors := errors_in(replies):
+                self._fail(errors[0])
+            else:
+                then()
 
-    def dataReceived(self, data: bytes) -> None:
-        try:
-            count = self.replies.feed(data)
-        except BadReply as problem:
-            self.run.fail(LoadFailed(f"no reply: {problem}"))
-            return
-        if self.greetings and count:
-            greeted = min(self.greetings, count)
-            self.greetings -= greeted
-            count -= greeted
-            if self.greetings:
-                return
-            if self.replies.errors:
-                self.run.fail(LoadFailed(self.replies.first_error.decode("latin-1")))
-                return
-            self.send()
-            return
-        self.waiting -= count
-        if self.waiting <= 0 and self.batch:
-            spent_s = self.run.reactor.seconds() - self.sent_at
-            self.run.answered(self.batch, round(spent_s * 1e6))
-            self.batch = 0
-            self.send()
+        self.is_listening = False  # saves a call for each reply
+        self._required = Request(b"".join(requests), len(requests), answered)
+        self.request(self._required)
 
-    def connectionLost(self, reason: Failure | None = None) -> None:
-        if not self.run.is_over:
-            self.run.fail(LoadFailed(f"a connection was lost: {reason.getErrorMessage() if reason else ''}"))
+    def close(self) -> None:
+        self.end()
+        self.transport.loseConnection()
+
+    def _fail(self, text: str) -> None:
+        if not self.has_ended:
+            self.close()
+            self._on_failure(LoadFailed(text))
+
+    def invalid_reply(self, problem: ProtocolError, data: bytes) -> None:
+        self._fail(f"no reply: {data.splitlines()[0][:100]!r}")
+
+    def connectionLost(self, reason: Failure = connectionDone) -> None:
+        # A server may say why it closes the connection, for instance in protected mode.
+        errors = errors_in(self._required.replies)
+        self._fail(errors[0] if errors else self._lost.format(reason=reason.getErrorMessage()))
 
 
 class Run:
@@ -137,6 +119,8 @@ class Run:
         self._left = shape.requests
         self._clients: list[LoadClient] = []
         self._idle = 0
+        self._errors = 0
+        self._first_error = ""
         self._started_at = 0.0
         self._recent_at = 0.0
         self._finished: Deferred[Result] = Deferred()
@@ -144,7 +128,7 @@ class Run:
 
     def start(self) -> Deferred[Result]:
         connecting = [
-            connectProtocol(self.endpoint, LoadClient(self)).addCallback(self._clients.append)
+            connectProtocol(self.endpoint, LoadClient(self.fail)).addCallback(self._clients.append)
             for _ in range(self.shape.clients)
         ]
         DeferredList(connecting, fireOnOneErrback=True, consumeErrors=True).addCallbacks(self._begin, self._refused)
@@ -162,23 +146,31 @@ class Run:
             self._timer = self.reactor.callLater(self.shape.duration_s, self._time_is_over)
         for client in list(self._clients):
             if not self.is_over:
-                client.begin()
+                client.require(self.shape.greeting, partial(self._send, client))
 
     def _time_is_over(self) -> None:
         self._timer = None
         self._left = 0
 
-    def take(self) -> int:
-        """The number of requests for the next batch."""
+    def _send(self, client: LoadClient) -> None:
+        """Send the next batch, if there is one."""
         count = min(self.shape.pipeline, self._left)
         if self.shape.duration_s <= 0 or self._left == 0:
             self._left -= count
-        return count
+        if count:
+            data = self.workload.requests(count, self.random)
+            client.request(Request(data, count, partial(self._answered, client, self.reactor.seconds())))
+        else:
+            self._note_idle()
 
-    def answered(self, count: int, spent_us: int) -> None:
-        self.done += count
-        self._recent += count
-        self.latencies.record(spent_us, count)
+    def _answered(self, client: LoadClient, sent_at: float, replies: list[object]) -> None:
+        self.latencies.record(round((self.reactor.seconds() - sent_at) * 1e6), len(replies))
+        self.done += len(replies)
+        self._recent += len(replies)
+        if errors := errors_in(replies):
+            self._errors += len(errors)
+            self._first_error = self._first_error or errors[0]
+        self._send(client)
 
     def lately(self) -> float:
         """Requests per second since the last call of this method."""
@@ -191,13 +183,11 @@ class Run:
         spent = self.reactor.seconds() - self._started_at
         return self.done / spent if spent > 0 else 0.0
 
-    def idle(self, client: LoadClient) -> None:
+    def _note_idle(self) -> None:
         self._idle += 1
         if self._idle == self.shape.clients:
-            errors = sum(each.replies.errors for each in self._clients)
-            first = next((each.replies.first_error for each in self._clients if each.replies.first_error), b"")
             seconds = self.reactor.seconds() - self._started_at
-            result = Result(self.workload.name, self.done, seconds, errors, first.decode("latin-1"), self.latencies)
+            result = Result(self.workload.name, self.done, seconds, self._errors, self._first_error, self.latencies)
             self._end()
             self._finished.callback(result)
 
@@ -212,48 +202,17 @@ class Run:
             self._timer.cancel()
             self._timer = None
         for client in self._clients:
-            client.out.loseConnection()
-
-
-class Preparation(Protocol):
-    """Sends requests on a connection of its own; `done` fires when all have replies."""
-
-    out: Any
-
-    def __init__(self, requests: list[bytes]) -> None:
-        self.requests = requests
-        self.replies = ReplyCounter()
-        self.left = len(requests)
-        self.done: Deferred[None] = Deferred()
-
-    def connectionMade(self) -> None:
-        self.out = self.transport
-        self.out.write(b"".join(self.requests))
-
-    def dataReceived(self, data: bytes) -> None:
-        self.left -= self.replies.feed(data)
-        if self.left <= 0:
-            self.out.loseConnection()
-
-    def connectionLost(self, reason: Failure | None = None) -> None:
-        if self.replies.errors:
-            self.done.errback(LoadFailed(self.replies.first_error.decode("latin-1")))
-        elif self.left > 0:
-            self.done.errback(LoadFailed("the connection was lost before the test"))
-        else:
-            self.done.callback(None)
+            client.close()
 
 
 def prepare(endpoint: IStreamClientEndpoint, workload: Workload, greeting: list[bytes]) -> Deferred[None]:
     """Run the commands that a test needs first."""
     if not workload.before:
         return succeed(None)
-
-    def connected(protocol: Preparation) -> Deferred[None]:
-        return protocol.done
-
-    def refused(failure: Failure) -> None:
-        raise LoadFailed(f"cannot connect: {failure.getErrorMessage()}")
-
-    connecting: Deferred[Any] = connectProtocol(endpoint, Preparation([*greeting, *workload.preparation()]))
-    return connecting.addCallbacks(connected, refused)
+    done: Deferred[None] = Deferred()
+    client = LoadClient(done.errback, "the connection was lost before the test")
+    client.require([*greeting, *workload.preparation()], lambda: done.callback(None))
+    connectProtocol(endpoint, client).addErrback(
+        lambda failure: done.errback(LoadFailed(f"cannot connect: {failure.getErrorMessage()}"))
+    )
+    return done.addCallback(lambda _: client.close())

@@ -15,6 +15,7 @@ from __future__ import annotations
 import random
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any, Final, Self
 
 from twisted.internet.defer import Deferred, DeferredList, fail
@@ -43,9 +44,10 @@ from miniredis.client.methods import AllNodesMethods
 from miniredis.client.reading import Reading
 from miniredis.client.settings import Address, Settings
 from miniredis.client.shapes import T
-from miniredis.client.slots import SlotMap, key_slot, slot_map
 from miniredis.client.subscriber import Subscriber
 from miniredis.client.values import Value, to_bytes, words_of
+from miniredis.remote.redirections import Route, SlotMap, slot_map
+from miniredis.resp.bytework import key_slot
 
 #: For commands that can be split: words per key, and how the replies are combined.
 DIVISIBLE: Final = {
@@ -57,6 +59,13 @@ DIVISIBLE: Final = {
     b"TOUCH": (1, "sum"),
 }
 MAX_REDIRECTIONS: Final = 16
+#: Where a route stands until the owner of its slot is known.
+NO_NODE: Final = Address("", 0)
+
+
+def named_by(asked: Address, host: str, port: int) -> Address:
+    """The address of a node in a reply from `asked`."""
+    return Address(host or asked.host, port, tls=asked.tls)
 
 
 async def all_of(deferreds: Sequence[Deferred[Any]]) -> list[Any]:
@@ -114,7 +123,7 @@ class Cluster(Watching[T], AllNodesMethods[T]):
         self._readers: dict[Address, Client[T]] = {}
         self._reading = Reading(settings.read_from)
         self._subscribers: list[Subscriber[T]] = []
-        self._map = SlotMap()
+        self._map: SlotMap[Address] = SlotMap()
         self._refreshing: Deferred[None] | None = None
         self._waiting_for_map: list[Deferred[None]] = []
         self._closed = False
@@ -171,7 +180,7 @@ class Cluster(Watching[T], AllNodesMethods[T]):
             if self._closed:
                 raise ClientClosed("the client is closed")
             try:
-                self._map = slot_map(await self._ask_for_map(address), address)
+                self._map = slot_map(await self._ask_for_map(address), partial(named_by, address))
             except RedisError as reason:
                 problem = reason
                 continue
@@ -299,43 +308,34 @@ class Cluster(Watching[T], AllNodesMethods[T]):
     async def _send_to_owner(self, slot: int | None, retry: bool, send: Any) -> Any:
         """Call `send(client, asking)`, follow redirections and wait for failovers."""
         give_up_at = self._reactor.seconds() + self.settings.failover_timeout
-        asked: Address | None = None
-        redirections = attempt = 0
+        route = Route(NO_NODE, lambda to, asked: named_by(asked, to.host, to.port), MAX_REDIRECTIONS)
+        attempt = 0
         while True:
             if self._closed:
                 raise ClientClosed("the client is closed")
-            address: Address | None = asked
             try:
-                if address is None:
-                    address = await self._primary(slot)
-                return await send(self.client_of(address), asked is not None)
+                if not route.is_asking:
+                    route.node = await self._primary(slot)
+                return await send(self.client_of(route.node), route.is_asking)
             except (Moved, Ask) as problem:
-                redirections += 1
-                if redirections > MAX_REDIRECTIONS:
+                if not route.follow(problem.message, self._map):
                     raise
-                assert address is not None
-                target = Address(problem.host or address.host, problem.port, tls=address.tls)
-                if isinstance(problem, Ask):
-                    asked = target
-                    continue
-                asked = None
-                self._map.assign(problem.slot, problem.slot, target)
-                self._refresh_in_background()
+                if not route.is_asking:
+                    self._refresh_in_background()
                 continue
             except (TryAgain, ClusterDown, Loading, ConnectionFailed) as problem:
                 if isinstance(problem, ClientClosed) and self._closed or self._reactor.seconds() >= give_up_at:
                     raise
                 refreshes = not isinstance(problem, TryAgain)
-                asked = None if refreshes else asked
             except ConnectionLost:
                 if not retry or self._reactor.seconds() >= give_up_at:
                     self._refresh_in_background()
                     raise
                 refreshes = True
-                asked = None
             attempt += 1
             await deferLater(self._reactor, pause_before(attempt, self.settings), lambda: None)
             if refreshes:
+                route.is_asking = False
                 self._refresh_in_background()
 
     # Batches

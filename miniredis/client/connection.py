@@ -1,4 +1,4 @@
-"""One connection: sends requests and matches replies by their order.
+"""One connection of the client: its greeting, its timeout, and a Deferred for each request.
 
 Requests of one turn of the reactor are sent in one write.  When the connection breaks, it reports which requests were
 sent and which were not, because only the caller knows which can be repeated.
@@ -11,8 +11,8 @@ from collections.abc import Callable, Generator, Sequence
 from typing import Any, Final
 
 from twisted.internet.defer import Deferred, inlineCallbacks
-from twisted.internet.interfaces import IDelayedCall, IReactorTime, ITCPTransport
-from twisted.internet.protocol import Protocol, connectionDone
+from twisted.internet.interfaces import IReactorTime
+from twisted.internet.protocol import connectionDone
 from twisted.python.failure import Failure
 
 from miniredis.client.errors import (
@@ -24,9 +24,9 @@ from miniredis.client.errors import (
 )
 from miniredis.client.settings import Settings
 from miniredis.client.values import encode, words_of
+from miniredis.remote import protocol
 from miniredis.resp.errors import ProtocolError, ReplyError
 from miniredis.resp.replies import Push
-from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 
 #: In RESP2, messages to subscribers are arrays that begin with one of these.
 MESSAGE_KINDS: Final = frozenset(
@@ -34,40 +34,42 @@ MESSAGE_KINDS: Final = frozenset(
 )
 
 
-class Request:
-    """Bytes to send in one piece, and the Deferred of their `replies` replies, including errors."""
+class Request(protocol.Request):
+    """Bytes to send in one piece, and the Deferred of their `count` replies, including errors."""
 
-    __slots__ = ("answered", "data", "deferred", "replies", "retry", "sent_at", "times", "waits")
+    __slots__ = ("deferred", "retry", "sent_at", "times", "waits")
 
-    def __init__(self, data: bytes, replies: int = 1, *, retry: bool = False, waits: bool = False) -> None:
-        self.data = data
-        self.replies = replies
+    def __init__(self, data: bytes, count: int = 1, *, retry: bool = False, waits: bool = False) -> None:
+        super().__init__(data, count)
         #: Whether to send it again if the connection is lost.
         self.retry = retry
         #: Whether the reply may take any time.
         self.waits = waits
         self.times = 0
         self.sent_at = 0.0
-        self.answered: list[object] = []
         self.deferred: Deferred[list[object]] = Deferred()
+
+    def finish(self) -> None:
+        if not self.deferred.called:  # it may be cancelled
+            self.deferred.callback(self.replies)
+
+    def fail(self, problem: BaseException | None) -> None:
+        if not self.deferred.called:
+            self.deferred.errback(problem)
 
 
 def request_of(*commands: Sequence[Any], retry: bool = False) -> Request:
     return Request(b"".join([encode(words_of(command)) for command in commands]), len(commands), retry=retry)
 
 
-class Connection(Protocol):
+class Connection(protocol.ClientProtocol[Request]):
     """`on_push` gets the items of pushes; `on_lost` gets the sent and the unsent requests when the connection ends."""
 
     def __init__(self, clock: IReactorTime, settings: Settings, subscribes: bool = False) -> None:
-        self._clock = clock
+        super().__init__(clock)
         self._settings = settings
         self._subscribes = subscribes
-        self._parser = ReplyParser()
-        self._unsent: list[Request] = []
-        self._sent: deque[Request] = deque()
         self._flushing = False
-        self._reply_timer: IDelayedCall | None = None
         self._problem: RedisError | None = None
         self.alive = False
         #: Number of replies and pushes; a connection without any counts as failed.
@@ -84,48 +86,41 @@ class Connection(Protocol):
         if not self.alive:
             request.deferred.errback(ConnectionLost("the connection is gone"))
             return request.deferred
-        self._unsent.append(request)
+        self.unsent.append(request)
         if not self._flushing:
             self._flushing = True
-            self._clock.callLater(0, self.flush)
+            self.clock.callLater(0, self.flush)
         return request.deferred
 
     def flush(self) -> None:
         """Write the collected requests."""
         self._flushing = False
-        if not self._unsent or not self.alive:
+        if not self.unsent or not self.alive:
             return
         # Skip requests that were cancelled before they were sent.
-        leaving = [request for request in self._unsent if not request.deferred.called]
-        self._unsent = []
-        now = self._clock.seconds()
-        for request in leaving:
+        self.unsent = deque([request for request in self.unsent if not request.deferred.called])
+        now = self.clock.seconds()
+        for request in self.unsent:
             request.sent_at = now
             request.times += 1
-            if request.replies:
-                self._sent.append(request)
-        assert self.transport is not None
-        self.transport.write(b"".join([request.data for request in leaving]))
-        for request in leaving:
-            if not request.replies:
-                request.deferred.callback([])
-        if self._settings.reply_timeout and self._reply_timer is None:
-            self._reply_timer = self._clock.callLater(self._settings.reply_timeout, self._check_time)
+        if self._settings.reply_timeout and self.timer is None:
+            self.set_timeout(self._settings.reply_timeout)
+        super().flush()
 
     def unanswered(self) -> int:
-        return len(self._sent) + len(self._unsent)
+        return len(self.sent) + len(self.unsent)
 
-    def _check_time(self) -> None:
-        self._reply_timer = None
-        if not self._sent:
+    def timed_out(self) -> None:
+        self.set_timeout(None)
+        if not self.sent:
             return
         limit = self._settings.reply_timeout
-        oldest = self._sent[0]
-        left = limit if oldest.waits else oldest.sent_at + limit - self._clock.seconds()
+        oldest = self.sent[0]
+        left = limit if oldest.waits else oldest.sent_at + limit - self.clock.seconds()
         if left <= 0:
             self.abort(ReplyTimeout(f"no reply within {limit} s"))
         else:
-            self._reply_timer = self._clock.callLater(left, self._check_time)
+            self.set_timeout(left)
 
     @inlineCallbacks
     def greet(self, prepare: Sequence[Sequence[bytes]] = ()) -> Generator[Deferred[Any], Any, None]:
@@ -166,52 +161,33 @@ class Connection(Protocol):
             if isinstance(answer, ReplyError):
                 raise exception_of(answer)
 
-    # Callbacks of Twisted
+    # Events
 
     def connectionMade(self) -> None:
         self.alive = True
-        if ITCPTransport.providedBy(self.transport):
-            self.transport.setTcpNoDelay(True)  # requests are joined already
+        super().connectionMade()
 
-    def dataReceived(self, data: bytes) -> None:
-        self._parser.feed(data)
-        try:
-            value = self._parser.next()
-            while value is not NEEDS_MORE:
-                self._received(value)
-                value = self._parser.next()
-        except ProtocolError as problem:
-            self.abort(ConnectionLost(f"invalid reply: {problem.message.decode(errors='replace')}"))
+    def invalid_reply(self, problem: ProtocolError, data: bytes) -> None:
+        self.abort(ConnectionLost(f"invalid reply: {problem.message.decode(errors='replace')}"))
 
-    def _received(self, value: object) -> None:
-        if isinstance(value, Push):
-            self.received += 1
-            self.on_push(value.items)
-        elif self._subscribes and isinstance(value, list) and value and value[0] in MESSAGE_KINDS:
-            self.received += 1
-            self.on_push(value)
-        elif not self._sent:
+    def take_push(self, reply: object) -> bool:
+        items = reply.items if isinstance(reply, Push) else None
+        if self._subscribes and isinstance(reply, list) and reply and reply[0] in MESSAGE_KINDS:
+            items = reply
+        if items is None and not self.sent:
             # The server says why it closes the connection, for instance too many clients or protected mode.
-            text = exception_of(value) if isinstance(value, ReplyError) else "a reply without a request"
+            text = exception_of(reply) if isinstance(reply, ReplyError) else "a reply without a request"
             self.abort(ConnectionLost(str(text)))
-        else:
-            self.received += 1
-            request = self._sent[0]
-            request.answered.append(value)
-            if len(request.answered) == request.replies:
-                self._sent.popleft()
-                if not request.deferred.called:
-                    request.deferred.callback(request.answered)
+            return True
+        self.received += 1
+        if items is not None:
+            self.on_push(items)
+        return items is not None
 
     def connectionLost(self, reason: Failure = connectionDone) -> None:
         self.alive = False
-        if self._reply_timer is not None:
-            self._reply_timer.cancel()
-            self._reply_timer = None
         problem = self._problem or ConnectionLost(f"the connection was lost: {reason.getErrorMessage()}")
-        sent, self._sent = list(self._sent), deque()
-        unsent, self._unsent = self._unsent, []
-        self.on_lost(problem, sent, unsent)
+        self.on_lost(problem, *self.end())
 
     # Closing
 
@@ -221,7 +197,7 @@ class Connection(Protocol):
             self._problem = problem
         self.alive = False
         if self.transport is not None:
-            self.transport.abortConnection()  # type: ignore[attr-defined]  # every stream transport has it
+            self.transport.abortConnection()
 
     def close(self) -> None:
         """Close the connection after writing what is buffered."""
@@ -232,19 +208,18 @@ class Connection(Protocol):
 
     def pause(self) -> None:
         """Stop reading, because messages arrive faster than they are consumed."""
-        if self.alive and self.transport is not None:
-            self.transport.pauseProducing()  # type: ignore[attr-defined]
+        if self.alive:
+            self.transport.pauseProducing()
 
     def resume(self) -> None:
-        if self.alive and self.transport is not None:
-            self.transport.resumeProducing()  # type: ignore[attr-defined]
+        if self.alive:
+            self.transport.resumeProducing()
 
 
 def fail_all(problem: RedisError, sent: list[Request], unsent: list[Request]) -> None:
     """`on_lost` of exclusive connections: all requests fail."""
     for request in [*sent, *unsent]:
-        if not request.deferred.called:
-            request.deferred.errback(problem)
+        request.fail(problem)
 
 
 def first_reply(answers: list[object]) -> object:

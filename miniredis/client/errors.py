@@ -11,6 +11,7 @@ from typing import Final
 
 import txredisapi  # without annotations: its classes are Any for a type checker
 
+from miniredis.remote.redirections import parse_redirect
 from miniredis.resp.errors import ReplyError
 
 
@@ -133,11 +134,10 @@ class Redirection(CommandError):
 
     def __init__(self, message: str) -> None:
         super().__init__(message)
-        _, slot, address = message.split(" ", 2)
-        host, _, port = address.rpartition(":")
-        self.slot = int(slot)
-        self.host = host
-        self.port = int(port)
+        found = parse_redirect(message)
+        if found is None:
+            raise ValueError(f"no slot and address in {message!r}")
+        _, self.slot, self.host, self.port = found
 
 
 class Moved(Redirection):

@@ -207,8 +207,7 @@ class Link:
             if not self._retries_forever:
                 self._failures = 0
             for request in waiting:
-                if not request.deferred.called:
-                    request.deferred.errback(failure.value)
+                request.fail(failure.value)
 
     def _try_later(self) -> None:
         # The callbacks above may have sent new requests.
@@ -223,16 +222,14 @@ class Link:
         again = []
         for request in sent:
             if self._closed or not request.retry or request.times >= self._settings.attempts:
-                if not request.deferred.called:
-                    request.deferred.errback(problem)
+                request.fail(problem)
             else:
-                request.answered = []
+                request.replies = []
                 again.append(request)
         again += unsent
         if self._closed:
             for request in unsent:
-                if not request.deferred.called:
-                    request.deferred.errback(ClientClosed("the client is closed"))
+                request.fail(ClientClosed("the client is closed"))
             return
         self._waiting.extendleft(reversed(again))
         if connection is not None and connection.received > self._greeted:
@@ -259,8 +256,7 @@ class Link:
             self.connection.close()
         waiting, self._waiting = self._waiting, deque()
         for request in waiting:
-            if not request.deferred.called:
-                request.deferred.errback(ClientClosed("the client is closed"))
+            request.fail(ClientClosed("the client is closed"))
 
 
 class Pool:

@@ -5,15 +5,14 @@ Opening a connection has a timeout.  An exception in a callback is logged and cl
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable
 
 from twisted.internet.protocol import connectionDone
 from twisted.python.failure import Failure
 
-from miniredis.formats.aof import encode_command
+from miniredis.remote.protocol import ClientProtocol, Request
+from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ProtocolError
-from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.sentinel.hello import CHANNEL
 from miniredis.sentinel.instances import OnReply
 from miniredis.server.outgoing import OutgoingProtocol
@@ -24,68 +23,49 @@ CONNECT_TIMEOUT_S = 2.0
 LogDefect = Callable[[str, BaseException], None]
 
 
-class TcpChannel(OutgoingProtocol):
+class TcpChannel(ClientProtocol[Request], OutgoingProtocol):
     """A connection, from the attempt to its end.  `lost` is called once, unless the sentinel closed it."""
 
     def __init__(
         self, opening: list[list[bytes]], opened: Callable[[str], None], lost: Callable[[], None], log: LogDefect
     ) -> None:
+        super().__init__()
         self._log = log
         self._opened = opened
-        self._lost: Callable[[], None] | None = lost
-        self._parser = ReplyParser()
-        self._unsent = b"".join(encode_command(argv) for argv in opening)
-        self._waiting: deque[OnReply] = deque(_pass_over for _ in opening)
+        self._lost = lost
+        # The replies to AUTH and CLIENT SETNAME are ignored: errors show in the replies that follow.
+        self.request(Request(b"".join(map(encode_command, opening)), len(opening)))
 
     # -- the channel
 
     def send(self, argv: list[bytes], on_reply: OnReply) -> None:
-        self._waiting.append(on_reply)
-        data = encode_command(argv)
-        if self.connected:
-            self.transport.write(data)
-        else:
-            self._unsent += data
+        self.request(Request(encode_command(argv), 1, lambda replies: self._call(on_reply, *replies)))
 
     def local_host(self) -> str:
         return str(self.transport.getHost().host) if self.connected else ""
 
     def close(self) -> None:
-        self._lost = None
-        self._waiting.clear()
+        self.end()
         self.abort()
 
     # -- events of the connection
 
     def connectionMade(self) -> None:
         super().connectionMade()
-        if self._lost is None:
+        if self.has_ended:
             self.abort()
-            return
-        self.transport.write(self._unsent)
-        self._unsent = b""
-        self._call(self._opened, self.transport.getPeer().host)
+        else:
+            self._call(self._opened, self.transport.getPeer().host)
 
-    def dataReceived(self, data: bytes) -> None:
-        self._parser.feed(data)
-        try:
-            while self._lost is not None and (reply := self._parser.next()) is not NEEDS_MORE:
-                self._call(self.take, reply)
-        except ProtocolError as problem:
-            self._log("a watched server made no sense", problem)
-            self.abort()
-
-    def take(self, reply: object) -> None:
-        """Pass a reply to the oldest command without one."""
-        if self._waiting:
-            self._waiting.popleft()(reply)
+    def invalid_reply(self, problem: ProtocolError, data: bytes) -> None:
+        self._log("a watched server made no sense", problem)
+        self.abort()
 
     def connectionLost(self, reason: Failure = connectionDone) -> None:
         super().connectionLost()
-        self._waiting.clear()
-        lost, self._lost = self._lost, None
-        if lost is not None:
-            self._call(lost)
+        if not self.has_ended:
+            self.end()
+            self._call(self._lost)
 
     def _call(self, function: Callable[..., None], *words: object) -> None:
         try:
@@ -105,20 +85,10 @@ class SubscriptionChannel(TcpChannel):
         lost: Callable[[], None],
         log: LogDefect,
     ) -> None:
-        super().__init__([*opening, [b"SUBSCRIBE", CHANNEL]], _open_silently, lost, log)
+        super().__init__([*opening, [b"SUBSCRIBE", CHANNEL]], lambda host: None, lost, log)
         self._on_message = on_message
 
-    def take(self, reply: object) -> None:
-        is_message = isinstance(reply, list) and len(reply) == 3 and reply[0] == b"message"
-        if is_message and isinstance(reply, list) and isinstance(reply[2], bytes):
-            self._on_message(reply[2])
-        else:
-            self._on_message(None)
-
-
-def _pass_over(reply: object) -> None:
-    """Ignore the replies to AUTH and CLIENT SETNAME: errors show in the replies that follow."""
-
-
-def _open_silently(reached: str) -> None:
-    """Ignore that the connection is open: only messages count."""
+    def take_push(self, reply: object) -> bool:
+        message = reply[2] if isinstance(reply, list) and len(reply) == 3 and reply[0] == b"message" else None
+        self._call(self._on_message, message if isinstance(message, bytes) else None)
+        return True

@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import os
 import re
+import socket
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -17,11 +18,13 @@ from pathlib import Path
 from typing import Any, Final
 
 import redis
-from redis.crc import REDIS_CLUSTER_HASH_SLOTS, key_slot
+from redis.crc import key_slot
 
 from miniredis.embedded.database import open as open_database
 from miniredis.private_names import socket_of
-from miniredis.transfer.replies import BULK_HEADERS, CRLF, Refusal, ReplyReader
+from miniredis.remote.blocking import BlockingClient, ServerClosed
+from miniredis.remote.redirections import Route, SlotMap, slot_map
+from miniredis.resp.errors import ProtocolError
 from miniredis.transfer.report import TransferError, shown
 
 DEFAULT_URL: Final = "redis://127.0.0.1:6379"
@@ -67,66 +70,59 @@ def url_of(database: str) -> str | None:
     return None
 
 
-def _encoded(command: Command) -> bytes:
-    lines: list[Any] = [b""] * (2 * len(command) + 2)
-    lines[0] = b"*%d" % len(command)
-    lines[1:-1:2] = map(BULK_HEADERS.get, map(len, command))
-    lines[2::2] = command
-    try:
-        return CRLF.join(lines)
-    except TypeError:  # a long word has no header in the table
-        lines[1:-1:2] = [b"$%d" % len(word) for word in command]
-        return CRLF.join(lines)
+class ErrorReply(str):
+    """The text of an error that the server has replied."""
 
 
-class _Node:
-    """The connection to one server."""
+class Node(BlockingClient):
+    """The connection to one server.  Simple strings and bulk strings are both bytes."""
 
-    def __init__(self, connection: Any) -> None:
-        connection.connect()
-        self._socket = socket_of(connection)
-        self.replies = ReplyReader(self._socket.recv)
-        self.read = self.replies.read
+    def __init__(self, connected: socket.socket) -> None:
+        super().__init__(connected, bytes, lambda text: ErrorReply(text, "utf-8", "replace"))
 
-    def send(self, commands: Sequence[Command]) -> None:
-        self.send_bytes(b"".join(map(_encoded, commands)))
-
-    def send_bytes(self, data: bytes) -> None:
+    def write(self, data: bytes) -> None:
         try:
-            self._socket.sendall(data)
+            super().write(data)
         except BrokenPipeError:  # not to be taken for a reader of our output that has gone
             raise TransferError("the server has closed the connection") from None
 
-    def call(self, command: Command) -> Any:
-        self.send([command])
-        return self.read()
+    def read_many(self, count: int) -> list[Any]:
+        try:
+            return super().read_many(count)
+        except ServerClosed:
+            raise TransferError("the server has closed the connection") from None
+        except ProtocolError:
+            raise TransferError("the server does not speak the protocol of Redis") from None
 
 
 class Database:
-    """A server or a cluster.  Errors of commands are returned as `Refusal`."""
+    """A server or a cluster.  Errors of commands are returned as `ErrorReply`."""
 
     def __init__(self, pool: Any, stack: ExitStack) -> None:
         self._pool = pool
         self._stack = stack
-        self._nodes: dict[Address, _Node] = {}
+        self._nodes: dict[Address, Node] = {}
         self._first = self._open(pool.make_connection())
         info = self._first.call([b"INFO", b"cluster"])
-        if isinstance(info, Refusal) and info.startswith("NOAUTH"):
+        if isinstance(info, ErrorReply) and info.startswith("NOAUTH"):
             raise TransferError("the server needs a password; give it in REDISCLI_AUTH or in the URL")
-        #: The primary of each slot; empty outside of a cluster.
-        self._owners: list[_Node] = []
+        #: Empty outside of a cluster.
+        self._slots: SlotMap[Node] = SlotMap()
+        #: A primary, for commands without keys and for slots without an owner.
+        self._default = self._first
         # A user may be denied INFO.
-        if isinstance(info, Refusal) or b"cluster_enabled:1" in info:
+        if isinstance(info, ErrorReply) or b"cluster_enabled:1" in info:
             self._find_owners()
 
-    def _open(self, connection: Any) -> _Node:
+    def _open(self, connection: Any) -> Node:
         self._stack.callback(connection.disconnect)
-        return _Node(connection)
+        connection.connect()
+        return Node(socket_of(connection))
 
-    def _node(self, host: str, port: int) -> _Node:
+    def _node(self, host: str, port: int) -> Node:
         """A node without a host is on that of the first one."""
         settings = dict(self._pool.connection_kwargs)
-        address = (settings.get("host", "127.0.0.1") if host in ("", "?") else host), port
+        address = host or settings.get("host", "127.0.0.1"), port
         if address not in self._nodes:
             kind = redis.Connection if settings.pop("path", None) else self._pool.connection_class
             self._nodes[address] = self._open(kind(**settings | {"host": address[0], "port": port}))
@@ -134,78 +130,72 @@ class Database:
 
     def _find_owners(self) -> None:
         ranges = self._first.call([b"CLUSTER", b"SLOTS"])
-        if isinstance(ranges, Refusal) or not ranges:
-            return
-        nodes = [
-            (first, last, self._node((host or b"").decode(), port)) for first, last, (host, port, *_), *_ in ranges
-        ]
-        self._owners = [nodes[0][2]] * REDIS_CLUSTER_HASH_SLOTS
-        for first, last, node in nodes:
-            self._owners[first : last + 1] = [node] * (last + 1 - first)
+        if ranges and not isinstance(ranges, ErrorReply):
+            self._slots = slot_map([each[:3] for each in ranges], self._node)  # without connections to replicas
+            self._default = next(filter(None, self._slots.primaries))
 
     def call(self, *words: str | bytes) -> Any:
         """Run a command without keys, on a primary."""
-        node = self._owners[0] if self._owners else self._first
-        return node.call([word.encode() if isinstance(word, str) else word for word in words])
+        return self._default.call([word.encode() if isinstance(word, str) else word for word in words])
 
     def run(self, commands: Sequence[Command], keys: Sequence[bytes]) -> list[Any]:
         """The replies to commands that have one key each."""
-        if not self._owners:
+        if not self._slots.shards:
             self._first.send(commands)
-            return [self._first.read() for _ in commands]
-        shares: dict[_Node, list[int]] = defaultdict(list)
+            return self._first.read_many(len(commands))
+        shares: dict[Node, list[int]] = defaultdict(list)
         for at, key in enumerate(keys):
-            shares[self._owners[key_slot(key)]].append(at)
+            shares[self._slots.primaries[key_slot(key)] or self._default].append(at)
         for node, share in shares.items():
             node.send([commands[at] for at in share])
-        replies = {at: node.read() for node, share in shares.items() for at in share}
+        replies: dict[int, Any] = {}
+        for node, share in shares.items():
+            replies.update(zip(share, node.read_many(len(share)), strict=True))
         return [self._redirected(command, replies[at]) for at, command in enumerate(commands)]
 
     def received_bytes(self) -> int:
-        return sum(node.replies.received_bytes for node in (self._first, *self._nodes.values()))
+        return sum(node.received_bytes for node in (self._first, *self._nodes.values()))
 
     def run_on_each(self, name: bytes, keys: Sequence[bytes]) -> list[Any]:
-        if self._owners:
+        if self._slots.shards:
             return self.run([[name, key] for key in keys], keys)
         form = b"*2\r\n$%d\r\n%b\r\n$%%d\r\n%%b\r\n" % (len(name), name)
-        self._first.send_bytes(b"".join([form % (len(key), key) for key in keys]))
-        return [self._first.read() for _ in keys]
+        self._first.write(b"".join([form % (len(key), key) for key in keys]))
+        return self._first.read_many(len(keys))
 
     def _redirected(self, command: Command, reply: Any) -> Any:
         """Follow a command to the node that has its slot now."""
+        if not isinstance(reply, ErrorReply):
+            return reply
+        route = Route(self._first, lambda to, sender: self._node(to.host, to.port), MAX_REDIRECTS)
         for _ in range(MAX_REDIRECTS):
-            if not isinstance(reply, Refusal) or not reply.startswith(("MOVED ", "ASK ", "TRYAGAIN ")):
-                break
-            if reply.startswith("TRYAGAIN "):
+            error = reply if isinstance(reply, ErrorReply) else ""
+            if error.startswith("TRYAGAIN "):
                 time.sleep(RETRY_AFTER_S)
-                reply = self._first.call(command)
-                continue
-            code, slot, address = reply.split(" ")
-            host, _, port = address.rpartition(":")
-            node = self._node(host, int(port))
-            if code == "ASK":
-                node.call([b"ASKING"])
-            else:
-                self._owners[int(slot)] = node
-            reply = node.call(command)
+                route.node = self._first
+            elif not route.follow(error, self._slots):
+                break
+            elif route.is_asking:
+                route.node.call([b"ASKING"])
+            reply = route.node.call(command)
         return reply
 
     def existing(self, keys: Sequence[bytes]) -> set[bytes]:
-        if not keys or (not self._owners and self._first.call([b"EXISTS", *keys]) == 0):
+        if not keys or (not self._slots.shards and self._first.call([b"EXISTS", *keys]) == 0):
             return set()
         replies = self.run_on_each(b"EXISTS", keys)
-        if refusal := next((reply for reply in replies if isinstance(reply, Refusal)), None):
+        if refusal := next((reply for reply in replies if isinstance(reply, ErrorReply)), None):
             raise TransferError(f"the server refuses EXISTS: {refusal}")
         return {key for key, reply in zip(keys, replies, strict=True) if reply}
 
     def keys(self, prefix: bytes) -> Iterator[bytes]:
         """The keys with this beginning, some of them perhaps twice."""
         pattern = re.sub(rb"([*?[\]\\])", rb"\\\1", prefix) + b"*"
-        for node in dict.fromkeys(self._owners or [self._first]):
+        for node in dict.fromkeys(filter(None, self._slots.primaries)) or [self._first]:
             cursor = None
             while cursor != b"0":
                 reply = node.call([b"SCAN", cursor or b"0", b"MATCH", pattern, b"COUNT", b"%d" % SCAN_COUNT])
-                if isinstance(reply, Refusal):
+                if isinstance(reply, ErrorReply):
                     raise TransferError(f"the keys that begin with {shown(prefix)} cannot be listed: {reply}")
                 cursor, keys = reply
                 yield from keys

@@ -16,11 +16,10 @@ from typing import IO, Any, Final
 
 from miniredis.operating_system import replace_file
 from miniredis.transfer import database as databases
-from miniredis.transfer.database import Database
+from miniredis.transfer.database import Database, ErrorReply
 from miniredis.transfer.files import COMPRESSIONS, ending_of, is_other_ending, prefix_of
 from miniredis.transfer.indexes import VECTOR_CODES, dotted, indexes_at, unpacked
 from miniredis.transfer.records import AS_MEMBER, BATCH_BYTES, BATCH_RECORDS, KEY_COLUMN, Record, parse_json
-from miniredis.transfer.replies import Refusal
 from miniredis.transfer.report import Findings, TransferError, counted, progress, run_program, shown
 from miniredis.transfer.sorting import Spool, in_natural_order
 from miniredis.transfer.writers import JsonWriter, Page, ParquetWriter, SheetWriter, TableWriter, Writer
@@ -150,7 +149,7 @@ class Export:
         """The reply for each key; None if it is left out.  Keys under a prefix mostly have the type of the first."""
         (usual,) = self._database.run_on_each(b"TYPE", keys[:1])
         values = self._database.run_on_each(READERS.get(usual, b"HGETALL"), keys)
-        others = [at for at, value in enumerate(values) if type(value) is Refusal]
+        others = [at for at, value in enumerate(values) if type(value) is ErrorReply]
         if not others:
             return values
         kinds = dict(zip(others, self._database.run_on_each(b"TYPE", [keys[at] for at in others]), strict=True))
@@ -159,7 +158,7 @@ class Export:
         for at, value in zip(wanted, again, strict=True):
             values[at] = value
         for at, kind in kinds.items():
-            if isinstance(values[at], Refusal):
+            if isinstance(values[at], ErrorReply):
                 values[at] = None
                 is_other = isinstance(kind, bytes) and kind not in READERS
                 if kind != b"none":

@@ -15,12 +15,11 @@ import redis
 from miniredis.transfer import database as databases
 from miniredis.transfer.columns import Type, Wish
 from miniredis.transfer.csv_rows import Quoting
-from miniredis.transfer.database import Command, Database
+from miniredis.transfer.database import Command, Database, ErrorReply
 from miniredis.transfer.files import open_data, prefix_of
 from miniredis.transfer.indexes import Field, Index, dotted, indexes_at, pairs, read_index
 from miniredis.transfer.keys import highest_number, id_column, repeated_ids
 from miniredis.transfer.records import KEY_COLUMN, Number, Record, flattened, to_text
-from miniredis.transfer.replies import Refusal
 from miniredis.transfer.report import Findings, Notes, TransferError, counted, progress, run_program, shown
 from miniredis.transfer.schema import MAX_FIELDS, Schema, schema_words
 from miniredis.transfer.sorting import Spool
@@ -290,7 +289,7 @@ class Import:
         rows = [head, *schema_words(self._derived, self._shaper.is_json)]
         if self._database is not None and not self._options.dry_run:
             reply = self._database.call(*(word for row in rows for word in row))
-            if isinstance(reply, Refusal):
+            if isinstance(reply, ErrorReply):
                 raise TransferError(f"the index was not created: {reply}")
         lines = (" ".join(shlex.quote(word) if word.isprintable() else shown(word) for word in row) for row in rows)
         self._say("\n    ".join(lines))

@@ -10,9 +10,8 @@ from array import array
 from dataclasses import dataclass
 from typing import Any, Final
 
-from miniredis.transfer.database import Database
+from miniredis.transfer.database import Database, ErrorReply
 from miniredis.transfer.records import Number, Record
-from miniredis.transfer.replies import Refusal
 
 #: The codes of `struct` for the types of vectors.  BFLOAT16 is the upper half of FLOAT32.
 VECTOR_CODES: Final = {"FLOAT16": "e", "BFLOAT16": "f", "FLOAT32": "f", "FLOAT64": "d", "INT8": "b", "UINT8": "B"}
@@ -172,7 +171,7 @@ def pairs(reply: list[Any]) -> dict[Any, Any]:
 
 def read_index(database: Database, name: bytes) -> Index | None:
     reply = database.call("FT.INFO", name)
-    if isinstance(reply, Refusal):
+    if isinstance(reply, ErrorReply):
         return None
     info = pairs(reply)
     definition = pairs(info[b"index_definition"])
@@ -192,5 +191,5 @@ def read_index(database: Database, name: bytes) -> Index | None:
 def indexes_at(database: Database, prefix: bytes) -> list[Index]:
     """The indexes that may contain keys with this prefix; none for a server or a user without search."""
     names = database.call("FT._LIST")
-    found = (read_index(database, name) for name in ([] if isinstance(names, Refusal) else sorted(names)))
+    found = (read_index(database, name) for name in ([] if isinstance(names, ErrorReply) else sorted(names)))
     return [index for index in found if index is not None and index.overlaps(prefix)]

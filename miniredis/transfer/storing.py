@@ -6,10 +6,9 @@ from collections.abc import Iterable, Sequence
 from itertools import chain
 from typing import Any, Final
 
-from miniredis.transfer.database import Command, Database
+from miniredis.transfer.database import Command, Database, ErrorReply
 from miniredis.transfer.indexes import Field, dotted, is_vector, packed
 from miniredis.transfer.records import AS_MEMBER, KEY_COLUMN, Number, Record, flattened, to_json, to_text
-from miniredis.transfer.replies import Refusal
 from miniredis.transfer.report import Findings, Notes, shown
 
 #: A key that is replaced stays if the new value is refused.  The first line makes the server refuse the whole script
@@ -112,7 +111,7 @@ class Store:
             ]
             replies = self._database.run(commands, [write[1][1] for write in accepted])
         for (line, command, flaw, exists), reply in zip(accepted, replies, strict=True):
-            if isinstance(reply, Refusal):
+            if isinstance(reply, ErrorReply):
                 self.skipped.add(f"the server replied {reply[:200]!r}", f"line {line}")
                 continue
             if command[0] == b"HSET":

@@ -10,13 +10,16 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable
-from typing import Any, Final, TypeVar, cast
+from types import SimpleNamespace
+from typing import Any, Final, TypeVar
 
 from twisted.internet.defer import Deferred, succeed
 from twisted.internet.interfaces import IAddress
 from twisted.internet.task import deferLater
 
+from miniredis.remote.protocol import ClientProtocol, Request
 from miniredis.resp.encoder import encode_command
+from miniredis.resp.reply_parser import NEEDS_MORE
 from miniredis.server.protocol import SessionFactory, SessionProtocol
 from miniredis.web.replies import error_of, parse_replies
 
@@ -39,16 +42,44 @@ ANSWERED_BY_PUSHES: Final = (
 )
 
 
-class ConsoleClient(ABC):
-    """One connection to a server; replies arrive in the order of the commands.
+class JsonReplies(deque[object]):
+    """A parser that is fed whole replies, and returns them in their JSON form."""
 
-    `on_event` gets push messages and lines of MONITOR.  After a close, the next command opens a new connection.
-    """
+    def feed(self, data: bytes) -> None:
+        self.extend(parse_replies(data))
+
+    def next(self) -> object:
+        return self.popleft() if self else NEEDS_MORE
+
+
+class LaneProtocol(ClientProtocol[Request]):
+    """One connection of a lane.  `on_event` gets push messages and lines of MONITOR."""
+
+    def __init__(self, on_event: Callable[[object], None], clock: Any = None) -> None:
+        super().__init__(clock, JsonReplies())
+        self._on_event = on_event
+
+    def take_push(self, reply: object) -> bool:
+        is_event = not self.sent or (isinstance(reply, dict) and "push" in reply)
+        if is_event:
+            self._on_event(reply)
+        return is_event
+
+    def end_with(self, error: object) -> None:
+        """`error` becomes the reply of all pending commands."""
+        sent, unsent = self.end()
+        for request in sent + unsent:
+            request.replies += [error] * (request.count - len(request.replies))
+            request.finish()
+
+
+class ConsoleClient(ABC):
+    """A lane to one server.  After a close, the next command opens a new connection."""
 
     def __init__(self, on_event: Callable[[object], None]) -> None:
         self._on_event = on_event
-        #: For each command without a reply yet, the function that takes the reply.
-        self._pending: deque[Callable[[object], None]] = deque()
+        self._connection = LaneProtocol(on_event)
+        self._connection.end()
         self.db: int = 0
 
     def call(self, argv: list[bytes], db: int | None = None) -> Deferred[object]:
@@ -63,7 +94,7 @@ class ConsoleClient(ABC):
         if refusal is not None:
             return succeed(refusal)
         if name in ANSWERED_BY_PUSHES:
-            self._feed(encode_command(argv))
+            self._connection.request(Request(encode_command(argv), 0))
             return succeed({"ok": "OK"})
         return self._send(argv)
 
@@ -72,15 +103,12 @@ class ConsoleClient(ABC):
         refusal = self._prepare(db)
         if refusal is not None:
             return succeed([refusal] * len(commands))
-        replies: list[object] = []
         deferred: Deferred[list[object]] = Deferred()
-        self._pending.extend([replies.append] * (len(commands) - 1))
-        self._pending.append(lambda last: deferred.callback([*replies, last]))
-        self._feed(b"".join(map(encode_command, commands)))
+        self._connection.request(Request(b"".join(map(encode_command, commands)), len(commands), deferred.callback))
         return deferred
 
-    @abstractmethod
-    def is_open(self) -> bool: ...
+    def is_open(self) -> bool:
+        return not self._connection.has_ended
 
     @abstractmethod
     def close(self) -> None:
@@ -90,27 +118,10 @@ class ConsoleClient(ABC):
     def _prepare(self, db: int | None) -> object:
         """Log in and select the database, if necessary.  Returns an error if that is refused at once, else None."""
 
-    @abstractmethod
-    def _feed(self, data: bytes) -> None: ...
-
     def _send(self, argv: list[bytes]) -> Deferred[object]:
         deferred: Deferred[object] = Deferred()
-        self._pending.append(deferred.callback)
-        self._feed(encode_command(argv))
+        self._connection.request(Request(encode_command(argv), 1, lambda replies: deferred.callback(replies[0])))
         return deferred
-
-    def _deliver(self, data: bytes) -> None:
-        """Pass on whole replies."""
-        for reply in parse_replies(data):
-            if self._pending and not (isinstance(reply, dict) and "push" in reply):
-                self._pending.popleft()(reply)
-            else:
-                self._on_event(reply)
-
-    def _fail_pending(self, error: object) -> None:
-        pending, self._pending = self._pending, deque()
-        for take in pending:
-            take(error)
 
 
 class LocalClient(ConsoleClient):
@@ -148,10 +159,13 @@ class LocalClient(ConsoleClient):
         """Open a new connection; returns the reply of HELLO, which may be an error."""
         self.close()
         self.db = 0
-        self._protocol = cast(SessionProtocol, self._factory.buildProtocol(None))
-        self._protocol.makeConnection(self)
-        if self._protocol.session is not None:
-            self._protocol.session.is_console = self._is_of_page
+        self._connection = LaneProtocol(self._on_event)
+        self._connection.makeConnection(SimpleNamespace(write=self._feed))  # type: ignore[no-untyped-call]
+        protocol: Any = self._factory.buildProtocol(None)
+        self._protocol = protocol
+        protocol.makeConnection(self)
+        if protocol.session is not None:
+            protocol.session.is_console = self._is_of_page
         return self._send(hello(self._user, self._password))
 
     def _prepare(self, db: int | None) -> object:
@@ -175,14 +189,12 @@ class LocalClient(ConsoleClient):
             self.db = previous
             refusals.append(reply)
 
-    def is_open(self) -> bool:
-        return self._protocol is not None
-
-    def close(self) -> None:
+    def close(self, error: object = GONE) -> None:
         protocol, self._protocol = self._protocol, None
         if protocol is not None:
             protocol.connectionLost()
-        self._fail_pending(GONE)
+        self._connection.transport = None  # it refers to this lane
+        self._connection.end_with(error)
 
     def _feed(self, data: bytes) -> None:
         if self._protocol is not None:
@@ -199,10 +211,9 @@ class LocalClient(ConsoleClient):
             return
         replies, self._received = bytes(self._received), bytearray()
         if len(replies) > MAX_REPLY_BYTES:
-            self._fail_pending(TOO_LARGE)
-            self.close()
+            self.close(TOO_LARGE)
         else:
-            self._deliver(replies)
+            self._connection.dataReceived(replies)
 
     def loseConnection(self) -> None:
         self.close()

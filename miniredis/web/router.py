@@ -6,7 +6,6 @@ redirection only chooses among them, since a script can return any error.  Outsi
 
 from __future__ import annotations
 
-import re
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any, Final
@@ -20,7 +19,8 @@ from miniredis.config.config import Config
 from miniredis.dispatch.parts import Parts
 from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.routing import positions
-from miniredis.keyspace.slots import SLOTS, key_slot
+from miniredis.keyspace.slots import key_slot
+from miniredis.remote.redirections import Redirect, Route, parse_redirect
 from miniredis.resp.errors import ReplyError
 from miniredis.server.outgoing import without_tls
 from miniredis.web.edits import Edit, Editor
@@ -29,7 +29,6 @@ from miniredis.web.node_client import Endpoint, NodeClient
 from miniredis.web.replies import error_of
 
 MAX_REDIRECTIONS: Final = 5
-REDIRECTION: Final = re.compile(r"(MOVED|ASK) (\d{1,5}) (.*):(\d{1,5})")
 #: These always run here: on other nodes, the user stays the one who logged in.
 CHANGE_USER: Final = (b"auth", b"hello", b"reset")
 #: A transaction with more commands before its first key stays where it began.
@@ -96,13 +95,12 @@ class Nodes:
         except (ReplyError, IndexError):
             return None
 
-    def redirected(self, reply: object) -> Place | None:
-        """The known node to which a reply redirects, if any."""
-        found = REDIRECTION.fullmatch(error_of(reply))
-        if found is None or self._view is None or int(found[2]) >= SLOTS:
+    def redirected(self, redirect: Redirect | None) -> Place | None:
+        """The known node that a redirection names, if any."""
+        if redirect is None or self._view is None:
             return None
-        slot, is_asking = int(found[2]), found[1] == "ASK"
-        fitting = [node for node in self._reachable() if _has_address(node, found[3].encode(), int(found[4]))]
+        is_asking, slot, host, port = redirect
+        fitting = [node for node in self._reachable() if _has_address(node, host.encode(), port)]
         if len(fitting) > 1:  # a redirection without a host, and nodes with equal ports
             expected = self._view.migrating_to.get(slot) if is_asking else self._view.owners[slot]
             fitting = [node for node in fitting if node is expected]
@@ -184,14 +182,15 @@ class Router:
         return (await self._follow(HERE if edit.key is None else self.nodes.of_key(edit.key), apply)).reply
 
     async def _follow(self, place: Place, run: Callable[[Place], Awaitable[object]]) -> Routed:
-        reply = await run(place)
-        for _ in range(MAX_REDIRECTIONS):
-            following = self.nodes.redirected(reply)
-            if following is None or following.node is place.node:
-                break
-            place = following
-            reply = await run(place)
-        return Routed(reply, place)
+        def locate(redirect: Redirect, sender: Place) -> Place | None:
+            found = self.nodes.redirected(redirect)
+            return None if found is None or found.node is sender.node else found
+
+        route = Route(place, locate, MAX_REDIRECTIONS)
+        while True:
+            reply = await run(route.node)
+            if not route.follow(error_of(reply)):
+                return Routed(reply, route.node)
 
 
 class LineRouter(Router):
@@ -261,4 +260,4 @@ class LineRouter(Router):
 
     async def _on_one_node(self, place: Place, argv: list[bytes], db: int | None) -> Routed:
         reply = await self.call_at(place, argv, db)
-        return Routed(reply if self.nodes.redirected(reply) is None else OTHER_NODE, place)
+        return Routed(reply if self.nodes.redirected(parse_redirect(error_of(reply))) is None else OTHER_NODE, place)

@@ -69,7 +69,7 @@ class Page(Resource):
         super().__init__()  # type: ignore[no-untyped-call]
 
 
-class Refusal(Page):
+class ErrorPage(Page):
     """A page that only returns an error."""
 
     isLeaf = True
@@ -87,4 +87,4 @@ class Tree(Page):
     """Pages by their path; other paths return 404."""
 
     def getChild(self, path: bytes, request: Request) -> Resource:
-        return Refusal(404, "There is no such page.")
+        return ErrorPage(404, "There is no such page.")

@@ -18,7 +18,7 @@ from twisted.python.failure import Failure
 from twisted.python.usage import UsageError
 
 from miniredis.benchmark import main as main_module
-from miniredis.benchmark.load import LoadFailed, Preparation, Shape
+from miniredis.benchmark.load import LoadFailed, Shape
 from miniredis.benchmark.main import Benchmark, BenchmarkOptions, main
 from miniredis.benchmark.report import Series, as_plot, table_end
 from miniredis.server.endpoint import HubEndpoint
@@ -204,7 +204,6 @@ def test_a_connection_closed_during_preparation_is_reported(bench: Bench) -> Non
     port = bench.listen(Factory.forProtocol(HangsUp))
     with pytest.raises(LoadFailed, match="before the test"):
         bench.run("-p", port, "-n", 10, "-c", 2, "-t", "lrange_100", "-q")
-    assert Preparation([]).left == 0
 
 
 def test_a_unix_socket_is_supported(bench: Bench, tmp_path: Path) -> None:

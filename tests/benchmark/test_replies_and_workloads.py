@@ -7,9 +7,11 @@ from random import Random
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from twisted.internet.testing import StringTransport
 
-from miniredis.benchmark.replies import BadReply, ReplyCounter
+from miniredis.benchmark.load import LoadClient, LoadFailed, errors_in
 from miniredis.benchmark.workloads import TESTS, Workload, named
+from miniredis.remote.protocol import Request
 from miniredis.resp.decoder import RequestDecoder
 from miniredis.resp.encoder import append_reply
 from miniredis.resp.replies import Attribute, BigNumber, Double, MapReply, Push, SetReply, Status, Verbatim
@@ -37,26 +39,36 @@ replies = st.recursive(
 )
 
 
+def outcomes(count: int, *pieces: bytes) -> list[object]:
+    """What a client reports for a batch of `count` requests: its replies, or a failure."""
+    found: list[object] = []
+    client = LoadClient(found.append)
+    client.makeConnection(StringTransport())
+    client.request(Request(b"", count, found.append))
+    for piece in pieces:
+        client.dataReceived(piece)
+    return found
+
+
 @given(sent=st.lists(replies, max_size=8), resp=st.sampled_from([2, 3]), step=st.integers(1, 40))
 def test_replies_are_counted_however_they_are_split(sent: list[object], resp: int, step: int) -> None:
     out: list[bytes] = []
     for reply in sent:
         append_reply(out, reply, resp)
     stream = b"".join(out)
-    counter = ReplyCounter()
-    assert sum(counter.feed(stream[at : at + step]) for at in range(0, len(stream), step)) == len(sent)
+    pieces = [stream[at : at + step] for at in range(0, len(stream), step)]
+    assert [len(batch) for batch in outcomes(len(sent), *pieces)] == [len(sent)]
+    assert outcomes(len(sent) + 1, *pieces) == []
 
 
 def test_errors_are_counted_and_the_first_is_kept() -> None:
-    counter = ReplyCounter()
-    assert counter.feed(b"-ERR one\r\n+OK\r\n-ERR two\r\n") == 3
-    assert (counter.errors, counter.first_error) == (2, b"ERR one")
+    [batch] = outcomes(3, b"-ERR one\r\n+OK\r\n-ERR two\r\n")
+    assert errors_in(batch) == ["ERR one", "ERR two"]
 
 
 @pytest.mark.parametrize("data", [b"HTTP/1.1 400\r\n", b"$x\r\n", b"*\r\n"])
 def test_invalid_replies_are_refused(data: bytes) -> None:
-    with pytest.raises(BadReply):
-        ReplyCounter().feed(data)
+    assert [type(each) for each in outcomes(1, data)] == [LoadFailed]
 
 
 def parsed(data: bytes) -> list[list[bytes]]:

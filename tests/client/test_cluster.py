@@ -5,12 +5,13 @@ Each node is an engine without cluster mode, behind a peer that checks slots and
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 import pytest
 from twisted.internet.defer import gatherResults
 
-from miniredis.client.cluster import combine
+from miniredis.client.cluster import combine, named_by
 from miniredis.client.errors import (
     AddressError,
     ClientClosed,
@@ -25,7 +26,8 @@ from miniredis.client.errors import (
 )
 from miniredis.client.facts import facts_of
 from miniredis.client.settings import Address
-from miniredis.client.slots import key_slot, slot_map
+from miniredis.remote.redirections import slot_map
+from miniredis.resp.bytework import key_slot
 from miniredis.resp.encoder import append_reply
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.testing.memory import MemoryClient, MemoryServer
@@ -440,7 +442,7 @@ def test_connections_to_removed_nodes_are_closed_and_calls_share_one_slot_map(th
 
 
 def test_a_node_without_an_address_has_that_of_the_queried_node():
-    found = slot_map([[0, 5, [b"", 7000], [None, 7001]]], Address("asked", 1, tls=True))
+    found = slot_map([[0, 5, [b"", 7000], [None, 7001]]], partial(named_by, Address("asked", 1, tls=True)))
     assert found.primaries[5] == Address("asked", 7000, tls=True)
     assert found.nodes == {Address("asked", 7000, tls=True), Address("asked", 7001, tls=True)}
 

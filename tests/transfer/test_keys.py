@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import json
 import random
+from types import SimpleNamespace
 
 import pytest
 import redis
 
 from miniredis.testing import MiniRedis
 from miniredis.transfer import exporting, sorting
-from miniredis.transfer.database import url_of
-from miniredis.transfer.replies import Refusal, ReplyReader
+from miniredis.transfer.database import ErrorReply, Node, url_of
 from miniredis.transfer.report import TransferError
 
 from system.crowds import until
@@ -156,9 +156,15 @@ def test_replies_may_arrive_in_any_pieces_and_contain_line_ends(size):
     data = b"*2\r\n$1\r\na\r\n$8\r\nb\r\n$1\r\nc\r\n*2\r\n$0\r\n\r\n$1\r\n\n\r\n"
     data += b"*2\r\n$-1\r\n*0\r\n:5\r\n+OK\r\n-ERR no\r\n"
     pieces = (data[at : at + size] for at in range(0, len(data), size))
-    reader = ReplyReader(lambda _: next(pieces, b""))
-    replies = [reader.read() for _ in range(6)]
+    reader = Node(SimpleNamespace(recv=lambda _: next(pieces, b"")))
+    replies = reader.read_many(6)
     assert replies == [[b"a", b"b\r\n$1\r\nc"], [b"", b"\n"], [None, []], 5, b"OK", "ERR no"]
-    assert isinstance(replies[-1], Refusal)
+    assert isinstance(replies[-1], ErrorReply)
     with pytest.raises(TransferError, match="closed the connection"):
-        reader.read()
+        reader.read_many(1)
+
+
+@pytest.mark.parametrize("data", [b"HTTP/1.1 400\r\n", b"$x\r\n", b"*1\r\n\r\n"])
+def test_a_server_of_another_protocol_is_reported(data):
+    with pytest.raises(TransferError, match="does not speak the protocol"):
+        Node(SimpleNamespace(recv=lambda _: data)).read_many(1)

@@ -8,18 +8,29 @@ from typing import Final
 
 from miniredis.embedded.channel import is_readable
 from miniredis.embedded.membership import Membership
-from miniredis.resp.encoder import encode_command
+from miniredis.remote.blocking import BlockingClient
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Push, Status
-from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 
-RECEIVE_BYTES: Final = 1 << 16
 #: The wait for a reply is interrupted this often, because Ctrl-C does not end it on Windows.
 WAKE_S: Final = 0.2
 #: After these the server sends messages without end.
 STREAMING: Final = (b"subscribe", b"psubscribe", b"ssubscribe", b"monitor")
 #: These have one reply for each argument.
 UNSUBSCRIBING: Final = (b"unsubscribe", b"punsubscribe", b"sunsubscribe")
+
+
+class _Client(BlockingClient):
+    def receive(self) -> bytes:
+        while not is_readable([self.socket], WAKE_S):
+            pass
+        return super().receive()
+
+    def has_ended(self) -> bool:
+        try:
+            return is_readable([self.socket], 0) and not self.socket.recv(1, socket.MSG_PEEK)
+        except OSError:
+            return True
 
 
 class Connection:
@@ -35,13 +46,12 @@ class Connection:
         #: The database that a queued SELECT names.
         self._queued_database: int | None = None
         self._is_watching = False
-        self._socket: socket.socket | None = None
-        self._parser = ReplyParser()
+        self._client: _Client | None = None
 
     def close(self) -> None:
-        if self._socket is not None:
-            self._socket.close()
-        self._socket = None
+        if self._client is not None:
+            self._client.socket.close()
+        self._client = None
         self.is_in_transaction = self._is_watching = False
 
     def ask(self, *words: bytes) -> object:
@@ -54,11 +64,11 @@ class Connection:
         if [word.lower() for word in words[:3]] in ([b"client", b"reply", b"off"], [b"client", b"reply", b"skip"]):
             yield ReplyError(b"ERR the shell needs a reply to each command")
             return
-        self._connect()
-        self._send(words)
+        client = self._connect()
+        client.send([words])
         awaited = max(len(words) - 1, 1) if name in UNSUBSCRIBING else 1
         while True:
-            reply = self._receive()
+            reply = client.read()
             yield reply
             if isinstance(reply, ReplyError) or (isinstance(reply, Status) and reply.text == b"QUEUED"):
                 break
@@ -93,41 +103,20 @@ class Connection:
             self.database, self._protocol, self._login = 0, 2, []
             self.close()
 
-    def _connect(self) -> None:
+    def _connect(self) -> _Client:
         """A server that has restarted is no error, unless a transaction has ended with it."""
-        if self._socket is not None and not (self.is_in_transaction or self._is_watching) and self._has_ended():
+        if self._client is not None and not (self.is_in_transaction or self._is_watching) and self._client.has_ended():
             self.close()
-        if self._socket is not None:
-            return
-        self._socket, self._parser = self._membership.connect_client(), ReplyParser()
+        if self._client is not None:
+            return self._client
+        client = self._client = _Client(self._membership.connect_client())
         password = self._membership.welcome.password.encode("utf-8", "surrogateescape")
         steps = [self._login or ([b"AUTH", password] if password else [])]
         steps.append([b"HELLO", b"3"] if self._protocol == 3 else [])
         steps.append([b"SELECT", b"%d" % self.database] if self.database else [])
         for words in filter(None, steps):
-            self._send(words)
-            reply = self._receive()
+            reply = client.call(words)
             if isinstance(reply, ReplyError):
                 self.close()
                 raise ConnectionRefusedError(f"{words[0].decode()} failed: {reply.message.decode('utf-8', 'replace')}")
-
-    def _has_ended(self) -> bool:
-        assert self._socket is not None
-        try:
-            return is_readable([self._socket], 0) and not self._socket.recv(1, socket.MSG_PEEK)
-        except OSError:
-            return True
-
-    def _send(self, words: list[bytes]) -> None:
-        assert self._socket is not None
-        self._socket.sendall(encode_command(words))
-
-    def _receive(self) -> object:
-        assert self._socket is not None
-        while (reply := self._parser.next()) is NEEDS_MORE:
-            if is_readable([self._socket], WAKE_S):
-                data = self._socket.recv(RECEIVE_BYTES)
-                if not data:
-                    raise ConnectionResetError("Server closed the connection")
-                self._parser.feed(data)
-        return reply
+        return client

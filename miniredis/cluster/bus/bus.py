@@ -137,7 +137,7 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
 
     def dataReceived(self, data: bytes) -> None:
         try:
-            super().dataReceived(data)
+            super().dataReceived(data)  # type: ignore[no-untyped-call]
         except (BadFrame, NotAuthentic) as problem:
             self.bus.refused += 1
             self.bus.log("warning", f"A frame from {self.link.peer_ip.decode()} was refused: {problem}")

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from twisted.internet.defer import Deferred
+from twisted.internet.defer import Deferred, fail
 from twisted.internet.protocol import connectionDone
 from twisted.python.failure import Failure
 
 from miniredis.cluster.migration.moving import Listener, NotConnected, NotSent, Replies, Target, TargetLinks
+from miniredis.remote.protocol import ClientProtocol, Request
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ProtocolError
-from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.server.outgoing import OutgoingProtocol, Wrap, without_tls
 
 #: An unused connection is closed after this time.
@@ -28,53 +28,53 @@ MAX_OF_USER: Final = 16
 Address = tuple[bytes | int, ...]
 
 
-class TargetProtocol(OutgoingProtocol, Target):
+class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
     """Sends one request of several commands at a time; closes the connection if no reply comes within the timeout.
 
     After `listen` it sends without expecting replies, and the listener handles timeouts.
     """
 
+    is_listening = False
+
     def __init__(self, links: ReactorLinks, address: Address, connecting: Deferred[Target]) -> None:
+        super().__init__(links.reactor)
         Target.__init__(self)
         self.links = links
         self.address = address
         self._connecting = connecting
-        self.is_open = True
-        self._parser = ReplyParser()
-        self._wanted = 0
-        self._replies: list[object] = []
         self._deferred: Deferred[Replies] | None = None
         self._listener: Listener | None = None
         self._timeout_s = 0.0
-        self._timer: Any = None
 
     def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[Replies]:
-        deferred: Deferred[Replies] = Deferred()
-        if not self.is_open:
-            deferred.errback(NotSent())
-            return deferred
-        self._deferred = deferred
-        self._wanted = len(commands)
-        self._replies = []
+        if self.has_ended:
+            return fail(NotSent())
+        deferred = self._deferred = Deferred()
         self._timeout_s = timeout_s
-        self._expect(timeout_s)
-        encoded = [encode_command(argv) for argv in commands]
-        self.asked_bytes = sum(len(each) for each in encoded)
-        self.transport.writeSequence(encoded)
+        self.set_timeout(timeout_s)
+        request = Request(b"".join(map(encode_command, commands)), len(commands), self._answered)
+        self.asked_bytes = len(request.data)
+        self.request(request)
+        request.data = b""  # the transport has a copy, and values may be large
         return deferred
 
+    def _answered(self, replies: Replies) -> None:
+        self.set_timeout(None)
+        deferred, self._deferred = self._deferred, None
+        if deferred is not None:
+            deferred.callback(replies)
+
     def listen(self, listener: Listener) -> None:
-        self._cancel()
-        self._listener = listener
+        self.set_timeout(None)
+        self._listener, self.is_listening = listener, True
         self.transport.registerProducer(self, streaming=True)
-        if self._parser.pending_bytes():
-            self.links.reactor.callLater(0, self.dataReceived, b"")
+        self.clock.callLater(0, self.dataReceived, b"")  # for data that waits in the parser
 
     def send(self, commands: list[list[bytes]]) -> int:
-        encoded = [encode_command(argv) for argv in commands]
-        if self.is_open:
-            self.transport.writeSequence(encoded)
-        return sum(len(each) for each in encoded)
+        data = b"".join(map(encode_command, commands))
+        if not self.has_ended:
+            self.write(data)
+        return len(data)
 
     def pauseProducing(self) -> None:
         self.is_full = True
@@ -85,52 +85,23 @@ class TargetProtocol(OutgoingProtocol, Target):
     def stopProducing(self) -> None:
         """Close the connection; connectionLost follows."""
 
-    def keep(self) -> None:
-        self._expect(KEPT_S)
-
-    def _expect(self, seconds: float) -> None:
-        self._cancel()
-        self._timer = self.links.reactor.callLater(seconds, self._time_out)
-
-    def _time_out(self) -> None:
+    def timed_out(self) -> None:
         self.has_timed_out = True
         self.close()
 
-    def _cancel(self) -> None:
-        if self._timer is not None and self._timer.active():
-            self._timer.cancel()
-        self._timer = None
-
     def dataReceived(self, data: bytes) -> None:
         self.heard_bytes += len(data)
-        self._parser.feed(data)
-        if self._listener is not None:
-            self._pass_to_listener(self._listener)
-            return
-        try:
-            while self._wanted > len(self._replies):
-                reply = self._parser.next()
-                if reply is NEEDS_MORE:
-                    self._expect(self._timeout_s)
-                    return
-                self._replies.append(reply)
-        except ProtocolError:
-            self.close()
-            return
-        self._cancel()
-        deferred, self._deferred = self._deferred, None
-        if deferred is not None:
-            deferred.callback(self._replies)
+        if self.sent:
+            self.set_timeout(self._timeout_s)
+        super().dataReceived(data)
 
-    def _pass_to_listener(self, listener: Listener) -> None:
-        try:
-            while self.is_open:
-                word = self._parser.next()
-                if word is NEEDS_MORE:
-                    return
-                listener.receive(word)
-        except ProtocolError:
-            self.close()
+    def take_push(self, reply: object) -> bool:
+        assert self._listener is not None
+        self._listener.receive(reply)
+        return True
+
+    def invalid_reply(self, problem: ProtocolError, data: bytes) -> None:
+        self.close()
 
     def close(self) -> None:
         self.abort()
@@ -144,8 +115,7 @@ class TargetProtocol(OutgoingProtocol, Target):
 
     def connectionLost(self, reason: Failure = connectionDone) -> None:
         super().connectionLost()
-        self.is_open = False
-        self._cancel()
+        self.end()
         self.links.forget(self)
         deferred, self._deferred = self._deferred, None
         if deferred is not None:
@@ -186,14 +156,14 @@ class ReactorLinks(TargetLinks):
 
     def give_back(self, target: Target) -> None:
         assert isinstance(target, TargetProtocol)
-        if not target.is_open:
+        if target.has_ended:
             return
         most = MAX_OF_MIGRATE if len(target.address) == 2 else MAX_OF_USER
         if self.kept_count() >= MAX_KEPT or len(self._kept.get(target.address, [])) >= most:
             target.close()
             return
         self._kept.setdefault(target.address, []).append(target)
-        target.keep()
+        target.set_timeout(KEPT_S)
 
     def forget(self, target: TargetProtocol) -> None:
         kept = self._kept.get(target.address, [])

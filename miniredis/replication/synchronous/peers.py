@@ -9,25 +9,27 @@ fenced by making it our replica: we do not let it synchronise before we are the 
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
-from miniredis.formats.aof import encode_command
+from miniredis.remote.protocol import ClientProtocol, Request
 from miniredis.replication.interfaces import ConnectionUser, Network
 from miniredis.replication.synchronous.members import Roster, is_id, own_address, parse_roster, split_address
 from miniredis.replication.synchronous.terms import Position, parse_position, position_of
+from miniredis.resp.encoder import encode_command
+from miniredis.resp.errors import ProtocolError, ReplyError
 from miniredis.resp.numbers import parse_int64
+from miniredis.resp.replies import Status
 
 #: The start of the error with which a server rejects an option of REPLCONF.
-UNKNOWN_OPTION: Final = b"-ERR Unrecognized REPLCONF option"
+UNKNOWN_OPTION: Final = b"ERR Unrecognized REPLCONF option"
 LONGEST_REPLY: Final = 1 << 20
 CONNECT_TIMEOUT_S: Final = 2.0
 OTHER_GROUP: Final = b"This server belongs to another group."
-LOGIN_ERRORS: Final = (b"-NOAUTH", b"-WRONGPASS", b"-NOPERM", b"-DENIED")
+LOGIN_ERRORS: Final = (b"NOAUTH", b"WRONGPASS", b"NOPERM", b"DENIED")
 
 
 class Standing(Enum):
@@ -93,12 +95,15 @@ def parse_testimony(text: bytes) -> Testimony | None:
     return replace(found, member_id=words[5], held=parse_position(words[6]), is_intact=words[7] == b"1")
 
 
-class Peer(ConnectionUser):
+class Peer(ClientProtocol[Request], ConnectionUser):
     """After a request, `on_change` is called when `is_waiting` ends; `testimony` is then None if it is of no use."""
+
+    is_listening = False
 
     def __init__(
         self, engine: Engine, network: Network, address: bytes, group: int, on_change: Callable[[], None]
     ) -> None:
+        super().__init__()
         self.engine = engine
         self.address = address
         self.group = group
@@ -111,10 +116,8 @@ class Peer(ConnectionUser):
         self.is_foreign = False
         #: Our own address, as this member sees us.
         self.our_address = b""
-        self._is_open = True
         self._is_lent = False
-        self._received = b""
-        self._handlers: deque[Callable[[bytes], None]] = deque()
+        self._received_bytes = 0  # since the last request
         self._link = network.connect(*split_address(address), self, CONNECT_TIMEOUT_S)
 
     # -- requests
@@ -130,27 +133,28 @@ class Peer(ConnectionUser):
     def lend(self) -> None:
         """Let a foreign server send us its data: as a replica without a primary it would refuse."""
         self._is_lent = self.is_waiting = True
-        self._send(
-            [b"REPLICAOF", b"NO", b"ONE"], lambda reply: self._finish(self.testimony if reply == b"+OK" else None)
-        )
+        self._send([b"REPLICAOF", b"NO", b"ONE"], lambda reply: self._finish(self.testimony if _is_ok(reply) else None))
 
     def close(self) -> None:
         self.on_change = _nothing
-        if self._is_lent and self._is_open:
+        if self._is_lent and not self.has_ended:
             self._is_lent = False
             self._follow_us(lambda reply: self.close())
             self.engine.time.call_later(CONNECT_TIMEOUT_S, self.close)
-        elif self._is_open:
-            self._is_open = False
+        elif not self.has_ended:
+            self.end()
             self._link.close()
 
-    def _follow_us(self, handler: Callable[[bytes], None]) -> None:
+    def _follow_us(self, handler: Callable[[object], None]) -> None:
         host, port = split_address(self.our_address)
         self._send([b"REPLICAOF", host.encode(), b"%d" % port], handler)
 
-    def _send(self, argv: list[bytes], handler: Callable[[bytes], None]) -> None:
-        self._handlers.append(handler)
-        self._link.send(encode_command(argv))
+    def _send(self, argv: list[bytes], handler: Callable[[object], None]) -> None:
+        self._received_bytes = 0
+        self.request(Request(encode_command(argv), 1, lambda replies: handler(replies[0])))
+
+    def write(self, data: bytes) -> None:
+        self._link.send(data)
 
     # -- replies
 
@@ -158,29 +162,31 @@ class Peer(ConnectionUser):
         self.testimony, self.is_waiting = testimony, False
         self.on_change()
 
-    def _take_testimony(self, reply: bytes) -> None:
-        if reply.startswith(UNKNOWN_OPTION):
+    def _take_testimony(self, reply: object) -> None:
+        if isinstance(reply, ReplyError) and reply.message.startswith(UNKNOWN_OPTION):
             self.is_foreign = True
             self._send([b"INFO", b"replication"], self._take_information)
-        elif reply.startswith(b"+"):
-            self._finish(parse_testimony(reply[1:]))
+        elif isinstance(reply, Status):
+            self._finish(parse_testimony(reply.text))
         else:
             self._refused(reply)
 
-    def _refused(self, reply: bytes) -> None:
-        if reply.startswith(LOGIN_ERRORS):
+    def _refused(self, reply: object) -> None:
+        text = reply.message if isinstance(reply, ReplyError) else b""
+        if text.startswith(LOGIN_ERRORS):
             self.standing = Standing.LOGIN_REFUSED
         else:
-            self.standing = Standing.REPLACED if b"another group" in reply else Standing.BUSY
+            self.standing = Standing.REPLACED if b"another group" in text else Standing.BUSY
         self._finish(None)
 
-    def _take_repointed(self, reply: bytes) -> None:
-        if reply.startswith(b"+OK"):
+    def _take_repointed(self, reply: object) -> None:
+        if _is_ok(reply):
             self._send([b"INFO", b"replication"], self._take_information)
         else:
             self._refused(reply)
 
-    def _take_information(self, text: bytes) -> None:
+    def _take_information(self, reply: object) -> None:
+        text = reply if isinstance(reply, bytes) else b""
         fields = {name: value for name, _, value in (line.partition(b":") for line in text.splitlines())}
         offset = parse_int64(fields.get(b"slave_repl_offset", b"")) or 0
         # -1: it has not been connected since its start, so its data is that of some file.
@@ -198,6 +204,7 @@ class Peer(ConnectionUser):
     # -- the connection
 
     def link_made(self) -> None:
+        self.connected = 1
         config = self.engine.config
         self.our_address = own_address(config, self._link.local)
         user, password = config.text("masteruser"), config.text("masterauth")
@@ -207,22 +214,25 @@ class Peer(ConnectionUser):
 
     def link_received(self, data: bytes) -> None:
         self.engine.begin_turn()
-        self._received += data
-        while self._is_open and self._handlers:
-            line, end, rest = self._received.partition(b"\r\n")
-            size = int(line[1:]) if line.startswith(b"$") and line[1:].isdigit() and len(line) < 10 else -1
-            if not end or (size >= 0 and len(rest) < size + 2):
-                break
-            reply, self._received = (line, rest) if size < 0 else (rest[:size], rest[size + 2 :])
-            self._handlers.popleft()(reply)
-        if self._is_open and len(self._received) > LONGEST_REPLY:
+        self._received_bytes += len(data)
+        self.dataReceived(data)
+        if not self.has_ended and self._received_bytes > LONGEST_REPLY:
             self._link.close()
             self.link_lost("a reply is too long")
 
+    def invalid_reply(self, problem: ProtocolError, data: bytes) -> None:
+        self.end()
+        self._link.close()
+        self._refused(problem)
+
     def link_lost(self, reason: str) -> None:
-        self._is_open = False
+        self.end()
         self.engine.begin_turn()
         self._finish(None)
+
+
+def _is_ok(reply: object) -> bool:
+    return isinstance(reply, Status) and reply.text.startswith(b"OK")
 
 
 def _nothing() -> None:
