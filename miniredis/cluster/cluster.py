@@ -78,8 +78,9 @@ class Cluster(LocalNode):
         self.world.has_begun = True
         # If this node has keys of a slot without an owner, it takes the slot.  Keys of another node's slot come from an
         # interrupted migration: mark the slot as importing, so that the migration can continue.
-        for slot, owner in enumerate(self.view.owners):
-            if primary is not None or owner is self.view.myself or not self.world.keys_in(slot):
+        for slot in sorted({slot for index in self.world.indexes for slot in index.used()}):
+            owner = self.view.owners[slot]
+            if primary is not None or owner is self.view.myself:
                 continue
             if owner is None:
                 self.engine.log("warning", f"I have keys for unassigned slot {slot}. Taking responsibility for it.")
