@@ -1,4 +1,4 @@
-"""Every use of a private name of Twisted, pyOpenSSL, cryptography, redis-py or Python's standard library.
+"""Every use of a private name of Twisted, pyOpenSSL, cryptography, redis-py, pytest or Python's standard library.
 
 These libraries have no public way to do what the functions here do.  A new version may remove such a name without
 notice, and tests/test_private_names.py then fails.  native/common/private_names.h is the same for CPython's C API.
@@ -66,6 +66,11 @@ def tls_addresses(connection: Any) -> tuple[int, int, int] | None:
 def socket_of(connection: Any) -> Any:
     """The socket of an open connection of redis-py."""
     return connection._sock
+
+
+def stop_rewriting_asserts(plugins: Any, package: str) -> None:
+    """Let Python import a package's modules: pytest would compile them again, if the package has a plugin."""
+    getattr(plugins.rewrite_hook, "_must_rewrite", set()).discard(package)
 
 
 def is_held_by_this_thread(lock: Any) -> bool:

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from miniredis import real_time  # noqa: F401 (before a test can patch the clocks)
+from miniredis.private_names import stop_rewriting_asserts
 from miniredis.testing import replace_fakeredis
 
 if TYPE_CHECKING:
@@ -33,7 +34,8 @@ MARKER = "miniredis(mode=None, *, seed=0, frozen=False, **directives): how to st
 TWISTED_MARK = "_pytest_twisted_mark"
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    stop_rewriting_asserts(pluginmanager, "miniredis")  # in the first hook, before other plugins can import the server
     meaning = "let `import fakeredis` give miniredis.testing"
     parser.getgroup("miniredis").addoption("--replace-fakeredis", action="store_true", help=meaning)
     parser.addini("replace_fakeredis", meaning, type="bool", default=False)

@@ -201,6 +201,24 @@ def test_the_server_uses_the_reactor_of_trial(run: Run):
     assert "PASSED" in run(TRIAL, "twisted.trial", "test_example")
 
 
+def test_the_installed_plugin_leaves_the_server_to_its_bytecode(run: Run, tmp_path: Path):
+    installed = tmp_path / "example-1.dist-info"
+    installed.mkdir()
+    (installed / "METADATA").write_text("Name: example\nVersion: 1\n")
+    (installed / "entry_points.txt").write_text("[pytest11]\nminiredis = miniredis.testing.plugin\n")
+    (installed / "RECORD").write_text("miniredis/__init__.py,,\n")
+    (tmp_path / "miniredis").symlink_to(ROOT / "miniredis")
+    text = """
+from miniredis.resp import errors
+from miniredis.testing import plugin
+
+def test_loaders():
+    assert type(plugin.__loader__).__name__ == "AssertionRewritingHook"
+    assert type(errors.__loader__).__name__ == "SourceFileLoader"
+"""
+    assert "1 passed" in run(text, "pytest", "-q")
+
+
 def test_the_plugin_imports_the_server_on_first_use(run: Run):
     text = "import sys\ndef test_nothing():\n    assert 'miniredis.dispatch' not in sys.modules\n"
     assert "1 passed" in run(text, *pytest_words())
