@@ -40,6 +40,8 @@ MAKEFLAGS += --no-print-directory
 pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
 
+# Without this, each call of make tries its built-in rules on every source file.
+.SUFFIXES:
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial waiting computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean

@@ -11,6 +11,7 @@ import os
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
+from functools import cache
 from importlib import import_module
 from importlib.util import find_spec
 from pkgutil import walk_packages
@@ -33,6 +34,8 @@ settings.load_profile(os.environ.get("MINIREDIS_HYPOTHESIS", "default"))
 #: The counters that are always printed, in this order; others follow.
 ALWAYS = ("tests", "examples", "seeds", "kills", "inputs", "skips")
 COUNTS = pytest.StashKey[Counter[str]]()
+#: With more objects than this, a test has called `gc.unfreeze` or filled a cache, and few of them are garbage.
+MANY_OBJECTS = 500_000
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -41,6 +44,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[COUNTS] = Counter()
+    # Full collections are rare, since there is one after each module.
+    gc.set_threshold(*gc.get_threshold()[:2], 200)
 
 
 def pytest_sessionstart() -> None:
@@ -62,7 +67,15 @@ def pytest_collection() -> Iterator[object]:
     try:
         return (yield)
     finally:
+        gc.freeze()
         gc.enable()
+
+
+def pytest_collection_finish(session: pytest.Session) -> None:
+    """Once trial is imported, pytest reads Twisted's version from disk for each test, which takes longer than most."""
+    plugin = session.config.pluginmanager.get_plugin("unittest")
+    if hasattr(plugin, "_get_twisted_version"):
+        plugin._get_twisted_version = cache(plugin._get_twisted_version)
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -76,7 +89,8 @@ def _inner_runs_stay_in_our_folder(tmp_path_factory: pytest.TempPathFactory) -> 
 @pytest.fixture(scope="module", autouse=True)
 def _old_objects_are_not_examined() -> None:
     """A full garbage collection would take a second each time with the objects of pytest and of all modules."""
-    gc.collect()
+    if len(gc.get_objects()) < MANY_OBJECTS:
+        gc.collect()
     gc.freeze()
 
 

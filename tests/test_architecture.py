@@ -13,9 +13,12 @@ import subprocess
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 import pytest
+
+from syntax_trees import nodes_of, tree_of
 
 ROOT = Path(__file__).resolve().parent.parent
 PACKAGE = ROOT / "miniredis"
@@ -118,19 +121,25 @@ class Import:
 
 
 class Source:
-    """A module of the package, parsed once."""
+    """A module of the package, parsed at its first use."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
         self.text = path.read_text()
-        self.tree = ast.parse(self.text)
         self.parts = path.relative_to(PACKAGE).parts
         self.package = self.parts[0] if len(self.parts) > 1 else ""
         if self.parts == ("__main__.py",):
             self.package = "app"  # a program like those of app, but `python -m` looks for it at the top
         dotted = ["miniredis", *self.parts[:-1], path.stem]
         self.name = ".".join(dotted[:-1] if path.stem == "__init__" else dotted)
-        self.imports = list(self._imports(self.tree, False, False))
+
+    @property
+    def tree(self) -> ast.Module:
+        return tree_of(self.path)
+
+    @cached_property
+    def imports(self) -> list[Import]:
+        return list(self._imports(self.tree, False, False))
 
     def _imports(self, node: ast.AST, deferred: bool, typing: bool) -> Iterator[Import]:
         for child in ast.iter_child_nodes(node):
@@ -149,8 +158,8 @@ class Source:
                     yield from self._imports(ast.Module([statement], []), deferred, True)
                 for statement in child.orelse:
                     yield from self._imports(ast.Module([statement], []), deferred, typing)
-            else:
-                inside = isinstance(child, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda)
+            elif not isinstance(child, ast.expr):
+                inside = isinstance(child, ast.FunctionDef | ast.AsyncFunctionDef)
                 yield from self._imports(child, deferred or inside, typing)
 
     def at(self, line: int) -> str:
@@ -286,7 +295,7 @@ def test_inner_packages_use_no_clock_random_numbers_files_or_sockets() -> None:
                 wrong.append(f"{source.at(item.line)}: imports {item.module}")
             if top == "random" and item.name and item.name not in RANDOM_NAMES:
                 wrong.append(f"{source.at(item.line)}: imports random.{item.name}")
-        for node in ast.walk(source.tree):
+        for node in nodes_of(source.tree):
             if isinstance(node, ast.Attribute) and node.attr in ("today", "fromtimestamp", "strftime"):
                 wrong.append(f"{source.at(node.lineno)}: {node.attr} uses the clock, time zone or locale")
             if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == "random":
@@ -300,7 +309,7 @@ def test_inner_packages_use_no_clock_random_numbers_files_or_sockets() -> None:
 
 def platform_knowledge(tree: ast.AST) -> Iterator[tuple[int, str]]:
     """The line and text of each place that depends on the operating system."""
-    for node in ast.walk(tree):
+    for node in nodes_of(tree):
         if isinstance(node, ast.Import):
             yield from ((node.lineno, each.name) for each in node.names if each.name in PLATFORM_MODULES)
         elif isinstance(node, ast.ImportFrom):
@@ -401,7 +410,7 @@ def test_names_contain_no_forbidden_words() -> None:
     for source in SOURCES:
         if name_words(source.path.stem) & FORBIDDEN_WORDS:
             wrong.append(source.at(1))
-        for node in ast.walk(source.tree):
+        for node in nodes_of(source.tree):
             if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef) and (
                 name_words(node.name) & FORBIDDEN_WORDS
             ):
@@ -452,9 +461,9 @@ def test_each_exception_name_has_one_type_per_function() -> None:
     """Compiled code gives a variable the type of its first use: a second `except B as problem` would be a TypeError."""
     wrong = []
     for source in inner_sources():
-        for function in [node for node in ast.walk(source.tree) if isinstance(node, ast.FunctionDef)]:
+        for function in [node for node in nodes_of(source.tree) if isinstance(node, ast.FunctionDef)]:
             kinds: dict[str, set[str]] = {}
-            for node in ast.walk(function):
+            for node in nodes_of(function):
                 if isinstance(node, ast.ExceptHandler) and node.name and node.type is not None:
                     kinds.setdefault(node.name, set()).add(ast.dump(node.type))
             wrong += [source.at(function.lineno) for found in kinds.values() if len(found) > 1]

@@ -12,6 +12,8 @@ from pathlib import Path
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from syntax_trees import nodes_of, tree_of
+
 ROOT = Path(__file__).resolve().parent.parent
 
 #: The import names of requirements, where they differ.
@@ -53,7 +55,7 @@ def imported_from_elsewhere() -> set[str]:
     """Top-level names of the libraries that the package imports."""
     found = set()
     for path in (ROOT / "miniredis").rglob("*.py"):
-        for node in ast.walk(ast.parse(path.read_text())):
+        for node in nodes_of(tree_of(path)):
             if isinstance(node, ast.Import):
                 found |= {alias.name.split(".")[0] for alias in node.names}
             elif isinstance(node, ast.ImportFrom) and node.module and not node.level:

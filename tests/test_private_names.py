@@ -22,6 +22,7 @@ from twisted.web.server import Request
 from twisted.web.test.requesthelper import DummyChannel
 
 from miniredis import private_names
+from syntax_trees import tree_of
 
 PACKAGE = Path(private_names.__file__).parent
 LIBRARIES = ("twisted", "OpenSSL", "cryptography", "asyncio", "threading")
@@ -95,8 +96,7 @@ def test_no_other_module_imports_a_private_name():
     found = [
         f"{path.relative_to(PACKAGE)}: {node.module}"
         for path in PACKAGE.rglob("*.py")
-        if re.search(f"from ({'|'.join(LIBRARIES)})", text := path.read_text("utf-8"))
-        for node in ast.parse(text).body
+        for node in tree_of(path).body
         if isinstance(node, ast.ImportFrom) and node.module and node.module.startswith(LIBRARIES)
         if "._" in node.module or any(alias.name.startswith("_") for alias in node.names)
     ]

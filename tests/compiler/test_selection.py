@@ -5,9 +5,9 @@ from __future__ import annotations
 import ast
 import importlib
 from fnmatch import filter as matching
-from functools import cache
 
 from miniredis import native
+from syntax_trees import tree_of
 from tools.compiler import selection
 from tools.compiler.selection import ROOT, compiled_modules, hot_functions, module_name, source_path
 
@@ -15,9 +15,8 @@ MODULES = sorted(module_name(path) for path in (ROOT / "miniredis").rglob("*.py"
 ONLY_ON_WINDOWS = {"miniredis.operating_system.win32", "miniredis.operating_system.winsock"}
 
 
-@cache
 def body_of(module):
-    return ast.parse((ROOT / source_path(module)).read_text()).body
+    return tree_of(ROOT / source_path(module)).body
 
 
 def classes_of(module):

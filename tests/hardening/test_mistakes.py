@@ -6,7 +6,6 @@ import ast
 import gc
 import socket
 import tracemalloc
-from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +20,7 @@ from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.server.hub_loop import Hub
 from miniredis.testing.memory import MemoryServer
 from server.hub_clients import connect_socket
+from syntax_trees import nodes_of, tree_of
 
 PACKAGE = Path(__file__).resolve().parents[2] / "miniredis"
 
@@ -141,15 +141,14 @@ def test_a_failed_deferred_becomes_an_error_reply_and_is_handled() -> None:
     assert client.call(b"PING") == b"+PONG\r\n"
 
 
-@cache
 def trees() -> list[tuple[Path, ast.AST]]:
-    return [(path, ast.parse(path.read_text())) for path in sorted(PACKAGE.rglob("*.py"))]
+    return [(path, tree_of(path)) for path in sorted(PACKAGE.rglob("*.py"))]
 
 
 def test_no_module_evaluates_received_data_as_code() -> None:
     wrong = []
     for path, tree in trees():
-        for node in ast.walk(tree):
+        for node in nodes_of(tree):
             modules = (
                 [alias.name for alias in node.names]
                 if isinstance(node, ast.Import)
@@ -169,7 +168,7 @@ def test_logged_texts_are_never_used_as_formats() -> None:
     wrong = []
     names = {"debug", "info", "warn", "error", "critical", "failure"}
     for path, tree in trees():
-        for node in ast.walk(tree):
+        for node in nodes_of(tree):
             if (
                 isinstance(node, ast.Call)
                 and isinstance(node.func, ast.Attribute)
@@ -185,7 +184,7 @@ def test_logged_texts_are_never_used_as_formats() -> None:
 def test_passwords_are_compared_in_constant_time() -> None:
     wrong = []
     for path, tree in trees():
-        for node in ast.walk(tree):
+        for node in nodes_of(tree):
             if isinstance(node, ast.Compare) and any(isinstance(op, ast.Eq | ast.NotEq) for op in node.ops):
                 sides = [ast.unparse(side) for side in (node.left, *node.comparators)]
                 if any("password" in side and "len(" not in side for side in sides) and not any(

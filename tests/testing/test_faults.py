@@ -283,7 +283,7 @@ def test_failover_waits_until_a_new_replica_has_all_data(start: Start):
 
 
 def test_a_replica_gets_the_data_of_a_new_primary_with_the_same_seed(start: Start):
-    first, second = start(), start()
+    first, second = start(repl_diskless_sync_delay=0), start(repl_diskless_sync_delay=0)
     replica, other = start(replicaof=["127.0.0.1", first.port]), start(replicaof=["127.0.0.1", second.port])
     for primary, its_replica, value in ((first, replica, "1"), (second, other, "2")):
         wait_for(lambda: plain_client(its_replica).info("replication")["master_link_status"] == "up")  # noqa: B023
