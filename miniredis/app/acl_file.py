@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import os
-from contextlib import suppress
-
 from miniredis import operating_system
 from miniredis.config.reader import ConfigError
 from miniredis.config.saved_text import NotText, plain_text
@@ -15,22 +12,6 @@ BOTH = (
     b"setup is very likely to lead to configuration errors and security holes, please define either an ACL file or "
     b"declare users directly in your redis.conf, but not both."
 )
-
-
-def write_users(path: str, text: bytes) -> None:
-    """Replace the file atomically, readable for its owner only: after a crash it has either the old or the new text."""
-    beside = f"{path}.tmp-{os.getpid()}"
-    descriptor = operating_system.open_file(beside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    try:
-        with open(descriptor, "wb") as file:
-            file.write(text)
-            file.flush()
-            operating_system.sync_file(file.fileno())
-        operating_system.replace_file(beside, path)
-    except OSError:
-        with suppress(FileNotFoundError):
-            os.unlink(beside)
-        raise
 
 
 def read_users(path: str) -> bytes:
@@ -50,7 +31,7 @@ def keep_users_in_file(acl: AccessControl, path: str, has_user_lines: bool) -> N
         raise ConfigError("", 0, b"", BOTH)
     acl.file_name = path.encode("utf-8", "surrogateescape")
     acl.read_file = lambda: read_users(path)
-    acl.write_file = lambda text: write_users(path, text)
+    acl.write_file = lambda text: operating_system.write_file(path, text, is_private=True)
     try:
         acl.load_text(acl.read_file())
     except OSError as problem:

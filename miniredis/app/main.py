@@ -117,7 +117,7 @@ def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None 
     from twisted.logger import globalLogBeginner
 
     from miniredis.app.late_imports import end_substitutes
-    from miniredis.app.process import ServerProcess, write_file
+    from miniredis.app.process import ServerProcess
 
     end_substitutes()
     process = (new_process or ServerProcess)(start, reactor)
@@ -131,7 +131,7 @@ def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None 
     if pidfile:
         pidfile = os.path.abspath(pidfile)
         try:
-            write_file(pidfile, b"%d\n" % os.getpid())
+            operating_system.write_file(pidfile, b"%d\n" % os.getpid(), is_lasting=False)
         except OSError as problem:
             process.server.log("warning", f"Failed to write PID file {pidfile}: {problem.strerror}")
     try:

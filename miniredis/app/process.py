@@ -36,7 +36,7 @@ from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.hooks import ShutdownRequest
 from miniredis.embedded.folder import Folder
 from miniredis.modules.loading import LoadedModules
-from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS, LockMode
+from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS, LockMode, write_file
 from miniredis.operating_system.allocator import Allocator, release_code_pages
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.resp.errors import ReplyError, error
@@ -267,7 +267,7 @@ class ServerProcess(OrderedService):
         path = self.config.string("port-file")
         if path:
             try:
-                write_file(path, b"%d\n" % (self.server.tcp_port() or self.server.tls_port()))
+                write_file(path, b"%d\n" % (self.server.tcp_port() or self.server.tls_port()), is_lasting=False)
             except OSError as problem:
                 # Another program waits for this file.
                 self.server.log("warning", f"Failed to write the port file {path}: {problem.strerror}")
@@ -373,23 +373,3 @@ def why_not_writable(folder: str) -> str:
     except OSError as problem:
         return problem.strerror or str(problem)
     return ""
-
-
-def write_file(path: str, data: bytes) -> None:
-    """Replace a file atomically and keep its permissions.
-
-    Raises `OSError`; then the old file is unchanged.
-    """
-    temporary = f"{path}.{os.getpid()}.tmp"
-    try:
-        with open(temporary, "wb") as file:
-            with suppress(OSError):
-                operating_system.copy_permissions(path, file.fileno())
-            file.write(data)
-            file.flush()
-            operating_system.sync_file(file.fileno())
-        operating_system.replace_file(temporary, path)
-    except OSError:
-        with suppress(OSError):
-            os.unlink(temporary)
-        raise

@@ -52,18 +52,5 @@ class NodesFile:
             return b""
 
     def save(self, text: bytes, sync: bool) -> None:
-        """Replace the file.  Raises `OSError`; then the old file is unchanged."""
-        temporary = f"{self.path}.tmp-{os.getpid()}"
-        try:
-            with open(temporary, "wb") as file:
-                file.write(text)
-                file.flush()
-                if sync:
-                    operating_system.sync_file(file.fileno())
-            operating_system.replace_file(temporary, self.path)
-        except OSError:
-            with suppress(OSError):
-                os.unlink(temporary)
-            raise
-        if sync:
-            operating_system.sync_folder(os.path.dirname(os.path.abspath(self.path)))
+        """Replace the file atomically.  Raises `OSError`."""
+        operating_system.write_file(self.path, text, is_lasting=sync)

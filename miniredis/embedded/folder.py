@@ -110,15 +110,7 @@ class Folder:
 
     def write(self, name: str, text: str, is_lasting: bool = False) -> None:
         """Replace a file at once; a lasting one survives a power cut.  Only the holder of the server's lock writes."""
-        temporary = self.file(name + ".tmp")
-        with open(temporary, "w", encoding="ascii") as file:
-            file.write(text)
-            if is_lasting:
-                file.flush()
-                operating_system.sync_file(file.fileno())
-        operating_system.replace_file(temporary, self.file(name))
-        if is_lasting:
-            operating_system.sync_folder(self.private)
+        operating_system.write_file(self.file(name), text.encode("ascii"), is_lasting, suffix=".tmp")
 
     def remove(self, name: str) -> None:
         with suppress(FileNotFoundError):

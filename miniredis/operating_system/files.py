@@ -99,6 +99,31 @@ def copy_permissions(path: str, descriptor: int) -> None:
         os.fchmod(descriptor, stat.S_IMODE(os.stat(path).st_mode))
 
 
+def write_file(path: str, data: bytes, is_lasting: bool = True, is_private: bool = False, suffix: str = "") -> None:
+    """Replace a small file atomically; a lasting one survives a power cut.  It keeps its mode, unless it is private.
+
+    The only writer of a file can fix the `suffix` of the temporary one, so that crashes do not leave many of them.
+    """
+    temporary = path + (suffix or f".tmp-{os.getpid()}")
+    descriptor = open_file(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600 if is_private else 0o666)
+    try:
+        with open(descriptor, "wb") as file:
+            if not is_private:
+                with suppress(OSError):
+                    copy_permissions(path, descriptor)
+            file.write(data)
+            if is_lasting:
+                file.flush()
+                sync_file(file.fileno())
+        replace_file(temporary, path)
+    except OSError:
+        with suppress(OSError):
+            os.unlink(temporary)
+        raise
+    if is_lasting:
+        sync_folder(os.path.dirname(os.path.abspath(path)))
+
+
 def sync_file(descriptor: int) -> None:
     """Wait until a file is on disk; Windows requires that it is open for writing.
 

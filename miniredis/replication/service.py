@@ -334,16 +334,10 @@ class FileStorage(Storage):
     def save_state(self, text: bytes) -> None:
         path = self._state_path()
         if text:
-            with open(path + ".tmp", "wb") as file:
-                file.write(text)
-                file.flush()
-                operating_system.sync_file(file.fileno())
-            operating_system.replace_file(path + ".tmp", path)
+            operating_system.write_file(path, text, suffix=".tmp")
         elif os.path.exists(path):
             os.unlink(path)
-        else:
-            return
-        operating_system.sync_folder(os.path.dirname(os.path.abspath(path)))
+            operating_system.sync_folder(os.path.dirname(os.path.abspath(path)))
 
     def is_memory_short(self) -> bool:
         return 0 <= self.available_bytes() < MIN_BYTES

@@ -23,7 +23,7 @@ from twisted.internet.testing import MemoryReactorClock
 from twisted.logger import ILogObserver, globalLogPublisher
 
 from miniredis.app.ports.activation import Inherited
-from miniredis.app.process import ServerProcess, why_not_writable, write_file
+from miniredis.app.process import ServerProcess, why_not_writable
 from miniredis.app.programs.options import start_or_exit
 from miniredis.app.service import GC_THRESHOLDS
 from miniredis.app.tap import Options, makeService
@@ -31,6 +31,7 @@ from miniredis.config.config import SetFailed
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.hooks import ShutdownRequest
+from miniredis.operating_system import write_file
 from miniredis.resp.errors import ReplyError
 
 Start = Callable[..., ServerProcess]

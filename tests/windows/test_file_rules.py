@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from miniredis import operating_system
-from miniredis.app.process import write_file
+from miniredis.operating_system import write_file
 from miniredis.testing import MiniRedis
 from windows.file_rules import FileRules
 
