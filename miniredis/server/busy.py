@@ -8,31 +8,11 @@ timers and threads.
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import Any
 
 from miniredis import operating_system
 from miniredis.server.protocol import SessionFactory, session_factory, session_protocol
-
-
-class SoonCall:
-    """A call that runs in the reactor's next turn, or in a busy turn if that comes first."""
-
-    def __init__(self, call: Callable[[], object]) -> None:
-        self._call = call
-        self._is_active = True
-
-    def run(self) -> None:
-        if self._is_active:
-            self._is_active = False
-            self._call()
-
-    def cancel(self) -> None:
-        self._is_active = False
-
-    def active(self) -> bool:
-        return self._is_active
 
 
 class BusyTurns:
@@ -45,25 +25,8 @@ class BusyTurns:
         #: Transports that have reported their end: the reactor will notice that again and close them.
         self._ended: set[Any] = set()
         self._is_running = False
-        self._soon: list[SoonCall] = []
-
-    def callLater(self, delay: float, call: Callable[..., object], *args: Any, **kwargs: Any) -> Any:
-        """Like the reactor's callLater, but calls without a delay also run in busy turns, as TLS handshakes need.
-
-        The method has the name of Twisted's interface, so that this object can be the clock of Twisted's TLS.
-        """
-        if delay > 0:
-            return self.reactor.callLater(delay, call, *args, **kwargs)
-        soon = SoonCall(partial(call, *args, **kwargs))
-        if not self._soon:
-            self.reactor.callLater(0, self._run_soon)
-        self._soon.append(soon)
-        return soon
-
-    def _run_soon(self) -> None:
-        soon, self._soon = self._soon, []
-        for call in soon:
-            call.run()
+        #: Further work of each busy turn.
+        self.rounds: list[Callable[[], None]] = []
 
     def run(self) -> None:
         """Serve all other clients once."""
@@ -79,12 +42,10 @@ class BusyTurns:
         reader = self.factory.hub
         if reader is not None:
             reader.hub.run_busy_turn(reader.hub.serve_events)
-        self.factory.turns.run_busy_turn(self._read)
+        for work in self.rounds:
+            work()
+        self.factory.turns.run_busy_turn(lambda: self._serve(self.reactor.getReaders(), EVENT_READ))
         self._serve(self.reactor.getWriters(), EVENT_WRITE)
-
-    def _read(self) -> None:
-        self._serve(self.reactor.getReaders(), EVENT_READ)
-        self._run_soon()
 
     def _may_serve(self, descriptor: Any, interest: int) -> bool:
         """Whether this is one of the factory's ports or transports, and not the input of the running client."""

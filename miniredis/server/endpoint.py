@@ -48,6 +48,12 @@ def close_port(port: Any) -> None:
         port.stopListening()
 
 
+def close_ports(ports: list[Any]) -> None:
+    """Close these ports, and empty the list."""
+    while ports:
+        close_port(ports.pop())
+
+
 class _ForeignSessions(SessionFactory):
     """Builds the protocols for another provider of IDirectSessions, which need not have any."""
 
@@ -78,7 +84,7 @@ class HubEndpoint:
                 sessions.hub = HubReader(sessions.engine, self._reactor)
                 sessions.hub.start()
             factory = protocolFactory if isinstance(sessions, SessionFactory) else _ForeignSessions(sessions)
-            port = SessionPort(sessions.hub, factory, self._port, self._interface, self._backlog)
+            port = SessionPort(sessions.hub, factory, (self._interface, self._port), self._backlog)
         else:
             descriptors = as_reactor(hub_of(self._reactor).descriptors)
             port = Port(self._port, protocolFactory, self._backlog, self._interface, descriptors)

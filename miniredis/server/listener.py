@@ -26,6 +26,8 @@ from miniredis.server.transport_loop import add_client
 ACCEPTS_A_TURN = 128
 #: How long to stop accepting after the process has run out of file descriptors.
 PAUSE_WITHOUT_DESCRIPTORS_S = 0.1
+#: A host and a port, or a socket that listens already.
+Address = tuple[str, int] | socket.socket
 
 
 class ListenFailed(Exception):
@@ -137,20 +139,20 @@ class Listener:
 class SessionPort(Listener):
     """A TCP port of the hub.  It accepts connections only while the hub runs."""
 
-    def __init__(self, reader: HubReader, factory: Any, port: int, interface: str, backlog: int) -> None:
+    def __init__(self, reader: HubReader, factory: Any, address: Address, backlog: int) -> None:
         super().__init__(reader.descriptors, factory)
         self.reader = reader
-        self.requested_port = port
-        self.interface = interface
+        self.address = address
         self.backlog = backlog
 
     def startListening(self) -> None:
         """Bind and listen; raises CannotListenError if the address cannot be used."""
+        if not isinstance(self.address, tuple):
+            return self.adopt(self.address)
         try:
-            listening = bind_tcp(self.interface, self.requested_port, self.backlog)
+            return self.adopt(bind_tcp(*self.address, self.backlog))
         except OSError as problem:
-            raise CannotListenError(self.interface, self.requested_port, problem) from problem
-        self.adopt(listening)
+            raise CannotListenError(*self.address, problem) from problem
 
     def getHost(self) -> IPv4Address | IPv6Address:
         assert self.socket is not None
@@ -167,6 +169,19 @@ class SessionPort(Listener):
 
     def _enter(self, accepted: socket.socket, peer: Any, local: Any) -> None:
         add_client(self.reader.hub, self.factory, accepted, peer, local)
+
+
+def listen_tcp(reactor: Any, factory: Any, address: Address, backlog: int, hub_port: Any = SessionPort) -> Any:
+    """A port at an address or on an inherited socket, in the factory's hub if it has one.  Raises CannotListenError."""
+    reader = session_factory(factory).hub
+    if reader is not None:
+        port = hub_port(reader, factory, address, backlog)
+        port.startListening()
+        return port
+    if isinstance(address, tuple):
+        return reactor.listenTCP(address[1], factory, backlog, address[0])
+    with address:  # the reactor makes a copy, and this one would go on listening after a stop
+        return reactor.adoptStreamPort(address.fileno(), address.family, factory)
 
 
 class UnixSessionPort(Listener):

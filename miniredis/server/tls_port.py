@@ -19,7 +19,7 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.server.hub import HubReader
 from miniredis.server.hub_loop import READABLE, WRITABLE, HubConnection
-from miniredis.server.listener import SessionPort
+from miniredis.server.listener import Address, SessionPort
 from miniredis.server.protocol import address_text
 from miniredis.server.tls_context import reason_of
 from miniredis.server.tls_socket import TlsSocket, acknowledge_handshake
@@ -41,7 +41,7 @@ class Handshakes:
     def __init__(
         self,
         engine: Engine,
-        call_soon: Callable[[Callable[[], None]], object],
+        reactor: Any,
         new_connection: Callable[[socket.socket], Any],
         enter: Callable[[Session, Any], None],
     ) -> None:
@@ -49,11 +49,11 @@ class Handshakes:
         self.new_connection = new_connection
         self.enter = enter
         self.failed = 0
-        self._call_soon = call_soon
+        self._reactor = reactor
         #: Each handshake, oldest first -> the time of the monotonic clock at which it times out.
         self._deadlines: dict[Handshake, int] = {}
         self._ready: deque[Handshake] = deque()
-        self._is_called = False
+        self._turn: Any = None
 
     def __len__(self) -> int:
         return len(self._deadlines)
@@ -65,23 +65,21 @@ class Handshakes:
     def put_off(self, handshake: Handshake) -> None:
         """Continue with this handshake in the reactor's next turn."""
         self._ready.append(handshake)
-        self._call()
+        self._plan_turn()
 
-    def _call(self) -> None:
-        if not self._is_called:
-            self._is_called = True
-            self._call_soon(self._run)
+    def _plan_turn(self) -> None:
+        if self._ready and not (self._turn is not None and self._turn.active()):
+            self._turn = self._reactor.callLater(0, self.run)
 
-    def _run(self) -> None:
-        self._is_called = False
+    def run(self) -> None:
+        """Continue the handshakes that are ready, for a limited time."""
         clock = self.engine.time.monotonic_ns
         end_ns = clock() + HANDSHAKES_NS
         while self._ready:
             self._ready.popleft().step()
             if clock() > end_ns:
                 break
-        if self._ready:
-            self._call()
+        self._plan_turn()
 
     def tick(self) -> None:
         """Close the connections whose handshake has timed out."""
@@ -156,10 +154,7 @@ class Handshake(HubConnection):
 
     def receive(self) -> None:
         self.watch(0)
-        if self.hub.is_busy:
-            self.step()  # the reactor's next turn comes only after the slow command
-        else:
-            self.handshakes.put_off(self)
+        self.handshakes.put_off(self)
 
     def send_kept(self) -> None:
         if not self.is_ended and self.interest == WRITABLE:
@@ -183,10 +178,8 @@ class Handshake(HubConnection):
 class TlsSessionPort(SessionPort):
     """A SessionPort whose connections start with a TLS handshake."""
 
-    def __init__(
-        self, reader: HubReader, factory: Any, port: int, interface: str, backlog: int, handshakes: Handshakes
-    ) -> None:
-        super().__init__(reader, factory, port, interface, backlog)
+    def __init__(self, reader: HubReader, factory: Any, address: Address, backlog: int, handshakes: Handshakes) -> None:
+        super().__init__(reader, factory, address, backlog)
         self.handshakes = handshakes
 
     def _enter(self, accepted: socket.socket, peer: Any, local: Any) -> None:

@@ -11,7 +11,7 @@ from twisted.application.service import Service
 from twisted.internet.error import CannotListenError
 
 from miniredis.dispatch.executor import Engine
-from miniredis.server.endpoint import close_port
+from miniredis.server.endpoint import close_ports
 from miniredis.server.listener import ListenFailed, bind_addresses
 from miniredis.web.figures import ProcessFigures
 from miniredis.web.origin import is_loopback
@@ -88,9 +88,7 @@ class WebService(Service):
     def stopService(self) -> None:
         """Close the ports, and end all logins of the console."""
         self.running = 0
-        for port in self._ports:
-            close_port(port)
-        self._ports = []
+        close_ports(self._ports)
         if self._console is not None:
             self._console.close()
             self._console = None

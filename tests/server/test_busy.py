@@ -357,7 +357,7 @@ def test_tls_clients_are_served_while_a_script_runs(edge: Edge, scripter: socket
                         ("auth-clients", "no"), ("session-caching", "no")):  # fmt: skip
         config.assign("tls-" + name, value.encode())
     contexts = build_contexts(config)
-    wrapped = wrap_server(TlsSessions(edge.factory, lambda session, tls: None), lambda: contexts.client, edge.busy)
+    wrapped = wrap_server(TlsSessions(edge.factory, lambda session, tls: None), lambda: contexts.client, edge.reactor)
     port = edge.add_port(edge.reactor.listenTCP(0, wrapped, interface="127.0.0.1"))
     incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
     tls = trusting(files, "").wrap_bio(incoming, outgoing, server_hostname="localhost")
@@ -385,15 +385,3 @@ def test_tls_clients_are_served_while_a_script_runs(edge: Edge, scripter: socket
         lambda: seen.append(tls.read(100)),
     )
     assert seen == [BUSY]
-    assert edge.busy.callLater(5, lambda: None).active()
-
-
-def test_a_scheduled_call_runs_once(edge: Edge) -> None:
-    done: list[int] = []
-    call = edge.busy.callLater(0, done.append, 1)
-    cancelled = edge.busy.callLater(0, done.append, 2)
-    assert call.active() and cancelled.active()
-    cancelled.cancel()
-    edge.turn()
-    assert done == [1]
-    assert not call.active()

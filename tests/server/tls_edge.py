@@ -43,10 +43,10 @@ class Edge:
         if with_hub:
             self.sessions.hub = HubReader(self.engine, self.reactor)
             self.sessions.hub.start()
-        self.tls = ServerTls(self.engine, self.reactor, self.sessions, self.busy)
+        self.tls = ServerTls(self.engine, self.reactor, self.busy)
         self.clients: list[Any] = []
-        self.tls.start()
-        self.tls.listen(self.sessions, 0, "127.0.0.1", 2000)
+        self.tls.configure()
+        self.tls.ports.append(self.tls.listen(self.sessions, ("127.0.0.1", 0), 2000))
         self.port: int = self.tls.ports[0].getHost().port
 
     def turn(self, count: int = 1) -> None:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred
 from twisted.internet.error import CannotListenError
-from twisted.python.failure import Failure
 
 from miniredis.app.ports.activation import Inherited
 from miniredis.app.ports.further_ports import EndpointFailed, FurtherPorts
@@ -18,9 +18,11 @@ from miniredis.config.values import Refused
 from miniredis.operating_system import Feature, has
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.server.busy import BusyTurns
-from miniredis.server.endpoint import HubEndpoint, close_port, ordinary_endpoint
-from miniredis.server.listener import ListenFailed, SessionPort, UnixSessionPort, bind_addresses
+from miniredis.server.endpoint import close_ports
+from miniredis.server.listener import Address, ListenFailed, UnixSessionPort, bind_addresses, listen_tcp
 from miniredis.server.protocol import SessionFactory
+
+PORT_REFUSED = b"Unable to listen on this port. Check server logs."
 
 
 class PortsService(Service):
@@ -37,7 +39,7 @@ class PortsService(Service):
         self.inherited = Inherited()
         busy = BusyTurns(sessions, reactor)
         engine.process.while_busy = busy.run
-        self.tls = ServerTls(engine, reactor, sessions, busy)
+        self.tls = ServerTls(engine, reactor, busy)
         self.further = FurtherPorts(reactor, engine.process.give_up)
         self.tcp: list[Any] = []
         self.unix: list[Any] = []
@@ -45,9 +47,9 @@ class PortsService(Service):
         #: Ports that no directive describes.
         self._added: list[Any] = []
         self._sessions = sessions
-        config.on_change("port", self._port_changed)
-        config.on_change("tls-port", self._tls_port_changed)
-        config.on_change("bind", self._bind_changed)
+        config.on_change("port", partial(self._reopen, PORT_REFUSED, "tcp"))
+        config.on_change("tls-port", partial(self._reopen, PORT_REFUSED, "tls"))
+        config.on_change("bind", partial(self._reopen, b"Failed to bind to specified addresses.", "tcp", "tls"))
 
     def privilegedStartService(self) -> None:
         """Listen as configured, or on inherited sockets.  Logs the reason and raises `ListenFailed` if that fails."""
@@ -56,11 +58,10 @@ class PortsService(Service):
         self.is_open = True
         inherited = self.inherited
         if inherited.has_clients():
-            self._adopt(inherited)
+            self.tcp += [self._listen("tcp", listening) for listening in inherited.tcp]
+            self.unix += [UnixSessionPort(self.reactor, self.factory, listening) for listening in inherited.unix]
         else:
-            port = self.config.int("port")
-            if port != 0:
-                self._listen_tcp(port)
+            self._listen_everywhere("tcp")
             if self.config.text("unixsocket") and not self._can_do_without_unix():
                 self._listen_unix()
         self._begin_tls(inherited)
@@ -96,26 +97,8 @@ class PortsService(Service):
 
     def close(self) -> None:
         """Close the TCP ports and the Unix socket."""
-        for port in (*self.tcp, *self.unix, *self._added):
-            close_port(port)
-        self.tcp = []
-        self.unix = []
-        self._added = []
-
-    def _adopt(self, inherited: Inherited) -> None:
-        """Listen on the sockets that systemd passed to this process, instead of opening new ones."""
-        sessions = self._sessions
-        for listening in inherited.tcp:
-            if sessions.hub is not None:
-                port: Any = SessionPort(sessions.hub, self.factory, 0, "", 0)
-                port.adopt(listening)
-            else:
-                port = self.reactor.adoptStreamPort(listening.fileno(), listening.family, self.factory)
-                listening.close()  # the reactor has a copy, and this one would go on listening after a stop
-            self.tcp.append(port)
-        for listening in inherited.unix:
-            port = UnixSessionPort(self.reactor, self.factory, listening)
-            self.unix.append(port)
+        for ports in (self.tcp, self.unix, self._added):
+            close_ports(ports)
 
     def _listen_unix(self) -> None:
         try:
@@ -128,47 +111,28 @@ class PortsService(Service):
     def _begin_tls(self, inherited: Inherited) -> None:
         self.tls.has_inherited = bool(inherited.tls)
         try:
-            self.tls.start()
+            self.tls.configure()
         except TlsFailed as problem:
             self.log("warning", f"Failed to configure TLS: {problem}")
             raise ListenFailed("Failed to configure TLS. Check logs for more info.") from problem
-        port = self.config.int("tls-port")
-        for listening in inherited.tls:
-            self.tls.listen(self.factory, 0, "", 0, listening)
-        if port != 0 and not inherited.tls:
-            self._listen_tls(port)
+        self.tls.ports += [self._listen("tls", listening) for listening in inherited.tls]
+        if not inherited.tls:
+            self._listen_everywhere("tls")
 
-    def _listen_tcp(self, port: int) -> None:
-        def listen(host: str) -> None:
-            backlog = self.config.int("tcp-backlog")
-            kind = HubEndpoint if self._sessions.hub is not None else ordinary_endpoint
-            listening = kind(self.reactor, port, host, backlog).listen(self.factory)
-            listening.addCallback(self.tcp.append)
-            failures: list[Failure] = []
-            listening.addErrback(failures.append)
-            for failure in failures:
-                failure.raiseException()
+    def _listen(self, kind: str, address: Address) -> Any:
+        listen = self.tls.listen if kind == "tls" else partial(listen_tcp, self.reactor)
+        return listen(self.factory, address, self.config.int("tcp-backlog"))
 
-        self._listen_everywhere("tcp", port, listen, self._close_tcp)
-
-    def _listen_tls(self, port: int) -> None:
-        def listen(host: str) -> None:
-            self.tls.listen(self.factory, port, host, self.config.int("tcp-backlog"))
-
-        self._listen_everywhere("tls", port, listen, self.tls.close_ports)
-
-    def _listen_everywhere(
-        self, kind: str, port: int, listen: Callable[[str], None], close: Callable[[], None]
-    ) -> None:
-        """Listen on each address of `bind`; `listen` raises CannotListenError, `close` closes all ports of this kind.
-
-        Logs the reason and raises `ListenFailed` if an address cannot be used.
-        """
-        bound = 0
+    def _listen_everywhere(self, kind: str) -> None:
+        """Open the ports of "tcp" or "tls" anew, on each address of `bind`.  Raises `ListenFailed`."""
+        ports = self.tls.ports if kind == "tls" else self.tcp
+        close_ports(ports)
+        port = self.config.int("tls-port" if kind == "tls" else "port")
+        if port == 0:
+            return
         for host, is_optional in bind_addresses(self.config.words("bind")):
             try:
-                listen(host)
-                bound += 1
+                ports.append(self._listen(kind, (host, port)))
             except CannotListenError as problem:
                 if is_optional:
                     continue
@@ -176,52 +140,19 @@ class PortsService(Service):
                 if host.startswith("#"):
                     reason = "a comment must stand on a line of its own"
                 self.log("warning", f"Could not create server TCP listening socket {host}:{port}: {reason}")
-                self.log("warning", f"Failed listening on port {port} ({kind}), aborting.")
-                close()
-                raise ListenFailed(f"Failed listening on port {port} ({kind})") from problem
+                close_ports(ports)
+                break
         # Without any address, the server needs open connections or a Unix socket to be of use.
-        if bound == 0 and (self.config.words("bind") or not (self.running or self.config.text("unixsocket"))):
+        if not ports and (self.config.words("bind") or not (self.running or self.config.text("unixsocket"))):
             self.log("warning", f"Failed listening on port {port} ({kind}), aborting.")
             raise ListenFailed(f"Failed listening on port {port} ({kind})")
 
-    def _port_changed(self) -> None:
-        self._reopen_tcp(b"Unable to listen on this port. Check server logs.")
-
-    def _tls_port_changed(self) -> None:
-        self._reopen_tls(b"Unable to listen on this port. Check server logs.")
-
-    def _bind_changed(self) -> None:
-        self._reopen_tcp(b"Failed to bind to specified addresses.")
-        self._reopen_tls(b"Failed to bind to specified addresses.")
-
-    def _reopen_tcp(self, refusal: bytes) -> None:
-        """Listen on other addresses after CONFIG SET.
-
-        If that fails, CONFIG SET restores the old addresses and calls this again.
-        """
-        if not self.running:
-            return
-        self._close_tcp()
-        port = self.config.int("port")
-        if port != 0:
+    def _reopen(self, refusal: bytes, *kinds: str) -> None:
+        """Follow CONFIG SET.  If this fails, that command restores the old addresses and calls it again."""
+        for kind in kinds if self.running else ():
+            if kind == "tls" and self.config.int("tls-port") != 0:
+                self.tls.changed()
             try:
-                self._listen_tcp(port)
+                self._listen_everywhere(kind)
             except ListenFailed as problem:
                 raise Refused(refusal) from problem
-
-    def _reopen_tls(self, refusal: bytes) -> None:
-        if not self.running:
-            return
-        self.tls.close_ports()
-        port = self.config.int("tls-port")
-        if port != 0:
-            self.tls.changed()
-            try:
-                self._listen_tls(port)
-            except ListenFailed as problem:
-                raise Refused(refusal) from problem
-
-    def _close_tcp(self) -> None:
-        for port in self.tcp:
-            close_port(port)
-        self.tcp = []

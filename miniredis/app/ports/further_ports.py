@@ -12,7 +12,7 @@ from typing import Any
 
 from twisted.python.failure import Failure
 
-from miniredis.server.endpoint import close_port
+from miniredis.server.endpoint import close_ports
 
 
 class EndpointFailed(Exception):
@@ -66,6 +66,4 @@ class FurtherPorts:
 
     def stop(self) -> None:
         self._is_stopped = True
-        for port in self.ports:
-            close_port(port)
-        self.ports = []
+        close_ports(self.ports)

@@ -5,16 +5,15 @@ pyOpenSSL is large, so it is imported only if TLS is configured.
 
 from __future__ import annotations
 
-import socket
-from collections.abc import Callable
+from functools import partial
 from typing import Any, Final
 
 from miniredis.config.values import Refused
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.server.busy import BusyTurns
-from miniredis.server.endpoint import close_port
-from miniredis.server.protocol import SessionFactory
+from miniredis.server.endpoint import close_ports
+from miniredis.server.listener import Address, listen_tcp
 
 #: A change of these directives requires new TLS contexts.
 NAMES: Final = (
@@ -31,13 +30,12 @@ class TlsFailed(Exception):
 
 
 class ServerTls:
-    """Manages TLS of one server; `sessions` and `busy` are those of the plain ports."""
+    """Manages TLS of one server; `busy` is shared with the plain ports."""
 
-    def __init__(self, engine: Engine, reactor: Any, sessions: SessionFactory, busy: BusyTurns) -> None:
+    def __init__(self, engine: Engine, reactor: Any, busy: BusyTurns) -> None:
         self.engine = engine
         self.config = engine.config
         self.reactor = reactor
-        self.sessions = sessions
         self.busy = busy
         self.contexts: Any = None
         self.ports: list[Any] = []
@@ -51,10 +49,6 @@ class ServerTls:
         for name in NAMES:
             self.config.on_change(name, self.changed)
 
-    def start(self) -> None:
-        """Load the configured certificates; raises `TlsFailed`."""
-        self._configure()
-
     def is_wanted(self) -> bool:
         config = self.config
         return (
@@ -66,7 +60,7 @@ class ServerTls:
 
     # -- certificates
 
-    def _configure(self) -> None:
+    def configure(self) -> None:
         """Replace all contexts; if that raises `TlsFailed`, the old ones stay in use."""
         if not self.is_wanted():
             return
@@ -95,7 +89,7 @@ class ServerTls:
     def changed(self) -> None:
         """Handle CONFIG SET of a TLS directive; raises `Refused`."""
         try:
-            self._configure()
+            self.configure()
         except TlsFailed as problem:
             self.engine.log("warning", f"Failed to configure TLS: {problem}")
             text = str(problem).encode("utf-8", "surrogateescape")
@@ -106,7 +100,7 @@ class ServerTls:
         if not self.is_wanted():
             return
         try:
-            self._configure()
+            self.configure()
         except TlsFailed as problem:
             self.engine.log("warning", f"Keeping the current TLS certificates: {problem}")
         else:
@@ -128,33 +122,19 @@ class ServerTls:
 
     # -- clients
 
-    def listen(self, factory: Any, port: int, host: str, backlog: int, inherited: socket.socket | None = None) -> None:
+    def listen(self, factory: Any, address: Address, backlog: int) -> Any:
         """Open a port, or use a socket from systemd.  Raises Twisted's CannotListenError."""
-        sessions = self.sessions
-        listening: Any
-        if sessions.hub is not None:
-            from miniredis.server.tls_port import Handshakes, TlsSessionPort
-
-            if self.handshakes is None:
-                self.handshakes = Handshakes(self.engine, self._call_soon, self._new_connection, self._entered)
-            listening = TlsSessionPort(sessions.hub, factory, port, host, backlog, self.handshakes)
-            if inherited is None:
-                listening.startListening()
-            else:
-                listening.adopt(inherited)
-        else:
+        if self.busy.factory.hub is None:
             from miniredis.server.tls_wrapping import TlsSessions, wrap_server
 
-            inner = TlsSessions(factory, self._entered)
-            factory = wrap_server(inner, lambda: self.contexts.client, self.busy)
-            if inherited is None:
-                listening = self.reactor.listenTCP(port, factory, backlog, host)
-            else:
-                listening = self.reactor.adoptStreamPort(inherited.fileno(), inherited.family, factory)
-        self.ports.append(listening)
+            wrapped = wrap_server(TlsSessions(factory, self._entered), lambda: self.contexts.client, self.reactor)
+            return listen_tcp(self.reactor, wrapped, address, backlog)
+        from miniredis.server.tls_port import Handshakes, TlsSessionPort
 
-    def _call_soon(self, call: Callable[[], None]) -> None:
-        self.busy.callLater(0, call)
+        if self.handshakes is None:
+            self.handshakes = Handshakes(self.engine, self.reactor, self._new_connection, self._entered)
+            self.busy.rounds.append(self.handshakes.run)  # the reactor's next turn comes only after the slow command
+        return listen_tcp(self.reactor, factory, address, backlog, partial(TlsSessionPort, handshakes=self.handshakes))
 
     def _new_connection(self, sock: Any) -> Any:
         from OpenSSL import SSL
@@ -179,13 +159,8 @@ class ServerTls:
         if names:
             self.engine.acl.denied[b"tls_cert"] += 1
 
-    def close_ports(self) -> None:
-        for port in self.ports:
-            close_port(port)
-        self.ports = []
-
     def stop(self) -> None:
-        self.close_ports()
+        close_ports(self.ports)
         if self.handshakes is not None:
             self.handshakes.close()
 
