@@ -19,7 +19,7 @@ class _Waiter(ClientConnection):
         super().__init__()
         self.engine = engine
         self._session = engine.own_session(self)
-        self._done: Callable[[bool], None] = _ignore
+        self._done: Callable[[bool], None] = lambda is_confirmed: None
 
     def wait(self, done: Callable[[bool], None]) -> None:
         self._done = done
@@ -30,12 +30,8 @@ class _Waiter(ClientConnection):
             self.release()
 
     def release(self) -> None:
-        done, self._done = self._done, _ignore
+        done, self._done = self._done, lambda is_confirmed: None
         done(self._session.take_output() == PLACEHOLDER)
-
-
-def _ignore(is_confirmed: bool) -> None:
-    """Nobody waits."""
 
 
 def when_confirmed(engine: Engine, done: Callable[[bool], None]) -> None:

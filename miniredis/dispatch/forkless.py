@@ -324,4 +324,4 @@ def forkless_snapshots(engine: Engine) -> ForklessSnapshots:
 
 
 def _nothing() -> None:
-    """The default callback."""
+    """Nobody waits for output.  A compiled lambda would refer to its owner."""

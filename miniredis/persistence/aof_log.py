@@ -417,11 +417,11 @@ class AofLog(LogBuffer):
 
 
 def _nothing() -> None:
-    """The default callback."""
+    """Until persistence sets its callback."""
 
 
 def _ignore(text: str) -> None:
-    """The default callback."""
+    """Until persistence sets its callback."""
 
 
 def _never() -> bool:

@@ -149,7 +149,7 @@ class IndexFiles:
         writing, self._writing = self._writing, None
         if writing is not None:
             writing.file.cancel()
-            self._writers.in_thread(writing.file.discard, _ignore)
+            self._writers.in_thread(writing.file.discard, lambda problem: None)
 
     def _is_due(self, kind: IndexFile) -> bool:
         state, unsaved, now_ns = self._state(kind), kind.unsaved(), self._engine.time.monotonic_ns()
@@ -218,7 +218,3 @@ class IndexFiles:
             self._engine.log("warning", f"Indexes cannot be saved in {path}: {problem.strerror}")
         else:
             self._engine.log.defect(f"indexes could not be saved in {path}", problem)
-
-
-def _ignore(problem: OSError | None) -> None:
-    """`discard` raises nothing."""

@@ -59,7 +59,7 @@ class Persistence(Rewriting):
         self.snapshots.log_state = self._log_state
         self._start_files: StartFiles = StartFiles(engine, disk, self.files, self.snapshots)
         self.loading: Loading | None = None
-        self.on_fatal: Callable[[str], None] = _ignore
+        self.on_fatal: Callable[[str], None] = lambda text: None
         #: For `AofLog.answers_unwritten`.
         self.answers_unwritten: bool = True
         #: The message for the user if the latest `stop` could not write its snapshot; otherwise empty.
@@ -624,7 +624,3 @@ class Persistence(Rewriting):
     def writer(self) -> Writer | None:
         """The running writer of a snapshot, a rewrite or a backup."""
         return self._child or self.snapshots.child or self.backup.child
-
-
-def _ignore(text: str) -> None:
-    """The default callback."""

@@ -52,7 +52,7 @@ class Snapshots:
         self.is_other_child_active: Callable[[], bool] = _never
         self.functions: StoredFunctions = StoredFunctions(engine.scripting)
         #: Called after a snapshot succeeded or failed.
-        self.on_outcome: Callable[[], None] = _nothing
+        self.on_outcome: Callable[[], None] = lambda: None
         self.last_save_s: int = engine.keyspace.now_ms // 1000
         self.last_ok: bool = True
         self.failures: int = 0  # since the last success
@@ -381,10 +381,6 @@ class Snapshots:
         if isinstance(child, Child):  # the other kind deletes its file itself
             with suppress(OSError):
                 self.disk.unlink(self.temporary_path(child.label))
-
-
-def _nothing() -> None:
-    """The default callback."""
 
 
 def _never() -> bool:

@@ -102,21 +102,21 @@ class PrimaryConnection(ConnectionUser):
         self.last_problem: str = ""
         #: Whether PSYNC contains FAILOVER: our replica is to take over, and we become its replica.
         self.asks_failover: bool = False
-        self.failover_refused: Callable[[], None] = _nothing
+        self.failover_refused: Callable[[], None] = lambda: None
         #: Whether the stream comes from miniredis 0.1; see formats/first_release.py.
         self.follows_first_release: bool = False
         #: Whether clients may have changed the data of this replica.
         self.may_differ: Callable[[], bool] = lambda: False
         #: Callbacks for the other parts of replication.
-        self.on_link_changed: Callable[[], None] = _nothing
-        self.on_new_history: Callable[[], None] = _nothing  # our replicas must synchronise again
-        self.on_renamed: Callable[[], None] = _nothing
+        self.on_link_changed: Callable[[], None] = lambda: None
+        self.on_new_history: Callable[[], None] = lambda: None  # our replicas must synchronise again
+        self.on_renamed: Callable[[], None] = lambda: None
         self.on_replaced: Callable[[dict[bytes, bytes], list[bytes]], None] = _take_nothing
         self.durable_offset: Callable[[], int] = _unknown
         #: Loads the function libraries of the new data, all or none; raises FormatError if one is invalid.
         self.take_libraries: Callable[[list[bytes]], None] = lambda functions: None
         self.guard: LinkGuard | None = None
-        self.on_applied: Callable[[], None] = _nothing
+        self.on_applied: Callable[[], None] = lambda: None
         self.retry_delay: RetryDelay = RetryDelay()
         self._link: OutgoingConnection | None = None
         self._header: bytearray = bytearray()
@@ -306,10 +306,6 @@ class PrimaryConnection(ConnectionUser):
                 raise
 
         self._job.start(run, delay_s, is_urgent=True)
-
-
-def _nothing() -> None:
-    """The default of callbacks: do nothing."""
 
 
 def _take_nothing(aux: dict[bytes, bytes], functions: list[bytes]) -> None:

@@ -44,7 +44,7 @@ class Primary(SyncHost):
         self.introduced: dict[int, Replica] = {}
         self.no_port: ClientConnection = ClientConnection()
         self.full_syncs: FullSyncs = FullSyncs(engine, history, snapshots, self)
-        self.on_acknowledged: Callable[[], None] = _nothing
+        self.on_acknowledged: Callable[[], None] = lambda: None
         #: Aux fields with the replication ID and offset of our data.
         self.origin: Callable[[], list[tuple[bytes, bytes]]] = list
         #: Whether a failover has paused writes; then pings must not be added to the stream either.
@@ -342,7 +342,3 @@ class Primary(SyncHost):
                 self.cut(replica)
         backlog.trim()
         return again
-
-
-def _nothing() -> None:
-    """The default of `on_acknowledged`: do nothing."""

@@ -271,7 +271,7 @@ class Bus:
         self.uses_tls = False
         self.participant: Participant | None = None
         #: Called before received data is processed, to update the server's clock.
-        self.begin_turn: Callable[[], None] = _nothing
+        self.begin_turn: Callable[[], None] = lambda: None
         self.send_limit_bytes = 0
         self.source_address = ""
         self.wrap: Wrap = without_tls
@@ -358,10 +358,6 @@ class Bus:
         if self.participant is not None and not self._is_stopped:
             self.begin_turn()
             self.participant.receive(link, message)
-
-
-def _nothing() -> None:
-    """Used when the clock needs no update."""
 
 
 def _as_it_is(factory: Any) -> Any:

@@ -163,7 +163,7 @@ class Backup:
         ttl_s = self.engine.config.int("backup-sealed-ttl")
         if self.state == SEALED and 0 < ttl_s <= self.persistence.now_s() - self.sealed_s and self._step is None:
             self.engine.log("notice", "The sealed backup is deleted after backup-sealed-ttl")
-            self.clean_up(_nothing)
+            self.clean_up(lambda problem: None)
 
     def seal(self, follow: Callable[[OSError | None], None]) -> None:
         """Finish the increment and write the manifest; `follow` is called when everything is on disk."""
@@ -268,7 +268,7 @@ class Backup:
                     self.disk.close(log.descriptor)
                 log.descriptor = -1
         self.settle()
-        self._delete_files(follow or _nothing, child)
+        self._delete_files(follow or (lambda problem: None), child)
 
     def _delete_files(self, follow: Callable[[OSError | None], None], killed: Writer | None = None) -> None:
         """Delete the files of the backup; the directory stays."""
@@ -287,7 +287,3 @@ class Backup:
                     disk.unlink(path)
 
         self._do(work, follow)
-
-
-def _nothing(problem: OSError | None) -> None:
-    """The default callback."""

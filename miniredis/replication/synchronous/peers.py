@@ -136,7 +136,7 @@ class Peer(ClientProtocol[Request], ConnectionUser):
         self._send([b"REPLICAOF", b"NO", b"ONE"], lambda reply: self._finish(self.testimony if _is_ok(reply) else None))
 
     def close(self) -> None:
-        self.on_change = _nothing
+        self.on_change = lambda: None
         if self._is_lent and not self.has_ended:
             self._is_lent = False
             self._follow_us(lambda reply: self.close())
@@ -233,7 +233,3 @@ class Peer(ClientProtocol[Request], ConnectionUser):
 
 def _is_ok(reply: object) -> bool:
     return isinstance(reply, Status) and reply.text.startswith(b"OK")
-
-
-def _nothing() -> None:
-    """A closed peer reports nothing."""
