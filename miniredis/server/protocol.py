@@ -89,7 +89,7 @@ class SessionProtocol(Protocol):
         if isinstance(below, HubTransport):
             connection.fd = below.fd
             below.client = connection
-            below.may_bypass = below is transport and type(self).dataReceived is SessionProtocol.dataReceived
+            below.may_bypass = below is transport and getattr(self.dataReceived, "__func__", None) is _PASS_ON
         elif hasattr(below, "socket") and not connection.is_unix:
             with suppress(OSError):  # the peer has already disconnected
                 operating_system.tune_client_socket(below.socket, factory.keepalive_s())
@@ -179,6 +179,10 @@ class SessionProtocol(Protocol):
             if below.doWrite() is not None or connection.unsent_bytes() >= unsent:
                 break
         connection.finish()
+
+
+#: The hub saves the call of this method, unless a subclass or a wrapper wants to see the input.
+_PASS_ON: Final = SessionProtocol.dataReceived
 
 
 def _admit_all(host: str) -> bytes:

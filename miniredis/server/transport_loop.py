@@ -52,7 +52,7 @@ class HubTransport(HubConnection):
         self.is_tls = not isinstance(sock, socket)
         self.protocol: Any = None
         self.client: SessionConnection | None = None
-        #: Whether large arguments may go straight to the decoder: no subclass or wrapper wants to see them.
+        #: Whether input may go straight to `client`: `dataReceived` would only pass it on.
         self.may_bypass = False
         self.disconnecting = False
         self._peer = peer
@@ -157,7 +157,11 @@ class HubTransport(HubConnection):
             return
         if not data:
             self._end_input(is_broken=False)
-        elif not self.disconnecting:
+        elif self.disconnecting:
+            return
+        elif self.may_bypass and client is not None:
+            client.receive(data)
+        else:
             self.protocol.dataReceived(data)
 
     def _receive_big(self, client: SessionConnection) -> None:
