@@ -90,7 +90,7 @@ class SessionProtocol(Protocol):
             connection.fd = below.fd
             below.client = connection
             below.may_bypass = below is transport and getattr(self.dataReceived, "__func__", None) is _PASS_ON
-        elif hasattr(below, "socket") and not connection.is_unix:
+        elif not connection.is_unix and getattr(below, "socket", None):
             with suppress(OSError):  # the peer has already disconnected
                 operating_system.tune_client_socket(below.socket, factory.keepalive_s())
         transport.registerProducer(self, streaming=True)
@@ -129,7 +129,7 @@ class SessionProtocol(Protocol):
             self.connection.lose_output()
         below = self._lowest_transport()
         with suppress(OSError):
-            for _ in range(LAST_READS if hasattr(below, "socket") else 0):
+            for _ in range(LAST_READS if getattr(below, "socket", None) else 0):
                 if self.connection is None or not (data := below.socket.recv(LAST_READ_BYTES)):
                     break
                 below.protocol.dataReceived(data)

@@ -70,8 +70,9 @@ class SessionConnection(TurnTaker):
             self.turns.put_off(self)
 
     def gather_packets(self) -> None:
-        if not (self.is_unix or self.is_output_lost) and hasattr(self.protocol.transport, "setTcpNoDelay"):
-            self.protocol.transport.setTcpNoDelay(False)
+        set_no_delay = getattr(self.protocol.transport, "setTcpNoDelay", None)
+        if set_no_delay is not None and not (self.is_unix or self.is_output_lost):
+            set_no_delay(False)
 
     def unsent_bytes(self) -> int:
         if self._direct is not None:
