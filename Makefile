@@ -34,7 +34,7 @@ CHOICE = $(strip $(if $(NIGHTLY),-m nightly) $(ARGS))
 tier = $(PY) -P -m pytest --no-skips -q -p no:cacheprovider --tier $(1) $(CHOICE) $(if $(CHOICE),|| test $$? = 5)
 NIGHTLY_TOO := -m 'nightly or not nightly'
 PARALLEL := -n $(WORKERS) --dist worksteal
-TRACED := $(if $(COVERAGE),--cov --cov-config=setup.cfg --cov-report=)
+TRACED := $(if $(COVERAGE),--cov --cov-config=setup.cfg --cov-report= --medium-is-quick)
 MAKEFLAGS += --no-print-directory
 # $(call pip,PYTHON,WORDS): quiet; where it fails, the end of its log.
 pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
@@ -258,8 +258,8 @@ news: $(TEST_VENV)/installed
 	@$(call pip,$(PY),install towncrier)
 	@$(TEST_VENV)/bin/towncrier build --yes --version "$$($(PY) -c 'import miniredis; print(miniredis.__version__)')"
 
-# The quick tests, of the package as it was installed.
-TRIED := -P -m pytest -q $(PARALLEL) -p no:cacheprovider --tier quick
+# The quick and medium tests, of the package as it was installed.
+TRIED := -P -m pytest -q $(PARALLEL) -p no:cacheprovider --tier quick --medium-is-quick
 
 ## newest: types and tests with the newest version of everything, in an environment of its own
 newest: export PIP_CONSTRAINT :=

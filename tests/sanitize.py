@@ -78,7 +78,7 @@ def tests_of_c() -> list[str]:
         for path in sorted(TESTS.rglob("test_*.py"))
         if re.search("import .*build_native|lua_bridge:", path.read_text())
     ]
-    return [*map(str, files), "--tier", "extended", "-k", f"not ({' or '.join(ABOUT_THE_ALLOCATOR)})"]
+    return [*map(str, files), "--tier=extended", "--medium-is-quick", "-k", f"not ({' or '.join(ABOUT_THE_ALLOCATOR)})"]
 
 
 def run_tests(package: Path, words: list[str], *, finds_leaks: bool = False) -> int:
@@ -117,7 +117,7 @@ def calls() -> dict[str, int]:
 
 def run_whole(words: list[str]) -> int:
     folders = [str(TESTS / name) for name in (*tiers.COMPILED, "fuzz") if name not in tiers.ONLY_COMPILED]
-    choice = ["-p", "sanitize", "--tier", "quick", "--compiled", "--timeout=1200", *folders]
+    choice = ["-p", "sanitize", "--tier", "quick", "--medium-is-quick", "--compiled", "--timeout=1200", *folders]
     return run_tests(build_whole(), [*choice, *words], finds_leaks=True)
 
 

@@ -40,6 +40,16 @@ def test_alone(): ...
 @pytest.mark.nightly
 def test_nightly(): ...
 """
+MEDIUM_SAMPLE = """
+import pytest
+
+@pytest.mark.medium
+def test_whole(): ...
+@pytest.mark.medium_after_first
+@pytest.mark.parametrize("inner", ["x", "y"])
+@pytest.mark.parametrize("outer", ["a", "b"])
+def test_cases(outer, inner): ...
+"""
 NAMES = set(re.findall(r"def test_(\w+)", SAMPLE)) - {"nightly"}
 
 
@@ -105,3 +115,18 @@ def test_tests_are_sorted_by_folder_fixture_and_marker(tmp_path: Path) -> None:
     assert sorted(re.findall(r"^tests/(\S+)\.py::test_(\w+)", shown, re.MULTILINE)) == [
         (name, "nightly") for name in sorted(files)
     ]
+
+
+@pytest.mark.slow
+def test_medium_tests_are_extended_unless_an_option_makes_them_quick(tmp_path: Path) -> None:
+    (tmp_path / "conftest.py").write_text(Path(tiers.__file__).read_text())
+    (tmp_path / "test_a.py").write_text(MEDIUM_SAMPLE)
+    command = [sys.executable, "-m", "pytest", "--disable-plugin-autoload", "--co", "-q", "--tier"]
+
+    def chosen(*words: str) -> set[str]:
+        return set(re.findall(r"::test_(\S+)", subprocess.check_output([*command, *words], cwd=tmp_path, text=True)))
+
+    medium = {"whole", "cases[a-y]", "cases[b-x]", "cases[b-y]"}
+    assert chosen("quick") == {"cases[a-x]"}
+    assert chosen("extended") == medium
+    assert chosen("quick", "--medium-is-quick") == {"cases[a-x]", *medium}

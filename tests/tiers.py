@@ -1,8 +1,8 @@
 """Sorts the tests into tiers: `pytest --tier NAME` runs one, and .ci/run runs all.
 
-A test needs no entry here.  It is quick unless it is in tests/system, is marked `slow`, or needs more than the packages
-of the extra `quick`: that is known from its folder, from the functions that it and its fixtures call, or from the
-marker `external`.
+A test needs no entry here.  It is quick unless it is in tests/system, is marked `slow` or `medium`, or needs more than
+the packages of the extra `quick`: that is known from its folder, from the functions that it and its fixtures call, or
+from the marker `external`.
 
 Tests that are marked `nightly` run only if `-m` names that marker, as `make nightly` does.
 """
@@ -30,6 +30,8 @@ MARKERS = {
     "alone": "has a deadline or measures a stall, so only work of low priority runs beside it",
     "external": "needs a C compiler, a program of Redis or Valkey, or a download",
     "interpreted": "does what only plain Python can, such as replacing a method or counting lines",
+    "medium": "takes a quarter of a second or more: like `slow`, except with --medium-is-quick",
+    "medium_after_first": "the first case of its parameters is quick, and the others are `medium`",
     "nightly": "a large size, fresh seeds or a rarer client: runs in `make nightly`, or with `-m nightly`",
     "slow": "takes seconds, or repeats a quick test with many more seeds",
 }
@@ -90,6 +92,12 @@ def is_external(item: pytest.Function) -> bool:
     return any(calls_external(function) for function in (test, *fixtures))
 
 
+def is_medium(item: pytest.Function) -> bool:
+    if item.get_closest_marker("medium_after_first"):
+        return any(item.callspec.indices.values())
+    return item.get_closest_marker("medium") is not None
+
+
 def tiers_of(item: pytest.Function) -> list[str]:
     """One tier, and "compiled" for a test that runs in both forms."""
     place = place_of(item)
@@ -98,6 +106,7 @@ def tiers_of(item: pytest.Function) -> list[str]:
     if place.startswith("system/"):
         return ["alone" if item.get_closest_marker("alone") else "processes"]
     is_slow = item.get_closest_marker("slow") or item.get_closest_marker("nightly")
+    is_slow = is_slow or (is_medium(item) and not item.config.getoption("--medium-is-quick"))
     first = "extended" if is_slow or is_external(item) else "quick"
     if item.get_closest_marker("interpreted") or not place.startswith(COMPILED):
         return [first]
@@ -114,6 +123,7 @@ def is_compiled() -> bool:
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=TIERS, help="run only the tests of this tier")
     parser.addoption("--without-tier", choices=TIERS, help="leave out the tests that this tier runs too")
+    parser.addoption("--medium-is-quick", action="store_true", help="sort the medium tests into the quick tier")
     parser.addoption("--compiled", action="store_true", help="refuse to test anything but the compiled build")
 
 

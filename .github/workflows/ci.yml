@@ -59,7 +59,7 @@ jobs:
           python-version: ${{ matrix.python }}
       - run: python tests/requirements.py quick > requirements.txt
       - run: python -m pip install . -r requirements.txt
-      - run: python -P -m pytest --tier quick -n 2
+      - run: python -P -m pytest --tier quick --medium-is-quick -n 2
 
   windows:
     # The tests that `make windows` runs under Wine.  The runner has the GCC of MinGW-w64 that the build needs.

@@ -224,6 +224,7 @@ assert "no_such_module" not in sys.modules
 }
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("name", USES)
 def test_delayed_modules_work_when_they_are_used(tmp_path: Path, name: str) -> None:
     done = subprocess.run(

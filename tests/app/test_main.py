@@ -57,6 +57,7 @@ def test_the_server_runs_in_the_foreground_until_sigterm(running: list[ServerPro
     assert any("Received SIGTERM scheduling shutdown" in line for line in lines)
 
 
+@pytest.mark.medium
 def test_python_runs_the_package_as_a_server(running: list[ServerProcess]) -> None:
     server = ServerProcess([sys.executable, "-m", "miniredis", *WORDS, "--maxmemory", "1mb"], env=ENVIRONMENT)
     running.append(server)
@@ -65,6 +66,7 @@ def test_python_runs_the_package_as_a_server(running: list[ServerProcess]) -> No
     assert server.stop() == 0
 
 
+@pytest.mark.medium
 def test_the_server_imports_the_small_modules_before_it_is_ready(running: list[ServerProcess]) -> None:
     server = ServerProcess([*SCRIPT, *WORDS], env=ENVIRONMENT)
     running.append(server)
@@ -80,6 +82,7 @@ def test_the_help_of_the_package_names_the_short_command() -> None:
     assert shown.startswith("Usage: miniredis [/path/to/redis.conf] [--directive word ...]")
 
 
+@pytest.mark.medium
 def test_sigusr1_reopens_a_rotated_log(running: list[ServerProcess]) -> None:
     server = ServerProcess([*SCRIPT, *WORDS, "--logfile", "log", "--pidfile", "no/such/folder"], env=ENVIRONMENT)
     running.append(server)
@@ -130,6 +133,7 @@ def ended(*words: str, folder: Path, script: list[str] = SCRIPT) -> subprocess.C
     return subprocess.run(command, env=ENVIRONMENT, timeout=30, capture_output=True, text=True, cwd=folder)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     ("path", "reason"), [("no/such/s", "No such file or directory"), ("s" * 200, "AF_UNIX path too long")]
 )
@@ -140,6 +144,7 @@ def test_a_unix_socket_that_cannot_be_opened_is_reported_in_one_line(tmp_path: P
     assert "Traceback" not in done.stdout + done.stderr
 
 
+@pytest.mark.medium
 def test_a_failed_start_keeps_the_pid_file_of_a_running_server(running: list[ServerProcess], tmp_path: Path) -> None:
     server = ServerProcess([*SCRIPT, *WORDS, "--pidfile", str(tmp_path / "pid")], env=ENVIRONMENT)
     running.append(server)
@@ -159,6 +164,7 @@ def test_an_interrupt_during_the_start_is_reported_in_one_line() -> None:
     assert (done.returncode, done.stdout, done.stderr) == (130, "", "Interrupted while starting.\n")
 
 
+@pytest.mark.medium
 def test_a_listen_endpoint_with_twisted_tls_is_served(running: list[ServerProcess], tmp_path: Path) -> None:
     make_all(CertificateOptions(tmp_path, ["localhost"], "client", 1))
     port = free_port()
@@ -173,6 +179,7 @@ def test_a_listen_endpoint_with_twisted_tls_is_served(running: list[ServerProces
         assert client.recv(100) == b"+PONG\r\n"
 
 
+@pytest.mark.medium
 def test_the_soft_limit_of_open_files_is_raised_for_maxclients(running: list[ServerProcess]) -> None:
     limited = "import resource; resource.setrlimit(resource.RLIMIT_NOFILE, (64, resource.getrlimit(7)[1])); "
     script = [sys.executable, "-c", limited + "from miniredis.app.main import server; server()"]
@@ -187,6 +194,7 @@ def test_the_soft_limit_of_open_files_is_raised_for_maxclients(running: list[Ser
         client.close()
 
 
+@pytest.mark.medium
 def test_closed_standard_descriptors_are_opened_as_dev_null(running: list[ServerProcess]) -> None:
     closing = "import os; os.closerange(0, 3); "
     script = [sys.executable, "-c", closing + "from miniredis.app.main import server; server()"]
@@ -205,6 +213,7 @@ def test_a_deleted_working_folder_is_reported_in_one_line(tmp_path: Path) -> Non
     assert done.stderr.splitlines()[-1].startswith("The current folder cannot be used: No such file")
 
 
+@pytest.mark.medium
 def test_signals_blocked_at_startup_are_unblocked(running: list[ServerProcess]) -> None:
     blocking = "import signal; signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals()); "
     script = [sys.executable, "-c", blocking + "from miniredis.app.main import server; server()"]

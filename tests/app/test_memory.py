@@ -225,6 +225,7 @@ assert 750 <= allocator.holes < 1500
 """
 
 
+@pytest.mark.medium
 def test_holes_between_values_leave_the_process_and_the_heap_does_not_keep_growing() -> None:
     figures = list(map(int, subprocess.check_output([sys.executable, "-c", SCATTERED_VALUES]).split()))
     mapped, (empty, full, released, *_) = figures[::2], figures[1::2]

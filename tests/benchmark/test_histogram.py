@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -32,6 +33,7 @@ def test_percentiles_agree_with_the_sorted_times(measured: list[int], percent: f
     assert histogram.least_us == min(measured)
 
 
+@pytest.mark.medium
 @given(first=st.lists(times), second=st.lists(times))
 def test_adding_histograms_equals_recording_all_times_in_one(first: list[int], second: list[int]) -> None:
     parts = [Histogram(), Histogram()]

@@ -50,6 +50,7 @@ def outcomes(count: int, *pieces: bytes) -> list[object]:
     return found
 
 
+@pytest.mark.medium
 @given(sent=st.lists(replies, max_size=8), resp=st.sampled_from([2, 3]), step=st.integers(1, 40))
 def test_replies_are_counted_however_they_are_split(sent: list[object], resp: int, step: int) -> None:
     out: list[bytes] = []

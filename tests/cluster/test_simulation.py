@@ -18,6 +18,7 @@ TIMEOUT_MS = 15_000  # the default
 SIZES = [10, 20] if examples(1) == 1 else [10, 20, 100, 1000]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("first", first_is_quick(range(0, SEEDS, AT_ONCE)))
 def test_all_nodes_agree_after_random_faults(first: int, count: Callable[[str, int], None]) -> None:
     for seed in range(first, first + AT_ONCE):
@@ -59,6 +60,7 @@ def test_nodes_with_binary_frames_agree_after_a_failure(nodes: int) -> None:
     assert cluster.network.bytes / cluster.network.coded < header + 104 * most_gossip
 
 
+@pytest.mark.medium
 def test_an_isolated_primary_stops_soon_after_the_node_timeout() -> None:
     for seed in range(10):
         cluster = SimulatedCluster(f"isolation {seed}", 6, 2, 2000)

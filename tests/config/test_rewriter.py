@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -156,6 +157,7 @@ def change(config: Config, pairs: list[tuple[Directive, bytes]]) -> None:
             continue
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(150))
 @given(PAIRS, PAIRS)
 def test_a_rewritten_file_gives_the_same_values(

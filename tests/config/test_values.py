@@ -305,6 +305,7 @@ def test_parse_memory_accepts_every_number_of_bytes(number: int) -> None:
     assert parse_memory(b"%d" % number) == number
 
 
+@pytest.mark.medium
 @given(st.text("g$lshzxetdmnKEA", max_size=16))
 def test_event_classes_are_parsed_as_rendered_except_for_n(text: str) -> None:
     bits = parse_events(text.encode())

@@ -98,6 +98,7 @@ def test_a_hash_with_many_replaced_values_stays_correct() -> None:
     assert as_dict(value) == {b"%d" % number: b"x" * 200 for number in range(100)}
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("seed", range(6))
 def test_random_actions_on_a_hash_agree_with_a_dict(seed: int) -> None:
     random = Random(seed)
@@ -148,6 +149,7 @@ def test_random_actions_on_a_hash_agree_with_a_dict(seed: int) -> None:
     value._check()
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(100))
 @given(st.lists(st.tuples(st.sampled_from(["set", "delete"]), st.binary(max_size=2), st.binary(max_size=300))))
 def test_any_sequence_of_actions_on_a_hash_agrees_with_a_dict(steps: list[tuple[str, bytes, bytes]]) -> None:
@@ -174,6 +176,7 @@ def test_a_scan_returns_every_field(count: int) -> None:
     assert sorted(found) == sorted(value.fields())
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("count", [1, 30, 500])
 def test_random_fields_are_uniform_and_without_repetition(count: int) -> None:
     value = hash_of(count)

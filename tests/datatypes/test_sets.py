@@ -142,6 +142,7 @@ def test_the_encoding_follows_the_configured_limits() -> None:
     assert value.encoding() == b"listpack"
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("seed", range(6))
 def test_random_actions_on_a_set_agree_with_a_python_set(seed: int) -> None:
     random = Random(seed)
@@ -174,6 +175,7 @@ def test_random_actions_on_a_set_agree_with_a_python_set(seed: int) -> None:
     value._check()
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(100))
 @given(
     st.lists(
@@ -285,6 +287,7 @@ def test_difference_of_large_and_small_sets() -> None:
     assert difference([small, small]) == []
 
 
+@pytest.mark.medium
 @given(st.lists(st.tuples(st.sampled_from("aredph"), st.integers(0, 12), st.integers(0, 60))))
 @settings(max_examples=examples(200))
 def test_a_set_with_expiring_members_agrees_with_a_dict(steps: list[tuple[str, int, int]]) -> None:

@@ -207,6 +207,7 @@ def test_a_scan_with_changes_between_calls_returns_unchanged_keys_once(
     assert sorted(key for key in found if key in untouched) == sorted(untouched)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("size", [1, 10, 42, 43, 400])
 def test_random_key_is_uniform(size: int) -> None:
     table = filled(size)

@@ -119,6 +119,7 @@ POLICIES = [
 ]
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("policy", POLICIES)
 def test_eviction_keeps_memory_below_maxmemory_under_every_policy(policy: str) -> None:
     server = MemoryServer()

@@ -106,6 +106,7 @@ def walk(pair: Pair, seed: int, calls: int) -> list[str]:
     return problems
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", [1, 2])
 def test_every_write_command_logs_what_it_did_with_extreme_values(pair: Pair, seed: int) -> None:
     assert walk(pair, seed, CALLS_A_COMMAND) == []

@@ -96,6 +96,7 @@ def test_a_migrating_slot_redirects_missing_keys_with_ask() -> None:
     assert first.call("SPUBLISH", OURS, "m") == b":0\r\n"
 
 
+@pytest.mark.medium
 def test_readonly_allows_reads_from_a_replica() -> None:
     joined = formed(3, 1)
     replica = nodes_of(joined)[3]

@@ -65,6 +65,7 @@ def test_the_rate_limiter_allows_five_calls(server: MiniRedis) -> None:
     assert server.command("TTL", "rate:{ann}") > 0
 
 
+@pytest.mark.medium
 def test_the_job_queue_processes_all_jobs(server: MiniRedis) -> None:
     shown = run(str(EXAMPLES / "client" / "job_queue.py"), server.url).splitlines()
     assert sorted(line.split(": ")[1] for line in shown[:-1]) == [f"['page', '{number}']" for number in range(4)]

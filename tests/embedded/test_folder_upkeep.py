@@ -78,6 +78,7 @@ def test_torn_settings_or_a_flipped_bit_never_give_other_values(tmp_path: Path) 
                 assert remembered(folder) == wanted
 
 
+@pytest.mark.medium
 def test_deleted_data_leaves_the_disk_at_the_last_close(tmp_path: Path) -> None:
     with miniredis.open(tmp_path) as db:
         db.client().mset({"kept": "value", "large": os.urandom(2_000_000)})

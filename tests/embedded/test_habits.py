@@ -137,6 +137,7 @@ client = miniredis.open(sys.argv[1]).client()
 """
 
 
+@pytest.mark.medium
 def test_an_exit_without_close_waits_for_the_last_save(temporary: Path, tmp_path: Path) -> None:
     output_of(WITHOUT_CLOSE, tmp_path / "app", temporary)
     assert not is_served(tmp_path / "app")

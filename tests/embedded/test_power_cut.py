@@ -81,6 +81,7 @@ class Cut:
         return count
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("seed", range(4))
 def test_any_lost_blocks_leave_the_writes_before_them(tmp_path: Path, seed: int) -> None:
     cut = Cut(tmp_path, seed, rewrites=seed == 0)

@@ -94,6 +94,7 @@ def tracing() -> Iterator[None]:
     gc.unfreeze()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("name", STRUCTURES)
 @pytest.mark.usefixtures("tracing")
 def test_a_structure_counts_with_about_its_size_until_it_is_deleted(name: str) -> None:

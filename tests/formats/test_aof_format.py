@@ -53,6 +53,7 @@ LOG = batch(*FIRST) + batch(*SECOND)
 NEW_LOG = batch(*FIRST, checksum=aof.checksum_record) + batch(*SECOND, checksum=aof.checksum_record)
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(80))
 @given(COMMANDS, st.integers(0, 9))
 def test_commands_decode_to_the_encoded_ones(commands: list[list[bytes]], size: int) -> None:

@@ -92,6 +92,7 @@ EXPECTED = [
 ]
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(("size", "budget"), [(0, 4096), (1, 4096), (13, 10), (100_000, 1)])
 def test_an_rdb_file_is_read_as_written(size: int, budget: int) -> None:
     data = write()
@@ -110,6 +111,7 @@ def test_data_after_the_end_of_the_file_is_left() -> None:
     assert read(write() + b"*1\r\n$4\r\nPING\r\n")[1].rest() == b"*1\r\n$4\r\nPING\r\n"
 
 
+@pytest.mark.medium
 def test_damage_is_detected_by_the_checksum() -> None:
     data = write()
     for place in range(0, len(data), 101):
@@ -122,6 +124,7 @@ def test_damage_is_detected_by_the_checksum() -> None:
     assert read(damaged, verify=False)[0][-1] == ("END", len(data))
 
 
+@pytest.mark.medium
 def test_an_incomplete_file_is_refused() -> None:
     data = write()
     for place in [*range(60), *range(60, len(data), 977), *range(len(data) - 40, len(data))]:

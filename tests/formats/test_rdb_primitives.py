@@ -135,6 +135,7 @@ def test_a_length_beyond_the_total_size_is_refused() -> None:
         source.read_string()
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(60))
 @given(st.lists(TEXTS, min_size=1, max_size=5), st.integers(1, 9))
 def test_data_fed_in_parts_gives_the_same_strings_and_checksum(texts: list[bytes], size: int) -> None:

@@ -372,6 +372,7 @@ def test_field_expiries_of_valkey_are_loaded(registry: ValueRegistry) -> None:
     assert contents(load(registry, 22, body, VALKEY)) == ({b"f": b"v", b"g": b"12"}, {b"f": 5000})
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("count", [3, 128, 129, 600, 1200])
 @pytest.mark.parametrize("first_expiring", [0, 2, 550])
 @pytest.mark.parametrize("size", [1, 65, 9000])
@@ -567,6 +568,7 @@ ORDERS = {
 }
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("order", ORDERS)
 @pytest.mark.parametrize("most_packed", [0, 128, 5000])
 def test_a_large_sorted_set_is_loaded_in_any_order(order, most_packed, limits, registry):
@@ -590,6 +592,7 @@ def test_a_member_of_a_large_sorted_set_cannot_occur_twice(order, score, registr
         load(registry, 5, scored([*ORDERS[order], (score, b"m0003")]))
 
 
+@pytest.mark.medium
 def test_randomly_damaged_values_are_loaded_or_refused(limits: EncodingLimits, registry: ValueRegistry) -> None:
     chance = random.Random(6)
     refused = 0

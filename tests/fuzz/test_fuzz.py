@@ -24,11 +24,13 @@ BASE_BYTES = 200_000
 BYTES_A_BYTE = 200
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("name", TARGETS)
 def test_a_target_accepts_all_inputs_of_the_short_run(name: str, count: Callable[[str, int], None]) -> None:
     count("inputs", run_count(TARGETS[name], examples(FEWER.get(name, 300))))
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("name", TARGETS)
 @settings(max_examples=examples(25))
 @given(data=st.data())
@@ -41,6 +43,7 @@ def test_a_target_accepts_all_inputs_of_hypothesis(name: str, data: st.DataObjec
     check(target, seed[:at] + between + seed[end:])
 
 
+@pytest.mark.medium
 def test_memory_of_a_restored_payload_is_proportional_to_its_size() -> None:
     tracemalloc.start()
     try:

@@ -164,6 +164,7 @@ def test_a_forged_hyperloglog_is_an_error_or_counts(registers: bytes, encoding: 
     assert server.engine.stats.counters.unexpected_errors == 0
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     "pattern", [b"a*" * 30 + b"b", b"*" * 5000, b"[" * 3000, b"\\" * 3000, b"?*" * 1000, b"[^" * 1000]
 )
@@ -194,6 +195,7 @@ def test_the_work_of_pattern_matching_is_proportional_to_the_length(pattern: byt
     assert_lines_at_most(8, asking(400), asking(200))
 
 
+@pytest.mark.medium
 def test_empty_requests_get_no_reply_and_use_no_memory(client: MemoryClient) -> None:
     client.send(b"\r\n" * 100_000 + b"*0\r\n" * 100_000 + b"*-1\r\n" * 100_000)
     assert client.received() == b""

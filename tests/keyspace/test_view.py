@@ -144,6 +144,7 @@ def _low_limits_for_copying(request: pytest.FixtureRequest, monkeypatch: pytest.
             monkeypatch.setattr(value_class, "MAX_COPIED_BYTES", 10_000)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("as_commands", [False, True])
 @pytest.mark.parametrize("kind", LIVE)
 def test_the_writer_of_a_live_value_waits_for_its_steps(kind: str, as_commands: bool) -> None:
@@ -168,6 +169,7 @@ def test_a_large_path_hash_is_saved_in_the_format_of_valkey() -> None:
     Stepped(server, version=NEWEST_VALKEY_RDB_VERSION).check()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("kind", LARGE)
 def test_a_large_value_is_saved_as_it_was_while_commands_change_it(kind: str) -> None:
     """Three snapshots at once, each begun after changes; the second client's scripts cannot wait for them."""
@@ -190,6 +192,7 @@ def test_a_large_value_is_saved_as_it_was_while_commands_change_it(kind: str) ->
     assert_no_trace(server)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("kind", ["hash", "sorted set", "list", "stream", "array", "hash with expiry"])
 def test_writers_of_a_large_collection_neither_wait_nor_copy_it(kind: str) -> None:
     making, changes = LARGE[kind]
@@ -232,6 +235,7 @@ def test_fields_with_an_expiry_are_saved_in_the_format_of_valkey() -> None:
     assert stepped.expected.startswith(b"VALKEY")
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("is_deleted", [False, True])
 @pytest.mark.parametrize(
     "making",
@@ -284,6 +288,7 @@ def test_buckets_with_more_bytes_than_a_step_are_written_in_several() -> None:
     Stepped(server).check()
 
 
+@pytest.mark.medium
 def test_a_table_that_shrinks_and_grows_is_read_once() -> None:
     server = new_server()
     client = server.connect()

@@ -80,6 +80,7 @@ def test_every_command_of_every_module_has_an_example() -> None:
     assert [command.full_name for command in shipped_commands() if command.full_name not in named] == []
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("route", [directly, in_a_script, in_a_transaction])
 @pytest.mark.parametrize(
     "rules",
@@ -99,6 +100,7 @@ def test_no_command_reaches_keys_outside_the_patterns(rules: str, route: Route) 
     assert areas.state() == before
 
 
+@pytest.mark.medium
 def test_every_command_works_within_the_patterns() -> None:
     areas = Areas("~pub:* +@all")
     before = areas.state()
@@ -111,6 +113,7 @@ def test_every_command_works_within_the_patterns() -> None:
             before = areas.state()
 
 
+@pytest.mark.medium
 def test_a_user_who_may_only_read_changes_no_key() -> None:
     areas = Areas("~pub:* %R~sec:* +@all")
     secrets, before = areas.secrets(), areas.state()

@@ -34,6 +34,7 @@ SETTING_UP: tuple[tuple[bytes, ...], ...] = (
 )
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("module", [bloom.module, json.module, ratelimit.module, timeseries.module])
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_random_arguments_cause_no_exception(module: Module, seed: int):

@@ -137,6 +137,7 @@ def test_bf_insert_obeys_its_options():
     assert call(client, "BF.INSERT b NOCREATE ITEMS").startswith(b"-ERR wrong number of arguments")
 
 
+@pytest.mark.medium
 def test_a_filter_does_not_grow_beyond_max_filter_bytes():
     _, client = serving(BLOOM)
     assert call(client, "CONFIG SET bf.max-filter-bytes 1024") == b"+OK\r\n"

@@ -191,6 +191,7 @@ def assert_restorable(client: MemoryClient, key: bytes, why: object) -> None:
         assert client.call(b"RESTORE", key, b"0", payload, b"REPLACE") == b"+OK\r\n", (key, why)
 
 
+@pytest.mark.medium
 def test_no_command_fails_on_extreme_arguments_or_leaves_its_memory_uncounted() -> None:
     walk_commands(seed=1, rounds=6)
 
@@ -211,6 +212,7 @@ def saved_items(client: MemoryClient, key: bytes) -> list[tuple[int, Item]]:
     return writer.items
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("start", ["ts.", "bf.", "cf.", "cms.", "topk.", "tdigest."])
 def test_a_restored_value_with_an_extreme_number_is_refused_or_works(start: str) -> None:
     server, client = filled()

@@ -384,6 +384,7 @@ def test_json_set_fpha_rounds_floats_and_shows_them_in_their_shortest_form(clien
     assert refused == b"-value out of range for F16 at line 2 column 8\r\n"
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     ("path", "refusal"),
     [

@@ -60,6 +60,7 @@ def as_tree(client: MemoryClient, node: object) -> None:
     client.session.context.db.lookup_write(b"k").unpack()
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("is_provisional", [False, True])
 @pytest.mark.parametrize("creates", [b"no", b"yes"])
 def test_each_command_does_the_same_with_a_packed_document(creates: bytes, is_provisional: bool) -> None:
@@ -185,6 +186,7 @@ ORDERS = {"id": 1, "items": [{"sku": f"s{number}", "count": number} for number i
 ALLOWED_SCANS = ALLOWED_CONVERSIONS * CONVERSION_WORK // SCAN_WORK
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     "command",
     [
@@ -206,6 +208,7 @@ def test_a_document_with_many_values_stays_packed_after_a_use(command: str) -> N
     assert stored(client).packed and stored(client).memory() < len(json.dumps(ORDERS))
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     "command",
     [

@@ -77,6 +77,7 @@ def test_cl_throttle_refuses_invalid_arguments(words: str, reply: bytes):
     assert call(client, f"CL.THROTTLE {words}") == reply
 
 
+@pytest.mark.medium
 @settings(max_examples=40, deadline=None)
 @given(st.integers(0, 5), st.integers(1, 5), st.lists(st.integers(0, 3000), max_size=40))
 def test_no_more_than_burst_and_rate_is_ever_allowed(burst: int, count: int, pauses_ms: list[int]):

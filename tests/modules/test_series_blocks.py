@@ -54,6 +54,7 @@ def test_a_retention_seldom_decodes(monkeypatch: pytest.MonkeyPatch):
     assert series.blocks.count <= 2001 and 0 < len(calls) < 100
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("size", [8, 24, 48, 200])
 def test_blocks_behave_like_a_sorted_list(size: int):
     random = Random(size)

@@ -398,6 +398,7 @@ def test_series_are_saved_and_damaged_ones_are_refused():
                 Series.load(ItemReader(damaged), Series.ENCODING)
 
 
+@pytest.mark.medium
 @settings(max_examples=100, deadline=None)
 @given(
     st.dictionaries(st.integers(0, 1 << 62) | st.integers(0, 99), st.floats() | st.integers(-3, 3), min_size=1),
@@ -510,6 +511,7 @@ def test_ts_info_shows_the_default_duplicate_policy(client: MemoryClient):
     assert b"duplicatePolicy\r\n+block\r\n" in call(client, "TS.INFO t")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("aggregate", ["avg", "first", "twa"])
 def test_the_size_of_chunks_changes_no_reply(aggregate: str):
     replies = []

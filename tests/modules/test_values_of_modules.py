@@ -121,6 +121,7 @@ MEASURED = {
 }
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("kind", MEASURED)
 def test_a_value_of_a_built_in_module_counts_with_what_it_allocates(kind: str):
     server, client = serving()

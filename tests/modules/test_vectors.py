@@ -179,6 +179,7 @@ def test_copy_is_replicated_as_the_elements_of_the_set() -> None:
         call(client, "SELECT 0")
 
 
+@pytest.mark.medium
 def test_other_clients_are_served_during_a_long_vsim(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(search, "FILTERED_PER_SLICE", 40)
     monkeypatch.setattr(search, "FILTERED_PER_SLICE_IN_C", 40)
@@ -307,6 +308,7 @@ def test_loading_continues_after_incomplete_data() -> None:
     assert loader.value.digest(0) == made_up_set(20).digest(0)
 
 
+@pytest.mark.medium
 def test_a_damaged_vector_set_is_refused_or_usable() -> None:
     data = saved(made_up_set(12))
     chance = random.Random(1)
@@ -373,6 +375,7 @@ def test_filters_in_c_and_python_give_the_same_results(
             native.Matcher((b"a",), steps)
 
 
+@pytest.mark.medium
 def test_very_long_filters_are_evaluated() -> None:
     assert Filter(b"1" + b" + 1" * 20_000 + b" == 20001").matches(b"")
     assert Filter(b"(" * 5000 + b".a" + b")" * 5000).matches(b'{"a":1}')

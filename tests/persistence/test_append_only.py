@@ -234,6 +234,7 @@ def test_appendfsync_always_stops_the_server_when_the_previous_file_cannot_be_sy
     assert client.received() == b""
 
 
+@pytest.mark.medium
 def test_a_rewrite_started_before_a_failed_sync_does_not_allow_writes_again(start: Start) -> None:
     disk = FaultyDisk()
     server = start(disk, appendonly="yes")
@@ -254,6 +255,7 @@ def test_a_rewrite_started_before_a_failed_sync_does_not_allow_writes_again(star
     assert start(appendonly="yes").digest() == server.digest()
 
 
+@pytest.mark.medium
 def test_a_rewrite_is_retried_at_once_while_a_failed_sync_refuses_writes(start: Start) -> None:
     disk = FaultyDisk()
     server = start(disk, appendonly="yes")
@@ -300,6 +302,7 @@ def test_a_failed_sync_prevents_the_stop_until_the_log_is_rewritten(start: Start
     assert start(appendonly="yes").digest() == server.digest()
 
 
+@pytest.mark.medium
 def test_the_name_of_a_base_is_never_reused(start: Start, folder: Path) -> None:
     """The manifest may be on the disk although syncing its directory failed."""
     disk = FaultyDisk()
@@ -480,6 +483,7 @@ def test_a_base_of_commands_contains_functions(start: Start, folder: Path) -> No
     assert (folder / "appendonly.aof.2.base.aof").read_bytes() == expected
 
 
+@pytest.mark.medium
 def test_the_files_of_a_rewrite_are_synced_in_the_thread(start: Start, folder: Path) -> None:
     disk = FaultyDisk()
     server = start(disk, appendonly="yes")
@@ -503,6 +507,7 @@ def test_the_files_of_a_rewrite_are_synced_in_the_thread(start: Start, folder: P
     assert start(appendonly="yes").digest() == server.digest()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("when", [0, 1])
 def test_stopping_and_turning_the_log_off_wait_for_the_files_of_a_rewrite(
     start: Start, folder: Path, when: int
@@ -529,6 +534,7 @@ def test_stopping_and_turning_the_log_off_wait_for_the_files_of_a_rewrite(
     assert all(name in known or name.endswith("manifest") for name in os.listdir(folder))
 
 
+@pytest.mark.medium
 def test_a_base_started_without_a_log_is_not_used_for_a_new_log(start: Start) -> None:
     server = start()
     client = server.client()
@@ -793,6 +799,7 @@ def test_an_expired_key_is_logged_as_one_deletion(start: Start, folder: Path) ->
     assert increment(folder).read_bytes().count(b"DEL") == 1
 
 
+@pytest.mark.medium
 def test_a_changed_dir_applies_when_the_log_is_turned_on_again(start: Start, tmp_path: Path) -> None:
     server = start(appendonly="yes", enable_protected_configs="yes")
     client = server.client()

@@ -37,6 +37,7 @@ def restored(folder: Path, tmp_path: Path) -> DiskServer:
     return DiskServer(home, appendonly="yes").load()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 @pytest.mark.parametrize("policy", ["always", "everysec"])
 def test_a_backup_contains_everything_written_before_its_seal(
@@ -102,6 +103,7 @@ def test_an_invalid_preload_file_stops_the_start(start: Start, tmp_path: Path, v
         start(preload_file=value.format(folder=tmp_path))
 
 
+@pytest.mark.medium
 def test_a_backup_waits_for_another_child_process(start: Start) -> None:
     server = start()
     client = server.client()

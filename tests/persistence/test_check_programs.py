@@ -98,6 +98,7 @@ def test_check_aof_truncates_a_log_to_a_timestamp(start: Start, tmp_path: Path) 
     assert b"SET\r\n$1\r\nb" in path.with_name(path.name + ".unread-1").read_bytes()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 @pytest.mark.parametrize("stamps", ["yes", "no"])
 @pytest.mark.parametrize("named", ["appendonly.aof.manifest", "appendonly.aof.2.incr.aof"])
@@ -116,6 +117,7 @@ def test_check_aof_refuses_a_time_that_the_log_does_not_reach(
     assert start(appendonly="yes").digest() == server.digest()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("option", ["--fix", "--fix --force", "--renew-checksums"])
 @pytest.mark.parametrize("is_last", [True, False])
 def test_the_keys_return_when_flushall_is_deleted_from_the_log(

@@ -170,6 +170,7 @@ def test_a_base_of_commands_restores_all_data(start: Start, tmp_path: Path, chec
     assert start(appendonly="yes", aof_use_rdb_preamble="no").digest() == server.digest()
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("base", ["yes", "no"], ids=["rdb", "commands"])
 def test_large_files_are_synced_while_they_are_written(
     start: Start, monkeypatch: pytest.MonkeyPatch, base: str

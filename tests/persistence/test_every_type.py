@@ -162,6 +162,7 @@ OF_OTHER_SERVERS = {
 }
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("form", [*FORMS, *[pytest.param(name, marks=pytest.mark.slow) for name in OF_OTHER_SERVERS]])
 def test_a_snapshot_has_every_type(source: DiskServer, tmp_path: Path, form: str, policy: str) -> None:

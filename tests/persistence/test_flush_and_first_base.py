@@ -22,6 +22,7 @@ def hold_children(server: DiskServer) -> None:
     server.engine.time.sleep = time.sleep
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("commands", [["FLUSHALL"], ["FLUSHALL ASYNC"], ["MULTI", "FLUSHALL", "EXEC"]])
 def test_flushed_keys_do_not_come_back_from_the_snapshot(start: Start, commands: list[str]) -> None:
     server = start(save="3600 1")
@@ -78,6 +79,7 @@ def test_the_server_does_not_stop_before_its_first_log_is_written(start: Start) 
     assert server.persistence.stop(False)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("before", ["PING", "BGSAVE"])
 def test_a_server_that_cannot_refuse_to_stop_finishes_its_first_log(start: Start, before: str) -> None:
     server = start()
@@ -89,6 +91,7 @@ def test_a_server_that_cannot_refuse_to_stop_finishes_its_first_log(start: Start
     assert start(appendonly="yes").digest() == server.digest()
 
 
+@pytest.mark.medium
 def test_writes_before_a_delayed_first_base_are_not_applied_twice(start: Start) -> None:
     server = start()
     client = server.client()

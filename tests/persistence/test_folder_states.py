@@ -225,6 +225,7 @@ def versions(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
     return Versions(tmp_path_factory.mktemp("versions"), *request.param)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("appendonly", "is_embedded"),
     [
@@ -243,6 +244,7 @@ def test_an_untouched_folder_needs_no_warning_and_no_copy(versions: Versions, tm
     assert not list(tmp_path.rglob("*.unread-*"))
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     "ending", ["stop", pytest.param("kill", marks=pytest.mark.slow), pytest.param("rewrite", marks=pytest.mark.nightly)]
 )

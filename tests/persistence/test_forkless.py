@@ -129,6 +129,7 @@ def test_a_disk_error_fails_the_snapshot_and_keeps_the_old_file(start: Start, tm
     assert start().client().run("DBSIZE") == b":0\r\n"
 
 
+@pytest.mark.medium
 def test_writers_wait_for_a_stalled_disk_and_others_do_not(start: Start) -> None:
     server = stalled(start)
     digest = server.digest()
@@ -157,6 +158,7 @@ def test_writers_wait_for_a_stalled_disk_and_others_do_not(start: Start) -> None
     assert start().digest() == digest
 
 
+@pytest.mark.medium
 def test_a_server_that_stops_finishes_the_first_base_and_its_copies(start: Start) -> None:
     server = stalled(start, "CONFIG SET appendonly yes")
     assert server.engine.storage.keep_copy() and server.engine.storage.keep_copy()

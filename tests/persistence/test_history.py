@@ -83,6 +83,7 @@ def no_syncs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Disk, "sync_folder", lambda self, path: None)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     "options",
     [
@@ -115,6 +116,7 @@ def test_every_moment_across_rewrites_and_restarts(tmp_path: Path, options: dict
     assert bool(list(tmp_path.glob("far/*/*/*.incr.aof"))) == ("aof_history_dir" in options)
 
 
+@pytest.mark.medium
 def test_times_without_marks_are_refused_with_the_spans(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     story = Story(tmp_path)
     story.second()
@@ -160,6 +162,7 @@ def test_before_a_flush(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> N
     assert f"2: FLUSHDB of database 2 at {show.shown_time(START_S + 1)}" in capsys.readouterr().out
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("other", ["", "../far"])
 def test_old_files_are_deleted(tmp_path: Path, other: str) -> None:
     story = Story(tmp_path, aof_history_seconds="2", aof_history_dir=other)
@@ -190,6 +193,7 @@ def test_the_last_snapshot_matches_the_log(tmp_path: Path) -> None:
     assert not story.server.said("may hold more")
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("crashes", [True, False])
 def test_a_crash_or_error_at_each_step_of_keeping_loses_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, crashes: bool
@@ -250,6 +254,7 @@ def flipped(data: bytes, place: int) -> bytes:
     return data[:place] + bytes([data[place] ^ 1]) + data[place + 1 :]
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("damage", [flipped, lambda data, place: data[:place]], ids=["flip", "cut"])
 def test_damage_never_gives_wrong_data(tmp_path: Path, damage: Callable[[bytes, int], bytes]) -> None:
     story = Story(tmp_path)

@@ -19,6 +19,7 @@ def test_rdb_format_accepts_every_known_format():
     assert directive.kind.names == list(FORMS)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("command", ["SAVE", "BGSAVE", "BGREWRITEAOF"])
 @pytest.mark.parametrize("form", [name.decode() for name in FORMS])
 def test_rdb_format_selects_the_version_of_written_files(start: Start, tmp_path: Path, form: str, command: str):

@@ -96,6 +96,7 @@ def test_bgsave_in_a_transaction_is_scheduled(start: Start) -> None:
     assert server.persistence.snapshots.saves == 1
 
 
+@pytest.mark.medium
 def test_bgsave_schedule_waits_for_a_running_rewrite(start: Start) -> None:
     server = start(appendonly="yes")
     client = server.client()
@@ -154,6 +155,7 @@ def test_writes_are_refused_after_a_failed_snapshot(start: Start, tmp_path: Path
     assert client.run("SET a 2") == b"+OK\r\n"
 
 
+@pytest.mark.medium
 def test_a_save_point_retries_a_failed_snapshot_after_a_pause(start: Start) -> None:
     disk = FaultyDisk()
     server = start(disk, save="1 1", stop_writes_on_bgsave_error="no")
@@ -379,6 +381,7 @@ def test_files_of_an_interrupted_snapshot_are_removed(start: Start, tmp_path: Pa
     assert server.said("Removed temp-123.rdb") and os.listdir(tmp_path) == ["temp-notes.rdb"]
 
 
+@pytest.mark.medium
 def test_rdb_save_incremental_fsync_syncs_large_files_in_parts(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(snapshots_module, "SYNC_EVERY", 100_000)
     disk = FaultyDisk()
@@ -503,6 +506,7 @@ def test_info_shows_the_progress_of_loading(start: Start, tmp_path: Path) -> Non
     loading.close()
 
 
+@pytest.mark.medium
 def test_data_about_to_be_replaced_is_copied_to_its_own_file(start: Start, tmp_path: Path) -> None:
     server = start(save="3600 1")
     fill(server)

@@ -130,6 +130,7 @@ def test_a_snapshot_of_another_server_is_kept_when_the_log_is_loaded(start: Star
     assert (tmp_path / "dump.rdb.unread-1").read_bytes() == foreign
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("command", ["SAVE", "BGSAVE"])
 def test_a_snapshot_copied_into_place_while_the_server_runs_is_kept(start: Start, tmp_path: Path, command: str):
     """The save at a stop used to overwrite a backup that was copied into place for the next start."""

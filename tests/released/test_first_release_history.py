@@ -74,6 +74,7 @@ def test_a_first_chunk_of_the_first_release_replaces_a_filter(folder: Path, kind
     assert server.digest() == digest
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_the_data_survives_a_rewrite(folder: Path, preamble: str) -> None:
     server = loaded(folder, aof_use_rdb_preamble=preamble)
@@ -98,6 +99,7 @@ def replica_of_the_recording(world: World) -> tuple[Node, LogBuffer]:
     return replica, log
 
 
+@pytest.mark.medium
 def test_a_replica_its_own_log_and_its_replicas_follow_the_first_release(tmp_path: Path) -> None:
     world = World()
     replica, log = replica_of_the_recording(world)

@@ -45,6 +45,7 @@ def overwrite(server: DiskServer) -> None:
     server.client().send(b"".join(b"SET k%d new\r\n" % number for number in range(KEYS)))
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("is_streamed", [True, False])
 def test_a_sync_has_the_data_of_its_start(server: DiskServer, is_streamed: bool, tmp_path: Path) -> None:
     expected = contents(server)

@@ -189,6 +189,7 @@ def test_a_replica_without_functions_logs_the_libraries_it_drops(world: World):
 # -- time slices
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("mode", ["disabled", "flush-before-load"])
 def test_loading_and_applying_run_in_time_slices(world: World, mode: str):
     primary, replica = world.add(7001).start(), world.add(7002, repl_diskless_load=mode).start()
@@ -216,6 +217,7 @@ def test_key_load_delay_slows_loading(world: World):
     assert replica.digest() == primary.digest()
 
 
+@pytest.mark.medium
 def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world: World):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.follow(primary)
@@ -297,6 +299,7 @@ def test_a_replica_promoted_during_a_sync_is_empty_and_has_a_new_history(world: 
     assert replica.call("SET", "k", "v") == b"+OK\r\n"
 
 
+@pytest.mark.medium
 def test_a_lost_link_discards_data_loaded_beside_the_old(world: World):
     primary = world.add(7001).start()
     replica = world.add(7002, repl_diskless_load="swapdb").start()

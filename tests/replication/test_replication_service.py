@@ -63,6 +63,7 @@ def load(data: bytes) -> SnapshotLoader:
     return loader
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("is_streamed", [True, False])
 def test_a_child_process_writes_a_snapshot_of_the_data_at_its_start(
     is_streamed: bool, source: ForkedSource, server: MemoryServer, tmp_path: Path
@@ -86,6 +87,7 @@ def test_a_closed_snapshot_leaves_no_file(is_streamed: bool, source: ForkedSourc
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.medium
 def test_a_snapshot_can_contain_only_functions(source: ForkedSource):
     state, data = collect(source.begin(request(True, has_keys=False)), True)
     assert (state, load(data).keys) == (SnapshotState.READY, 0)
@@ -99,6 +101,7 @@ def test_a_missing_directory_fails_the_snapshot(source: ForkedSource, server: Me
     assert "No such file" in snapshot.message
 
 
+@pytest.mark.medium
 def test_a_missing_snapshot_file_fails_the_snapshot(source: ForkedSource, tmp_path: Path):
     snapshot = source.begin(request(False))
     snapshot.path = lambda label: str(tmp_path / "elsewhere")  # type: ignore[attr-defined]

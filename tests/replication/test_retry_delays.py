@@ -28,6 +28,7 @@ def unreadable(primary: Node) -> None:
     primary.source.begin = begin_newer
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("mode", ["disabled", "on-empty-db", "swapdb", "flush-before-load"])
 def test_an_unreadable_snapshot_keeps_the_old_data_and_delays_the_next_sync(world: World, mode: str):
     primary, replica = world.add(7001).start(), world.add(7002, repl_diskless_load=mode).start()
@@ -86,6 +87,7 @@ def fill(node: Node, keys: int) -> None:
         node.call("MSET", *[word for place in range(number, number + 100) for word in (f"key{place}", "x" * 10)])
 
 
+@pytest.mark.medium
 @pytest.mark.interpreted
 def test_new_data_is_checked_first_when_memory_cannot_hold_both(world: World, monkeypatch: pytest.MonkeyPatch):
     primary, replica = world.add(7001).start(), world.add(7002).start()
@@ -105,6 +107,7 @@ def test_new_data_is_checked_first_when_memory_cannot_hold_both(world: World, mo
     assert replica.call("DBSIZE") == b":20001\r\n"
 
 
+@pytest.mark.medium
 def test_a_sync_without_memory_and_without_a_file_is_ended(world: World):
     primary, replica = world.add(7001).start(), world.add(7002, repl_diskless_load="swapdb").start()
     fill(primary, 20000)

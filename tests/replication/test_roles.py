@@ -27,6 +27,7 @@ def pair(world: World, **options: str) -> tuple[Node, Node]:
 # -- full syncs
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("mode", ["disabled", "on-empty-db", "swapdb", "flush-before-load"])
 @pytest.mark.parametrize("diskless", ["yes", "no"])
 def test_a_full_sync_copies_all_data_in_every_mode(world: World, diskless: str, mode: str):
@@ -132,6 +133,7 @@ def test_a_full_disk_on_the_replica_fails_the_sync_and_keeps_the_old_data(world:
     world.run_until(replica.is_in_step)
 
 
+@pytest.mark.medium
 def test_a_sync_interrupted_while_loading_leaves_no_partial_data(world: World):
     primary = world.add(7001).start()
     replica = world.add(7002, repl_diskless_load="flush-before-load").start()
@@ -396,6 +398,7 @@ def test_repl_timeout_disconnects_a_silent_replica(world: World):
     assert primary.said("Disconnecting timedout replica (streaming sync)")
 
 
+@pytest.mark.medium
 def test_both_sides_end_a_sync_without_progress(world: World):
     world.slowest_s = 0.1
     primary, replica = world.add(7001, repl_timeout="5").start(), world.add(7002, repl_timeout="5").start()

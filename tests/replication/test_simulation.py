@@ -14,6 +14,7 @@ SEEDS_A_TEST = 5
 SECONDS = 6
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("first", first_is_quick(range(0, 50, SEEDS_A_TEST)))
 def test_replicas_hold_a_prefix_of_the_history_in_random_runs(first: int, count: Callable[[str, int], None]):
     for seed in range(first, first + SEEDS_A_TEST):
@@ -22,6 +23,7 @@ def test_replicas_hold_a_prefix_of_the_history_in_random_runs(first: int, count:
         count("seeds", 1)
 
 
+@pytest.mark.medium
 def test_equal_seeds_give_equal_runs():
     first, again, other = simulate(1001, 4), simulate(1001, 4), simulate(1002, 4)
     assert first == again

@@ -160,6 +160,7 @@ SENT = b"".join(
 )
 
 
+@pytest.mark.medium
 @given(st.lists(st.integers(1, 200), max_size=30), st.integers(1, 5))
 def test_the_stream_is_applied_and_passed_on_however_it_is_split(sizes: list[int], most: int):
     server, applying, passed, asked = stream()

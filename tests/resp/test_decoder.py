@@ -59,6 +59,7 @@ def test_requests_are_decoded_from_one_piece() -> None:
     assert fed_in([STREAM]) == REQUESTS
 
 
+@pytest.mark.medium
 def test_requests_are_decoded_byte_by_byte() -> None:
     assert fed_in([STREAM[at : at + 1] for at in range(len(STREAM))]) == REQUESTS
 
@@ -127,6 +128,7 @@ def test_memory_is_used_for_received_bytes_and_not_for_announced_ones() -> None:
     assert not decoder.is_idle()
 
 
+@pytest.mark.medium
 @given(
     sizes=st.lists(st.integers(0, 200_000), min_size=1, max_size=4),
     pieces=st.lists(st.tuples(st.booleans(), st.integers(1, 90_000)), max_size=60),

@@ -98,6 +98,7 @@ def test_a_glob_knows_whether_it_matches_everything() -> None:
     assert not Glob(b"*a").matches_everything
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     ("pattern", "text"), [(lambda size: b"a*" * 60 + b"b", 4000), (lambda size: b"*" * size + b"b", 100_000)]
 )

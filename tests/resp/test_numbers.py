@@ -263,6 +263,7 @@ def test_long_doubles_below_the_normal_range_keep_fewer_bits() -> None:
     assert (value.mantissa, value.exponent) == (1, -16445)
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(300))
 @given(st.fractions(-(10**12), 10**12), st.integers(-30, 30))
 def test_long_doubles_are_rounded_to_the_nearest_64_bits(number: Fraction, exponent: int) -> None:

@@ -27,6 +27,7 @@ def patterns(inner):
 PATTERNS = st.recursive(ATOMS, patterns, max_leaves=10)
 
 
+@pytest.mark.medium
 @given(PATTERNS, st.lists(st.text("abc1_ -AB\n", max_size=12), max_size=5), st.booleans())
 def test_search_agrees_with_the_regular_expressions_of_python(pattern, texts, nocase):
     regex = Regex(pattern.encode(), nocase)

@@ -107,6 +107,7 @@ values = st.recursive(
 )
 
 
+@pytest.mark.medium
 @given(values)
 def test_an_encoded_reply_is_parsed_unchanged(value):
     assert parse([encode_reply(value, 3)]) == [plain(value)]

@@ -63,6 +63,7 @@ def test_other_clients_get_busy_and_can_kill_the_script(client: CommandClient, s
     assert server.logged[-1][1].startswith("Slow script detected: still in execution after")
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     "script",
     [

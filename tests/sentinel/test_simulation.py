@@ -11,6 +11,7 @@ SEEDS = 50
 AT_ONCE = 10
 
 
+@pytest.mark.medium
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("first", first_is_quick(range(0, SEEDS, AT_ONCE)))
 def test_sentinels_agree_after_random_faults(first, count):
@@ -24,6 +25,7 @@ def test_seeds_that_once_failed(seed):
     run(seed)
 
 
+@pytest.mark.medium
 def test_the_same_seed_gives_the_same_events():
     first, second = run(3), run(3)
     assert [host.events for host in first.sentinels()] == [host.events for host in second.sentinels()]

@@ -139,6 +139,7 @@ def test_from_url_can_replace_that_of_redis_py():
         assert asyncio.run(redis.asyncio.from_url("redis://patched").get("key")) == b"v"
 
 
+@pytest.mark.medium
 def test_the_first_use_may_happen_while_redis_py_is_patched(tmp_path: Path):
     code = (
         "import asyncio, miniredis.testing as fakeredis; from unittest.mock import patch\n"
@@ -223,6 +224,7 @@ def test_scans_return_sorted_pages():
     assert client.sscan("none") == (0, [])
 
 
+@pytest.mark.medium
 def test_a_scan_misses_no_key_while_keys_are_deleted_and_others_scan():
     client = FakeRedis()
     client.mset(dict.fromkeys(range(100), 1))
@@ -232,6 +234,7 @@ def test_a_scan_misses_no_key_while_keys_are_deleted_and_others_scan():
     assert client.dbsize() == 0
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     ("scan", "add", "remove"),
     [
@@ -346,6 +349,7 @@ def test_names():
 """
 
 
+@pytest.mark.medium
 def test_a_setting_of_pytest_lets_the_name_fakeredis_mean_this_package(tmp_path: Path):
     (tmp_path / "pytest.ini").write_text("[pytest]\nreplace_fakeredis = true\n")
     (tmp_path / "conftest.py").write_text(CONFTEST)

@@ -272,6 +272,7 @@ def test_failover_promotes_a_replica(start: Start):
     wait_for(lambda: old.get("key") == b"w")
 
 
+@pytest.mark.medium
 def test_failover_waits_until_a_new_replica_has_all_data(start: Start):
     primary = start()
     for number in range(100):

@@ -152,6 +152,7 @@ def test_fast_forward_runs_the_timers_of_a_cluster_node(start: Start):
     assert b"cluster_state:ok" in client.execute_command("CLUSTER", "INFO", NEVER_DECODE=[])
 
 
+@pytest.mark.medium
 def test_fast_forward_runs_the_timers_of_a_sentinel(start: Start):
     primary = start("thread")
     sentinel = start(

@@ -59,6 +59,7 @@ def test_keys_may_be_nested(desk):
     assert sorted(desk.documents()) == ["other:1", "shop:5f", "shop:7"]
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("words", [[], ["--replace"]])
 def test_a_dry_run_says_what_the_real_run_does(desk, words):
     desk.load("id,name\n1,ann\n")

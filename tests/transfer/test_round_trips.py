@@ -92,6 +92,7 @@ test_export_then_import_gives_the_same_records = pytest.mark.slow(round_trips(20
 test_export_then_import_gives_the_same_records_in_many_cases = pytest.mark.nightly(round_trips(200))
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("form", ["csv", "xlsx"])
 @pytest.mark.parametrize(
     "records",
@@ -114,6 +115,7 @@ def test_export_says_that_a_table_does_not_keep_documents(desk):
     assert "a JSON document becomes a row of texts" in desk.output
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("form", ["csv", "jsonl.bz2", "parquet"])
 @pytest.mark.parametrize(
     ("vector_type", "blob"),

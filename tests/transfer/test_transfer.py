@@ -47,6 +47,7 @@ FORMS = {
 }
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("content", FORMS.values(), ids=FORMS)
 def test_every_form_of_a_table_gives_the_same_hashes(desk, content):
     assert desk.load(content) == 0, desk.output

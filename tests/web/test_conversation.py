@@ -97,6 +97,7 @@ def test_events_over_the_limit_are_counted_and_skipped(console: ConsoleUnderTest
     assert events + skipped >= MAX_EVENTS + 50
 
 
+@pytest.mark.medium
 def test_a_page_that_does_not_read_receives_no_events_or_replies(console: ConsoleUnderTest, page: WebSocket) -> None:
     page.call("SUBSCRIBE", "c", lane="feed")
     console.advance(0.2)

@@ -161,6 +161,7 @@ def test_the_fork_time_is_shown_in_seconds_and_microseconds(scraped: Scraped) ->
     assert scraped.value("redis_latest_fork_usec") == 1500
 
 
+@pytest.mark.medium
 def test_commands_are_counted_by_name(scraped: Scraped) -> None:
     scraped.client.call(b"SET", b"k", b"v")
     scraped.client.call(b"GET", b"k")

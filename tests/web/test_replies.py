@@ -62,6 +62,7 @@ VALUES = st.recursive(
 )
 
 
+@pytest.mark.medium
 @given(st.lists(VALUES))
 def test_consecutive_replies_are_parsed_separately(replies: list[object]) -> None:
     found = parse_replies(b"".join(encode_reply(reply, 3) for reply in replies))

@@ -100,6 +100,7 @@ def test_an_http_address_in_use_is_logged(edge: Edge) -> None:
     assert text.startswith("Could not create the web listening socket ::1:8081")
 
 
+@pytest.mark.medium
 def test_without_http_ports_no_http_module_is_imported() -> None:
     program = (
         "import sys, miniredis.app.service; "

@@ -136,6 +136,7 @@ def test_binary_frames_decode_to_the_encoded_messages(
         assert there_and_back(message, UNKNOWN, by_tls) == message
 
 
+@pytest.mark.medium
 @given(st.lists(gossip, max_size=5), st.sampled_from([NO_AGE, 250, 7250]))
 def test_binary_gossip_decodes_to_the_encoded_entries(entries: list[Gossip], age_ms: int) -> None:
     message = Ping(

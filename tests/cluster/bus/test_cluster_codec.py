@@ -93,6 +93,7 @@ def test_pings_decode_to_the_encoded_message(header: Header, entries: list[Gossi
     assert there_and_back(message) == message
 
 
+@pytest.mark.medium
 @given(headers, numbers, slot_sets)
 def test_updates_decode_to_the_encoded_message(header: Header, epoch: int, slots: tuple[tuple[int, int], ...]) -> None:
     message = Update(header, OTHER, epoch, slots)

@@ -108,6 +108,7 @@ def test_migration_import_fetches_slots_with_their_keys(says: bytes) -> None:
     assert [shown[b"state"] for shown in status(pair.target)][0] == b"completed"
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("says", [VALKEY, REDIS])
 def test_writes_during_a_migration_reach_the_target(says: bytes) -> None:
     pair = Pair(says, 2000)

@@ -119,6 +119,7 @@ def test_a_cancelled_import_changes_nothing() -> None:
     assert status(fetching.source)[0][b"state"] == b"failed"
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     ("words", "problem"),
     [

@@ -67,6 +67,7 @@ def test_migrateslots_moves_slots_with_their_keys() -> None:
     assert b"$6\r\nIMPORT\r\n" in moving.target.call("CLUSTER", "GETSLOTMIGRATIONS")
 
 
+@pytest.mark.medium
 def test_writes_during_a_migration_reach_the_target() -> None:
     moving = Moving(1000)
     moving.begin()
@@ -85,6 +86,7 @@ def test_writes_during_a_migration_reach_the_target() -> None:
     assert moving.target.call("DBSIZE") == b":1001\r\n"
 
 
+@pytest.mark.medium
 def test_keys_are_collected_slot_by_slot() -> None:
     """Millions of keys at once would block all clients."""
     moving = Moving(0)
@@ -104,6 +106,7 @@ def test_keys_are_collected_slot_by_slot() -> None:
     assert moving.target.call("GET", keys[-2]) == b"$1\r\nw\r\n"
 
 
+@pytest.mark.medium
 def test_writes_at_the_end_of_a_migration_wait_and_are_redirected() -> None:
     moving = Moving(10)
     moving.begin()
@@ -115,6 +118,7 @@ def test_writes_at_the_end_of_a_migration_wait_and_are_redirected() -> None:
     assert writer.received() == b"-MOVED 0 127.0.0.1:7002\r\n+PONG\r\n"
 
 
+@pytest.mark.medium
 def test_a_lost_connection_fails_the_migration_and_changes_nothing() -> None:
     moving = Moving(1000)
     moving.begin()
@@ -213,6 +217,7 @@ def test_a_primary_that_migrated_all_its_slots_becomes_a_replica_of_the_target()
     assert moving.source.view.myself.primary.id == moving.target.id
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     ("words", "reply"),
     [
@@ -259,6 +264,7 @@ def test_a_target_refuses_slots_that_the_source_does_not_own() -> None:
     assert target.call("CLUSTER", "SYNCSLOTS", "ESTABLISH", "X", "Y", "Z", "n", "S", 0, 1) == b"-ERR syntax error\r\n"
 
 
+@pytest.mark.medium
 def test_writes_are_not_paused_while_too_many_bytes_are_unsent() -> None:
     moving = Moving(1000)
     moving.source.call("CONFIG", "SET", "slot-migration-max-failover-repl-bytes", "1000")
@@ -272,6 +278,7 @@ def test_writes_are_not_paused_while_too_many_bytes_are_unsent() -> None:
     assert moving.state(moving.source) == b"success"
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("limit", ["1000000", "-1"])
 def test_writes_are_paused_when_all_keys_are_sent_and_few_bytes_remain(limit: str) -> None:
     moving = Moving(1000)

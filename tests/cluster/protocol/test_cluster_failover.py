@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from miniredis.cluster.protocol.messages import Ping, PingKind
 from miniredis.cluster.protocol.node import FAIL, PFAIL
 from miniredis.cluster.protocol.nodes_file import load, own_id
@@ -63,6 +65,7 @@ def test_a_replica_that_never_synchronized_does_not_start_an_election() -> None:
     assert "data age" in replica.logged()
 
 
+@pytest.mark.medium
 def test_the_replica_with_the_highest_offset_wins_the_election() -> None:
     joined = formed(3, 2)
     nodes = nodes_of(joined)
@@ -208,6 +211,7 @@ def test_primaries_with_equal_epochs_choose_different_ones() -> None:
     assert {first.view.myself.config_epoch, second.view.myself.config_epoch} == {0, 1}
 
 
+@pytest.mark.medium
 def test_a_spare_replica_moves_to_a_primary_without_replicas() -> None:
     joined = formed(3, 2)
     nodes = nodes_of(joined)

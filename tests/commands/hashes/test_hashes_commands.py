@@ -515,6 +515,7 @@ WRITES = st.one_of(
 )
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(60))
 @given(st.lists(WRITES, max_size=40))
 def test_replicated_hash_commands_give_the_same_data(steps: list[str]) -> None:

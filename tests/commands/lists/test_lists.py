@@ -234,6 +234,7 @@ COMMANDS = st.one_of(
 )
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(50), deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 2), COMMANDS), max_size=40))
 def test_replicated_list_commands_give_the_same_lists(steps: list[tuple[int, str]]) -> None:
@@ -254,6 +255,7 @@ def test_replicated_list_commands_give_the_same_lists(steps: list[tuple[int, str
             value._check()
 
 
+@pytest.mark.medium
 def test_lindex_and_lrange_within_a_long_list(client: CommandClient) -> None:
     random = Random(3)
     for start in range(0, 20000, 1000):

@@ -201,6 +201,7 @@ def test_sscan_of_a_large_set_returns_every_member(client: CommandClient) -> Non
     assert client.run("SSCAN none 0") == b"*2\r\n" + bulk(b"0") + b"*0\r\n"
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(40))
 @given(
     st.lists(

@@ -164,6 +164,7 @@ def members_of(reply: bytes) -> list[bytes]:
     return reply.split(b"\r\n")[2::2]
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("size", [20, 400])
 def test_zrandmember_returns_different_members_uniformly(client: CommandClient, size: int) -> None:
     client.run("ZADD z " + " ".join(f"{number} m{number}" for number in range(size)))

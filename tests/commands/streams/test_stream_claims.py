@@ -243,6 +243,7 @@ def shown(client: CommandClient) -> list[bytes]:
     return [client.run(command) for command in ("XRANGE k - +", "XINFO GROUPS k")]
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(60), deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 2), COMMANDS), max_size=50))
 def test_replicated_claims_give_the_same_pending_entries(steps: list[tuple[int, str]]) -> None:

@@ -407,6 +407,7 @@ COMMANDS = st.one_of(
 )
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(60), deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 2), COMMANDS), max_size=50))
 def test_replicated_stream_commands_give_the_same_stream_and_groups(steps: list[tuple[int, str]]) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from commands.conftest import CommandClient
 from commands.recording import Record
 
@@ -63,6 +65,7 @@ def test_pfmerge_joins_values_and_keeps_the_dense_encoding(client: CommandClient
     assert client.run("PFCOUNT empty") == b":0\r\n"
 
 
+@pytest.mark.medium
 def test_pfdebug_decode_getreg_encoding_and_todense(client: CommandClient, record: Record) -> None:
     client.run("PFADD h a")
     assert client.run("PFDEBUG DECODE h") == b"$20\r\nZ:12711 v:2,1 Z:3672\r\n"

@@ -445,6 +445,7 @@ def test_pushes_decompress_the_block_at_the_end() -> None:
     assert elements_of(value) == [*elements[10:20], b"r"]
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     ("fill", "depth", "threshold"), [(-2, 0, 0), (5, 0, 0), (5, 1, 0), (-1, 2, 30), (1, 0, 0), (16, 1, 25)]
 )

@@ -373,6 +373,7 @@ scores = st.floats(allow_nan=False) | st.sampled_from([0.0, -0.0, 1.0, INFINITY,
 members = st.binary(max_size=6) | st.sampled_from([b"", b"\x01a", b"\x00", b"\x02\x01a"])
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(120), deadline=None)
 @given(st.lists(st.tuples(members, scores), max_size=60), st.booleans())
 def test_any_members_and_scores_are_returned_in_order(pairs, packed):

@@ -98,6 +98,7 @@ def test_sparse_and_dense_registers_agree_with_the_model(seed: int, limit: int, 
     assert hyperloglog.registers(dense) == plain_registers(elements)
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(15), deadline=None)
 @given(st.integers(0, 2**32))
 def test_neighbouring_registers_set_at_random_agree_with_the_model(seed: int) -> None:

@@ -69,6 +69,7 @@ def check_graph(index: Any, labels: list[int], m: int) -> None:
         assert len(reached) >= 0.99 * len(labels)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("metric", [b"COSINE", b"L2", b"IP"])
 @pytest.mark.parametrize("storage", [b"f32", b"f64", b"f16", b"bf16", b"q8"])
 def test_distances_agree_with_plain_arithmetic(kinds: tuple[Any, Any], metric: bytes, storage: bytes) -> None:
@@ -185,6 +186,7 @@ def test_graphs_in_c_and_python_have_equal_links(native: Any) -> None:
             assert asked[0] == asked[1]
 
 
+@pytest.mark.medium
 def test_equal_vectors_do_not_make_others_unreachable(kinds: tuple[Any, Any]) -> None:
     chance = random.Random(6)
     base = [f32(*[chance.gauss(0, 1) for _ in range(4)]) for _ in range(5)]
@@ -199,6 +201,7 @@ def test_equal_vectors_do_not_make_others_unreachable(kinds: tuple[Any, Any]) ->
         assert index.search(vector, 1, 10, None)[0][0] == 0
 
 
+@pytest.mark.medium
 def test_within_finds_the_vectors_in_a_radius(kinds: tuple[Any, Any]) -> None:
     chance = random.Random(2)
     vectors = [f32(*[chance.gauss(0, 1) for _ in range(4)]) for _ in range(400)]
@@ -217,6 +220,7 @@ def test_within_finds_the_vectors_in_a_radius(kinds: tuple[Any, Any]) -> None:
     assert indexes[0].within(vectors[0], -1.0, 0.0, None) == []
 
 
+@pytest.mark.medium
 def test_search_returns_only_allowed_labels(kinds: tuple[Any, Any]) -> None:
     index = kinds[0](2, b"L2", b"f32")
     for label in range(300):
@@ -638,6 +642,7 @@ def test_a_search_in_steps_refuses_wrong_arguments(native: Any) -> None:
         graph.begin(f32(1, 2), 1, 0.0, 0.0, None).step(0)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.interpreted
 @pytest.mark.parametrize("metric", [b"L2", b"COSINE", b"IP"])
 def test_copies_of_a_vector_are_added_with_no_more_distances_than_different_vectors(
@@ -688,6 +693,7 @@ def test_the_memory_of_an_index_has_room_for_its_vectors(kinds: tuple[Any, Any])
     assert index.memory() >= empty + 200 * 400
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(("metric", "storage"), [(b"COSINE", b"q8"), (b"L2", b"f32")])
 def test_a_beam_finds_the_nearest_vectors_while_the_graph_changes(metric, storage, monkeypatch) -> None:
     monkeypatch.setattr(hnsw, "LARGE_GRAPH", 20)

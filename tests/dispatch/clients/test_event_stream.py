@@ -154,6 +154,7 @@ def test_a_large_value_or_name_does_not_displace_the_unread_entries(server, clie
     ]
 
 
+@pytest.mark.medium
 def test_the_streams_of_all_databases_share_their_memory_and_a_replica_gets_the_same(server, client, log):
     limit = server.engine.memory.counted() + 400_000
     client.run(f"CONFIG SET maxmemory {limit} maxmemory-policy allkeys-lru")

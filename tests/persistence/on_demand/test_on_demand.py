@@ -161,6 +161,7 @@ def flip(path: Path, at: int) -> None:
     path.write_bytes(data)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("seed", "policy"), [(1, "prefer-fork"), (2, "prefer-forkless")])
 def test_replies_and_files_are_those_of_a_fully_loaded_server(begin: Start, seed: int, policy: str) -> None:
     random = Random(seed)
@@ -183,6 +184,7 @@ def test_replies_and_files_are_those_of_a_fully_loaded_server(begin: Start, seed
         assert not is_partial(server)
 
 
+@pytest.mark.medium
 def test_commands_that_need_all_keys_load_them_first(begin: Start) -> None:
     stop(filled(begin))
     for lines in WITH_ALL_KEYS:
@@ -192,6 +194,7 @@ def test_commands_that_need_all_keys_load_them_first(begin: Start) -> None:
         assert digest(server) == digest(whole), lines
 
 
+@pytest.mark.medium
 def test_a_log_that_needs_all_keys_loads_them_at_the_start(begin: Start) -> None:
     server = filled(begin)
     run(server.client(), "SET s1 new; SWAPDB 0 3; DEL s2")
@@ -228,6 +231,7 @@ def test_the_rest_is_loaded_in_slices_and_without_events(begin: Start) -> None:
     assert listener.received() == b""
 
 
+@pytest.mark.medium
 def test_a_writer_in_the_background_gets_all_keys(begin: Start) -> None:
     server = filled(begin)
     expected = digest(server)
@@ -238,6 +242,7 @@ def test_a_writer_in_the_background_gets_all_keys(begin: Start) -> None:
     assert digest(server) == expected
 
 
+@pytest.mark.medium
 def test_a_snapshot_in_another_version_loads_all_keys(begin: Start) -> None:
     server = filled(begin)
     run(server.client(), "HPEXPIRE h1 100000 FIELDS 1 f")
@@ -248,6 +253,7 @@ def test_a_snapshot_in_another_version_loads_all_keys(begin: Start) -> None:
     assert digest(begin("snapshot", appendonly="no")) == expected
 
 
+@pytest.mark.medium
 def test_a_memory_limit_needs_all_keys(begin: Start) -> None:
     stop(filled(begin))
     assert not is_partial(begin("limited", maxmemory="1000000000"))
@@ -272,6 +278,7 @@ def test_clients_are_served_while_one_waits_for_all_keys(begin: Start, monkeypat
     assert other.run("DBSIZE") == b":0\r\n", "a request still runs after its client's input has ended"
 
 
+@pytest.mark.medium
 def test_a_command_finishes_a_value_that_a_slice_has_begun(begin: Start) -> None:
     server = begin()
     server.client().call(b"SADD", b"large", *[b"m%d" % number for number in range(10_000)])
@@ -283,6 +290,7 @@ def test_a_command_finishes_a_value_that_a_slice_has_begun(begin: Start) -> None
     assert server.client().run("SCARD large") == b":10000\r\n"
 
 
+@pytest.mark.medium
 def test_a_base_with_an_index_gets_no_map(begin: Start) -> None:
     server = filled(begin)
     server.persistence.write_key_map()
@@ -295,6 +303,7 @@ def test_a_base_with_an_index_gets_no_map(begin: Start) -> None:
     assert server.said("gets no key map: it has data of modules")
 
 
+@pytest.mark.medium
 def test_a_torn_or_damaged_map_only_costs_time(begin: Start) -> None:
     server = filled(begin)
     expected = digest(server)
@@ -316,6 +325,7 @@ def test_a_torn_or_damaged_map_only_costs_time(begin: Start) -> None:
     assert path.read_bytes() == whole
 
 
+@pytest.mark.medium
 def test_damage_in_the_base_gives_errors_and_nothing_is_saved(begin: Start) -> None:
     server = filled(begin)
     assert server.persistence.snapshots.save()
@@ -351,6 +361,7 @@ def test_damage_in_the_base_gives_errors_and_nothing_is_saved(begin: Start) -> N
     assert run(server.client(), "GET s1; EXISTS large") == [b"$3\r\nnew\r\n", b":1\r\n"]
 
 
+@pytest.mark.medium
 def test_damage_that_the_log_meets_refuses_the_start(begin: Start) -> None:
     server = filled(begin)
     server.client().run("APPEND large x")
@@ -360,6 +371,7 @@ def test_damage_that_the_log_meets_refuses_the_start(begin: Start) -> None:
         begin()
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("kills", [False, True])
 def test_a_kill_or_a_full_disk_while_the_map_is_written_loses_nothing(begin: Start, kills: bool) -> None:
     server = filled(begin)

@@ -34,6 +34,7 @@ def test_the_checker_finds_lost_writes_without_the_directive(elector: type[Elect
     assert any("does not see" in problem or "is lost" in problem for each in outcomes for problem in each.problems)
 
 
+@pytest.mark.medium
 def test_equal_seeds_give_equal_runs():
     assert simulate(7, Operator) == simulate(7, Operator)
 
@@ -58,6 +59,7 @@ def three_servers(kind: type[Simulation], elector: type[Elector]) -> tuple[Simul
     return world, primary, ahead, behind
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     ("kind", "elector"), [(Simulation, Sentinels), (PlainReplicas, Sentinels), (Simulation, ClusterNodes)]
 )

@@ -277,6 +277,7 @@ def test_a_damaged_roster_is_not_read(text: bytes):
 # -- restarts
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     "options", [{}, {"appendonly": "yes"}, {"appendfsync": "always"}], ids=["rdb", "log", "always"]
 )

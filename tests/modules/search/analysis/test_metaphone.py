@@ -5,6 +5,8 @@ from __future__ import annotations
 from hashlib import sha256
 from itertools import product
 
+import pytest
+
 from miniredis.modules.search.analysis.metaphone import Metaphone
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
 
@@ -25,6 +27,7 @@ def test_words_without_letters_have_no_code() -> None:
     assert shared_phonetic().term(b"1234") == shared_phonetic().term(b"\xff\xfe\xfd") == b""
 
 
+@pytest.mark.medium
 def test_all_sequences_of_three_parts_have_the_codes_of_the_package_doublemetaphone() -> None:
     """The digest is that of the codes of doublemetaphone 1.2."""
     metaphone = Metaphone()

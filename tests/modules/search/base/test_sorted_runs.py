@@ -23,6 +23,7 @@ def test_the_first_items_are_kept(wanted, is_reversed, is_shuffled):
     assert list(runs.drain()) == sorted(items, reverse=is_reversed)[:wanted]
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("wanted", [RUN + 1, 40 * RUN])
 @pytest.mark.parametrize("is_reversed", [False, True])
 def test_runs_can_be_cut_after_they_were_joined(wanted, is_reversed):

@@ -128,6 +128,7 @@ def test_the_deepest_expressions_are_computed(opening: str) -> None:
         parse_expression(opening.encode() * 1000)
 
 
+@pytest.mark.medium
 def test_a_long_text_without_an_end_is_refused() -> None:
     """Searching for the end again from each quote would take hours."""
     with pytest.raises(ReplyError, match="Syntax error"):

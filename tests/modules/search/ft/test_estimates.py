@@ -114,6 +114,7 @@ def test_t_digest_is_near_in_rank_and_nearer_at_the_ends(client: MemoryClient, n
         assert low / size - allowed <= share <= high / size + allowed, (share, found)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("name", NUMBERS)
 def test_hyperloglog_is_within_three_standard_errors(client: MemoryClient, name: str, size: int) -> None:

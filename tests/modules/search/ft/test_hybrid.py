@@ -378,6 +378,7 @@ def searched(client: MemoryClient, query: str, options: str, vector: bytes) -> l
     return parser.next()[1:]
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("metric", VECTOR_SCORES)
 def test_the_ranking_follows_from_the_two_searches_by_the_formula(metric: str) -> None:
     random = Random(metric)

@@ -104,6 +104,7 @@ def test_the_timeout_also_counts_while_a_query_is_parsed(monkeypatch: pytest.Mon
     assert reply == (b"*1\r\n:0\r\n" if policy == b"return" else b"-SEARCH_TIMEOUT Timeout limit was reached\r\n")
 
 
+@pytest.mark.medium
 def test_the_lines_of_a_long_plan_are_those_of_its_text(client: MemoryClient) -> None:
     text = client.call(b"FT.EXPLAIN", b"i", WORDS).split(b"\r\n")[1]
     lines = client.call(b"FT.EXPLAINCLI", b"i", WORDS).split(b"\r\n")

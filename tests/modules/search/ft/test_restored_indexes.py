@@ -106,6 +106,7 @@ def written(start: Start, files: str) -> DiskServer:
     return server
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("files", FILES)
 def test_indexes_are_complete_when_the_start_ends(start: Start, files: str) -> None:
     written(start, files)
@@ -137,6 +138,7 @@ def test_a_temporary_index_does_not_end_while_the_server_loads() -> None:
     assert call(client, "FT._LIST") == b"*0\r\n"
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("files", FILES)
 def test_debug_reload_and_loadaof_keep_indexes_aliases_synonyms_and_dictionaries(start: Start, files: str) -> None:
     server = written(start, files)
@@ -165,6 +167,7 @@ def test_swapdb_leaves_complete_indexes() -> None:
     assert_whole(client, server)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("text", QUESTIONS)
 def test_a_query_waits_for_the_index_while_other_clients_are_served(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
     server, client = serving()
@@ -204,6 +207,7 @@ def following(mode: str) -> tuple[World, Node, Node]:
     return world, primary, replica
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("mode", ["disabled", "swapdb", "on-empty-db"])
 def test_a_new_replica_answers_completely_also_in_a_script(mode: str) -> None:
     world, _, replica = following(mode)

@@ -99,6 +99,7 @@ def test_a_start_uses_all_links_and_an_unchanged_graph_is_not_written_again(tmp_
     assert database.disk.identity(str(database.file)) == written
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("log", ["no", "yes"])
 @pytest.mark.parametrize(("changed", "kept"), [(3, COUNT - 4), (20, 0)])
 def test_an_old_file_serves_only_unchanged_vectors(tmp_path: Path, log: str, changed: int, kept: int) -> None:
@@ -170,6 +171,7 @@ DAMAGE: dict[str, Callable[[bytes], bytes | None]] = {
 }
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("damage", DAMAGE)
 def test_a_bad_file_is_replaced(tmp_path: Path, damage: str) -> None:
     database = Database(tmp_path)

@@ -141,6 +141,7 @@ class Database:
         return indexed
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("log", ["no", "yes"])
 @pytest.mark.parametrize("on_json", [False, True])
 def test_a_start_indexes_nothing_and_an_unchanged_index_is_not_written_again(
@@ -158,6 +159,7 @@ def test_a_start_indexes_nothing_and_an_unchanged_index_is_not_written_again(
     assert database.disk.identity(str(database.file)) == written
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("seed", range(4))
 def test_replies_after_loading_an_old_file_are_those_after_rebuilding(tmp_path: Path, seed: int) -> None:
     database = Database(tmp_path, seed, on_json=seed % 2 == 1, appendonly="yes" if seed < 2 else "no")
@@ -212,6 +214,7 @@ def test_a_file_that_is_newer_than_the_snapshot_adds_no_documents(tmp_path: Path
     assert database.restart() == 1
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     "change",
     [
@@ -229,6 +232,7 @@ def test_documents_that_were_analysed_in_another_way_are_indexed_again(tmp_path:
     assert database.restart() == COUNT
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(("options", "indexed"), [("STOPWORDS 1 red", COUNT), ("NOFREQS", COUNT), ("FILTER @id>9", 0)])
 def test_the_file_of_another_definition_changes_no_reply(tmp_path: Path, options: str, indexed: int) -> None:
     database = Database(tmp_path)
@@ -284,6 +288,7 @@ DAMAGE: dict[str, Callable[[bytes], bytes | None]] = {
 }
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("damage", DAMAGE)
 def test_a_bad_file_is_replaced(tmp_path: Path, damage: str) -> None:
     database = Database(tmp_path)

@@ -223,6 +223,7 @@ def test_ft_commands_reply_as_redisearch(client: MemoryClient, command: str, rep
     assert call(client, command) == reply
 
 
+@pytest.mark.medium
 def test_an_index_with_an_empty_page_is_deleted_with_its_documents(client: MemoryClient) -> None:
     call(client, "FT.CREATE ids PREFIX 1 id: SCHEMA id TAG")
     for number in range(3 * LARGE):
@@ -375,6 +376,7 @@ def test_damaged_index_definitions_are_refused(served: tuple[MemoryServer, Memor
         aux.load(1000, items)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("resp", [2, 3])
 def test_a_long_search_reply_is_sent_in_pieces(served: tuple[MemoryServer, MemoryClient], resp: int) -> None:
     server, client = served
@@ -491,6 +493,7 @@ def test_svs_vamana_fields_are_searched_and_described(client: MemoryClient) -> N
     )
 
 
+@pytest.mark.medium
 def test_the_memory_of_a_large_index_is_freed_in_steps(served: tuple[MemoryServer, MemoryClient]) -> None:
     _, client = served
     for number in range(LARGE):

@@ -291,6 +291,7 @@ def test_ft_mget_reads_documents_of_all_shards(searching: SearchingCluster) -> N
     searching.both(b"FT.MGET", b"i", b"d:01", b"d:02", b"none", b"d:03", b"d:04")
 
 
+@pytest.mark.medium
 def test_an_idle_cursor_is_deleted_on_all_shards() -> None:
     made = SearchingCluster()
     made.ask(*b"FT.CREATE i SCHEMA n NUMERIC SORTABLE".split())

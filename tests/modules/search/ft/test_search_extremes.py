@@ -137,6 +137,7 @@ def defects_of(server: MemoryServer) -> list[str]:
     return [text for _, text in server.logged if "Traceback" in text]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", SEEDS)
 def test_extreme_arguments_cause_no_internal_error(seed: int) -> None:
     random = Random(seed)
@@ -230,6 +231,7 @@ def damaged_copies(items: list[tuple[int, object]], random: Random) -> Iterator[
             yield [*items[:at], (kind, choice), *items[at + 1 :]]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_damaged_index_definition_is_refused_or_works(seed: int) -> None:
     tried = Tried()

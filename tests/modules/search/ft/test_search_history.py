@@ -40,6 +40,7 @@ def scores(client: MemoryClient, query: bytes, scorer: bytes) -> dict[bytes, flo
     return {key: float(score) for key, score in zip(reply[1::2], reply[2::2], strict=True)}
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("seed", range(4))
 def test_scores_after_updates_and_deletions_equal_those_of_a_new_index(seed: int) -> None:
     random = Random(seed)

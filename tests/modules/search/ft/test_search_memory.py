@@ -50,6 +50,7 @@ def run(client: MemoryClient, commands: str, numbers: range = range(1)) -> None:
             assert not call(client, command).startswith(b"-"), command
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("name", STRUCTURES)
 def test_a_structure_counts_with_about_its_size(served: tuple[MemoryServer, MemoryClient], name: str) -> None:
     server, client = served
@@ -110,6 +111,7 @@ def test_updates_of_one_document_leave_no_vectors_or_pages_behind(served: tuple[
     assert catalog.entries[b"i"].index.vectors[0].index.end() == 2
 
 
+@pytest.mark.medium
 def test_deleting_the_documents_frees_their_postings_and_vectors(served: tuple[MemoryServer, MemoryClient]) -> None:
     server, client = served
     run(client, f"FT.CREATE i SCHEMA t TEXT n NUMERIC v VECTOR FLAT {VECTOR}")

@@ -161,6 +161,7 @@ def test_each_step_of_a_search_with_many_optional_words_is_short(
     assert max(lines_of_steps) <= MAX_LINES
 
 
+@pytest.mark.medium
 @pytest.mark.interpreted
 def test_each_step_of_a_spelling_check_is_short(client: MemoryClient, lines_of_steps: list[int]) -> None:
     words = b" ".join([b"x%d" % number for number in range(20)])
@@ -184,6 +185,7 @@ def test_each_step_of_a_plan_or_profile_is_short(
 
 @pytest.mark.parametrize("count", [500, 501, 511, 512, 513])
 @pytest.mark.parametrize("command", ["FT.SEARCH i", "FT.PROFILE i SEARCH QUERY"])
+@pytest.mark.medium
 def test_replies_near_the_size_of_a_piece_are_whole(client: MemoryClient, command: str, count: int) -> None:
     reply = ask(client, f"{command} @n:[0~600] NOCONTENT LIMIT 0 {count}")
     assert reply.count(b"\r\nd:") == count

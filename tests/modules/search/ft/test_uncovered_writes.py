@@ -69,6 +69,7 @@ def assert_uncovered(indexes: list[str], setup: list[str], listener: str, comman
         assert many - few <= MAX_LINES * keys, command
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.interpreted
 @pytest.mark.parametrize("command", WRITES)
 @pytest.mark.parametrize("listener", LISTENERS)

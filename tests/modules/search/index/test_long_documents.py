@@ -50,6 +50,7 @@ def any_text(random: Random) -> bytes:
     return "".join(random.choices(PIECES, k=random.randrange(400))).encode()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.interpreted
 @pytest.mark.parametrize("seed", range(20))
 def test_steps_give_the_same_index(seed: int) -> None:

@@ -77,6 +77,7 @@ def test_is_alike_agrees_with_the_edit_distance() -> None:
             assert is_alike(one, other, most) == (distance(one, other) <= most), (one, other, most)
 
 
+@pytest.mark.medium
 def test_alike_agrees_with_a_comparison_of_every_term() -> None:
     random = Random(2)
     words = {"".join(random.choices("ab\u00e9+~", k=random.randrange(1, 9))).encode() for _ in range(3000)} | {

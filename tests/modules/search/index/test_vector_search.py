@@ -51,6 +51,7 @@ def test_a_document_with_several_vectors_is_found_once() -> None:
     assert [number for _, number in search.found] == [6, 3, 4]
 
 
+@pytest.mark.medium
 def test_a_graph_search_runs_in_one_step_unless_many_results_are_wanted() -> None:
     field = field_of(b"HNSW", 2000)
     few = field.search(struct.pack("f", 50), 3, 0, None, 0)
@@ -66,6 +67,7 @@ def test_a_graph_search_runs_in_one_step_unless_many_results_are_wanted() -> Non
     assert [number for _, number in chosen.found] == [9]
 
 
+@pytest.mark.medium
 def test_a_graph_search_with_many_candidates_runs_in_steps() -> None:
     field = field_of(b"HNSW", 1001)
     assert field.graph is not None
@@ -89,6 +91,7 @@ def test_a_graph_is_searched_for_a_radius_in_steps() -> None:
     assert steps >= 200 // 10 or not IS_NATIVE
 
 
+@pytest.mark.medium
 def test_documents_may_be_deleted_while_a_graph_is_searched() -> None:
     field = field_of(b"HNSW", 1001)
     search = field.search(struct.pack("f", 50), 3, 100, None, 0)

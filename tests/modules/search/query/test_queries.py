@@ -139,6 +139,7 @@ def test_invalid_queries_are_refused(query: str, problem: str) -> None:
     assert re.match(rb"SEARCH_[A-Z_]+ " + re.escape(problem.encode()), refused.value.message)
 
 
+@pytest.mark.medium
 def test_a_query_with_many_blanks_is_parsed() -> None:
     """Looking at all later blanks again from each one would take longer than a test may."""
     assert plan("b" + " " * 400_000) == "b"
