@@ -79,7 +79,7 @@ def headline(page: str) -> str:
     lines += [
         [f"CPU time of a small call, {plain[0]} kinds", plain[1], "1"],
         ["memory for large data, mean", mean_cost[0], "1"],
-        ["memory for large data, worst kind", worst_cost[0], "1"],
+        ["memory for large data, worst measured", worst_cost[0], "1"],
         ["loading large data, mean", mean_cost[2], "1"],
         ["memory of an empty server, MB", *rows(page, "usual commands", "memory while idle, MB")[0]],
         ["start, seconds", *rows(page, "usual commands", "start to first PONG, s")[0]],

@@ -38,7 +38,7 @@ INSTALLING = {
     ("QUICKSTART.rst", "$ python3 -m venv ~/miniredis"),
     ("tutorial.rst", "$ python3 -m venv ~/miniredis"),
     ("testing.rst", "$ pip install pytest valkey"),
-    ("search.rst", "$ pip install redis huggingface_hub onnxruntime tokenizers"),
+    ("embeddings.rst", "$ pip install huggingface_hub onnxruntime tokenizers"),
 }
 #: A command that is left out of blocks that run, because it would run the test that runs it.
 OWN_TESTS = "make test"

@@ -68,9 +68,9 @@ DIFFERENT: Final[dict[str, str]] = {
     ),
     "The order of elements, fields and keys differs.": ("keys smembers sinter sunion sdiff hgetall hkeys hvals"),
     "The random choice differs.": "randomkey srandmember spop hrandfield zrandmember",
-    "Sizes are those of Python objects.  Further fields show version, build, endpoint, the longest delays of the event"
+    "Sizes are those of our own store.  Further fields show version, build, endpoint, the longest delays of the event"
     " loop, snapshots without a fork and the group of min-sync-replicas.  Missing fields are listed below.": "info",
-    "Sizes are those of Python objects and of the server's own tables.": "memory|usage memory|stats",
+    "Sizes are those of our own store, whose layout is not Redis's.": "memory|usage memory|stats",
     "The text differs, because the server does not use jemalloc.": "memory|doctor memory|malloc-stats",
     "The text differs.": "latency|doctor",
     "The events are command, fast-command, expire-cycle and snapshot-slice.": (

@@ -549,6 +549,7 @@ def test_unsent_values_are_kept_until_the_client_reads(wire: Wire) -> None:
     assert connection.unsent_bytes() == 0
 
 
+@pytest.mark.medium
 def test_a_long_reply_is_sent_completely(wire: Wire) -> None:
     client, _ = wire.connect()
     for start in range(0, 50_000, 1000):

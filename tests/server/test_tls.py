@@ -422,6 +422,7 @@ def test_config_set_changes_certificates_and_keeps_connections(edge: Edge, files
         ("tls-client-cert-file", "{others}/client.crt", "No tls-client-key-file configured!"),
     ],
 )
+@pytest.mark.medium
 def test_config_set_refuses_unusable_tls_values_and_keeps_the_old(
     start: Start, files: Path, others: Path, name: str, value: str, reason: str
 ) -> None:

@@ -77,6 +77,7 @@ def pair(refusals: list[bool] | None = None) -> tuple[TlsSocket, StrictConnectio
 
 
 @given(st.data())
+@pytest.mark.medium
 def test_all_bytes_are_sent_in_order_however_they_are_split(data: st.DataObject) -> None:
     refusals = data.draw(st.lists(st.booleans(), max_size=40))
     sock, connection, _ = pair(refusals)
