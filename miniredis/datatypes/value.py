@@ -44,6 +44,16 @@ class Value:
         """Other keys that a write to this value changes too, such as the targets of a time series' rules."""
         return []
 
+    def referring_keys(self) -> list[bytes]:
+        """Other keys whose values contain the name of this one; RENAME calls their `follow_rename`."""
+        return []
+
+    def follow_rename(self, key: bytes, new_key: bytes) -> None:
+        """A key that this value may refer to has another name now."""
+
+    def note_own_key(self, key: bytes) -> None:
+        """RENAME, COPY or RESTORE has stored this value under a key."""
+
     def has_expiries(self) -> bool:
         """Whether any item of a `Collection` has an expiry, even one that has passed."""
         return False

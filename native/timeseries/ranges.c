@@ -405,23 +405,22 @@ encode_range(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 
 /* -- compaction rules and new samples */
 
-/* aggregate_bucket(blocks, name, begin_ms, end_ms, since_ms) -> float | None; its twin is in aggregates.py */
+/* aggregate_bucket(blocks, name, begin_ms, end_ms) -> float | None; its twin is in aggregates.py */
 static PyObject *
 aggregate_bucket(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Samples samples;
     Bucket bucket = {0};
     Aggregate aggregate = A_SUM;
-    int64_t since_ms;
     double value;
-    if (!demand(nargs == 5, "aggregate_bucket(blocks, name, begin_ms, end_ms, since_ms)") || !open_samples(args[0], &samples)
+    if (!demand(nargs == 4, "aggregate_bucket(blocks, name, begin_ms, end_ms)") || !open_samples(args[0], &samples)
         || !to_aggregate(args[1], &aggregate) || !to_integer(args[2], &bucket.begin_ms)
-        || !to_integer(args[3], &bucket.end_ms) || !to_integer(args[4], &since_ms)
+        || !to_integer(args[3], &bucket.end_ms)
         || !demand(bucket.begin_ms >= 0 && bucket.end_ms >= 0, "times are not negative"))
         return NULL;
-    bucket.first = place_after(&samples, Py_MAX(bucket.begin_ms, since_ms) - 1);
+    bucket.first = place_after(&samples, bucket.begin_ms - 1);
     bucket.end = place_after(&samples, bucket.end_ms - 1);
-    samples.lowest = since_ms != 0 ? bucket.first : 0;
+    samples.lowest = 0;
     summarize(&samples, &bucket);
     if (!has_samples(&bucket, aggregate))
         return PyErr_Occurred() ? NULL : Py_NewRef(Py_None);

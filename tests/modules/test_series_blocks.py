@@ -145,6 +145,6 @@ def test_c_finds_samples_at_the_borders_of_segments_and_chunks(tmp_path: Path):
     borders = [start + offset for start in blocks.starts for offset in (0, 512)]
     assert blocks.starts[1] > 512
     for begin_ms in (max(2 * place + shift, 0) for place in [*borders, 3000] for shift in (-2, -1, 0, 1)):
-        bucket = blocks, b"twa", begin_ms, begin_ms + 1025, 0
+        bucket = blocks, b"twa", begin_ms, begin_ms + 1025
         assert blocks.find(begin_ms) == min((begin_ms + 1) // 2, 3000)
         assert ranges.aggregate_bucket(*bucket) == aggregate_bucket_in_python(*bucket)

@@ -582,3 +582,34 @@ def test_a_script_reads_the_samples_of_a_range(client: MemoryClient, resp: int, 
     for reading in (b"redis.call('TS.RANGE', 't', '-', '+')[1]", b"redis.call('TS.GET', 't')"):
         script = b"redis.setresp(%d); local s = %s; return s[1] .. ' ' .. s[2].%s" % (resp, reading, field)
         assert client.call(b"EVAL", script, b"0") == b"$5\r\n5 1.5\r\n"
+
+
+@pytest.mark.parametrize("aggregate", ["sum", "avg", "count", "countall", "max", "range", "first", "last", "var.s"])
+def test_a_loaded_rule_takes_late_samples_although_earlier_ones_are_gone(aggregate):
+    server, client = serving()
+    for key in ("whole", "cut"):
+        call(client, f"TS.CREATE {key} RETENTION 10 DUPLICATE_POLICY sum")
+        call(client, f"TS.CREATE {key}:day")
+        call(client, f"TS.CREATERULE {key} {key}:day AGGREGATION {aggregate} 100")
+        call(client, f"TS.MADD {key} 1 -50 {key} 2 90 {key} 50 3")
+    series = server.engine.keyspace.databases[0].peek(b"cut")
+    [rule] = series.rules
+    rule.running = rule.new_running()  # as Redis has it
+    rule.running.add_all([1, 2, 50], [-50.0, 90.0, 3.0])
+    series.remove(0, 2)
+    assert (
+        client.call(b"RESTORE", b"cut", b"0", call(client, "DUMP cut").partition(b"\r\n")[2][:-2], b"REPLACE")
+        == b"+OK\r\n"
+    )
+    for key in ("whole", "cut"):
+        call(client, f"TS.MADD {key} 55 4 {key} 52 7 {key} 55 100 {key} 101 0")
+    assert ranged(client, "cut:day - +") == ranged(client, "whole:day - +") != []
+
+
+def test_an_old_log_can_replace_the_rule_that_its_rename_had_ended(client):
+    client.session.is_replaying = True
+    for text in ("TS.CREATE a", "TS.CREATE t", "TS.CREATERULE a t AGGREGATION sum 10", "RENAME a b"):
+        call(client, text)
+    assert call(client, "TS.CREATERULE b t AGGREGATION max 10") == b"+OK\r\n"
+    call(client, "TS.MADD b 1 5 b 2 6 b 11 0")
+    assert ranged(client, "t - +") == [(0, 6.0)]

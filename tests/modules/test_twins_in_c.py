@@ -105,7 +105,7 @@ def test_damaged_objects_are_refused(built: dict[str, ModuleType]):
         ("counting", "count_min_add", sketch, b"a", 1),
         ("counting", "top_k_add_all", top, [b"a"], [1], 0),
         ("digests", "digest_compress", digest),
-        ("ranges", "aggregate_bucket", blocks, b"twa", 0, 10, 0),
+        ("ranges", "aggregate_bucket", blocks, b"twa", 0, 10),
         ("samples", "chunk_append", bytearray(99), 1, 1.0),
     ):
         for given in (arguments, arguments[1:], [None] * len(arguments)):

@@ -29,7 +29,7 @@ COMPILED = """
     modules.vectors.arguments modules.vectors.commands modules.vectors.elements modules.vectors.reading
     modules.vectors.value
     modules.timeseries.label_options modules.timeseries.label_queries modules.timeseries.options
-    modules.timeseries.reading modules.timeseries.rule_commands modules.timeseries.commands
+    modules.timeseries.reading modules.timeseries.rule_commands modules.timeseries.running modules.timeseries.commands
     modules.timeseries.blocks modules.timeseries.compaction modules.timeseries.label_index
     modules.timeseries.range_replies modules.timeseries.rules modules.timeseries.sample_commands
     modules.timeseries.series modules.timeseries.series_data modules.timeseries.span modules.timeseries.words

@@ -138,6 +138,12 @@ def _rename(ctx: Context, argv: list[bytes], only_new: bool) -> bool:
         if only_new:
             return False
         db.remove(new_key)
+    if isinstance(value, Value):
+        value.note_own_key(new_key)
+        for other_key in value.referring_keys():
+            other = db.lookup_write(other_key)
+            if isinstance(other, Value):
+                other.follow_rename(key, new_key)
     _transfer(db, key, db, new_key, value)
     ctx.changed(NOTIFY_GENERIC, b"rename_from", key)
     ctx.touch(new_key)
@@ -258,7 +264,9 @@ def copy(ctx: Context, argv: list[bytes]) -> object:
             return 0
         target.remove(new_key)
     if isinstance(value, Value):
-        twin: object = value.copy()
+        copied = value.copy()
+        copied.note_own_key(new_key)
+        twin: object = copied
     else:
         twin = bytearray(value) if isinstance(value, bytearray) else value
     target.put(new_key, twin)

@@ -6,6 +6,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.commands.keys.expiry import is_over
+from miniredis.datatypes.value import Value
 from miniredis.formats.dump import NO_CHECKSUM, dump_value, payload_version, restore_value
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_versions import FIELD_EXPIRY_RDB_VERSION, FORMS
@@ -132,6 +133,8 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
             ctx.replay_as([b"DEL", key])
             ctx.changed(NOTIFY_GENERIC, b"del", key)
         return OK
+    if isinstance(value, Value):
+        value.note_own_key(key)
     db.put(key, value)
     replayed = argv
     if when_ms != 0:

@@ -6,7 +6,7 @@ import sys
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Sequence
-from functools import reduce
+from functools import partial, reduce
 from math import isinf, isnan, nan, sqrt
 from operator import add
 from typing import Final
@@ -29,22 +29,19 @@ def _average(values: Sequence[float]) -> float:
     return _added([value / len(values) for value in values]) if isinf(total) else total / len(values)
 
 
-def _variance(values: Sequence[float]) -> float:
-    count = float(len(values))
-    total = _added(values)
-    squares = _added([value * value for value in values])
+def spread(name: bytes, number: int, total: float, squares: float) -> float:
+    """One of std.p, std.s, var.p and var.s, from the number of values, their sum and the sum of their squares."""
+    count = float(number)
     mean = total / count
     # A product that is too large is infinite, whereas ** raises an exception.
-    return (squares - 2 * total * total / count + mean * mean * count) / count
+    variance = (squares - 2 * total * total / count + mean * mean * count) / count
+    if name.endswith(b".s"):
+        variance = 0.0 if count == 1 else variance * count / (count - 1)
+    return variance if name.startswith(b"var") else sqrt(variance) if variance >= 0 else nan
 
 
-def _sample_variance(values: Sequence[float]) -> float:
-    count = float(len(values))
-    return 0.0 if count == 1 else _variance(values) * count / (count - 1)
-
-
-def _root(value: float) -> float:
-    return sqrt(value) if value >= 0 else nan
+def _spread_of(name: bytes, values: Sequence[float]) -> float:
+    return spread(name, len(values), _added(values), _added([value * value for value in values]))
 
 
 #: The functions receive the values that are not NaN, at least one.  The order is that of the aggregates' numbers in RDB
@@ -58,10 +55,7 @@ AGGREGATES: Final[dict[bytes, Callable[[Sequence[float]], float]]] = {
     b"first": lambda values: values[0],
     LAST: lambda values: values[-1],
     b"range": lambda values: max(values) - min(values),
-    b"std.p": lambda values: _root(_variance(values)),
-    b"std.s": lambda values: _root(_sample_variance(values)),
-    b"var.p": _variance,
-    b"var.s": _sample_variance,
+    **{name: partial(_spread_of, name) for name in (b"std.p", b"std.s", b"var.p", b"var.s")},
     TWA: lambda values: nan,
     b"countnan": lambda values: 0.0,
     b"countall": lambda values: float(len(values)),
@@ -201,21 +195,16 @@ def with_neighbours(blocks: SampleBlocks, begin: int, end: int, lowest: int = 0)
     return copied(blocks, first, min(last + 1, blocks.count)), begin - first, end - first
 
 
-def aggregate_bucket_in_python(
-    blocks: SampleBlocks, name: bytes, begin_ms: int, end_ms: int, since_ms: int
-) -> float | None:
-    """The aggregate of a bucket, which may be NaN; None if it has no samples.
-
-    If `since_ms` is not 0, samples before it or before the bucket count neither in the bucket nor as its neighbours.
-    """
-    first = blocks.find(max(begin_ms, since_ms))
-    samples, begin, end = with_neighbours(blocks, first, max(blocks.find(end_ms), first), first if since_ms else 0)
+def aggregate_bucket_in_python(blocks: SampleBlocks, name: bytes, begin_ms: int, end_ms: int) -> float | None:
+    """The aggregate of a bucket, which may be NaN; None if it has no samples."""
+    first = blocks.find(begin_ms)
+    samples, begin, end = with_neighbours(blocks, first, max(blocks.find(end_ms), first))
     if not has_samples(samples.values[begin:end], name):
         return None
     return samples.aggregate(name, begin, end, begin_ms, end_ms)
 
 
 #: For times that fit 63 bits.
-aggregate_bucket: Final[Callable[[SampleBlocks, bytes, int, int, int], float | None]] = from_native(
+aggregate_bucket: Final[Callable[[SampleBlocks, bytes, int, int], float | None]] = from_native(
     "ranges", "aggregate_bucket", aggregate_bucket_in_python
 )

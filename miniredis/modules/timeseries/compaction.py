@@ -7,6 +7,7 @@ from bisect import bisect_left
 
 from miniredis.commands.context import Context
 from miniredis.keyspace.effects import NOTIFY_MODULE
+from miniredis.modules.timeseries.aggregates import LAST, TWA
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.series import Series
 from miniredis.resp.errors import ReplyError
@@ -37,23 +38,37 @@ def clean(ctx: Context, key: bytes, series: Series) -> None:
         series.rules = live_rules(ctx, key, series)
 
 
-def compact(ctx: Context, series: Series, time_ms: int, is_last: bool) -> None:
-    """Write the buckets that a new or changed sample has completed or changed."""
+def compact(ctx: Context, series: Series, time_ms: int, value: float) -> None:
+    """Write the buckets that a new last sample has completed."""
     for rule in series.rules:
         bucket_ms = rule.bucket_of(time_ms)
-        if not is_last:
-            if bucket_ms < rule.bucket_of(series.last_ms()):
-                _write_bucket(ctx, series, rule, bucket_ms)
-            else:
-                # The bucket is computed from all its samples again.
-                rule.since_ms = 0
-            continue
-        if rule.open_ms >= 0 and bucket_ms > rule.open_ms:
+        if rule.open_ms < 0:
+            rule.open_ms = bucket_ms
+            rule.running = None if rule.counts_earlier or series.blocks.count == 1 else rule.new_running()
+        elif bucket_ms > rule.open_ms:
             _write_bucket(ctx, series, rule, rule.open_ms)
-            rule.since_ms = 0
             rule.open_ms = bucket_ms
-        elif rule.open_ms < 0:
-            rule.open_ms = bucket_ms
+            rule.running = None
+        if rule.running is not None:
+            rule.running.add(time_ms, value)
+
+
+def compact_late(ctx: Context, series: Series, time_ms: int, replaced: float | None) -> None:
+    """Update the buckets of a sample that was inserted, or that has `replaced` a value."""
+    for rule in series.rules:
+        bucket_ms = rule.bucket_of(time_ms)
+        running = rule.running
+        if bucket_ms < rule.bucket_of(series.last_ms()):
+            _write_bucket(ctx, series, rule, bucket_ms)
+        elif running is None:
+            rule.counts_earlier = True
+        elif 0 < series.retention_ms < series.last_ms() - bucket_ms and rule.aggregate not in (TWA, LAST):
+            # Samples of the bucket may be gone, so it cannot be computed again.
+            if replaced is not None:
+                running.amend(replaced, -1)
+            running.amend(series.blocks.value_at(series.blocks.find(time_ms)), 1)
+        else:
+            rule.running = None
 
 
 def rewrite_buckets(ctx: Context, series: Series, gone: array[int]) -> None:
@@ -65,6 +80,8 @@ def rewrite_buckets(ctx: Context, series: Series, gone: array[int]) -> None:
             at = bisect_left(gone, rule.end_of(bucket_ms), at + 1)
             if bucket_ms != rule.open_ms:
                 _write_bucket(ctx, series, rule, bucket_ms)
+            else:
+                rule.running = None
         if rule.open_ms >= 0:
             # The open bucket may have lost all its samples.
             rule.open_ms = rule.bucket_of(series.last_ms()) if series.blocks.count else -1

@@ -33,6 +33,7 @@ def _existing(ctx: Context, key: bytes) -> Series:
 def _store(ctx: Context, event: bytes, series: Series) -> object:
     for rule in series.rules:
         rule.open_ms = rule.bucket_of(series.last_ms()) if series.blocks.count else -1
+        rule.running = None
     ctx.db.put(series.name, series)
     ctx.changed(NOTIFY_MODULE, event, series.name)
     return OK

@@ -51,6 +51,11 @@ def ts_createrule(ctx: Context, argv: list[bytes]) -> object:
     if argv[1] == argv[2]:
         raise problem(b"the source key and destination key should be different")
     source = changing(ctx, argv[1])
+    if ctx.client.is_replaying:
+        # The command has succeeded before.  Until release 0.4.0, a RENAME ended the rules that are in its way now.
+        target = changing(ctx, argv[2])
+        source.source, target.source, target.rules = b"", b"", []
+        source.rules = [rule for rule in source.rules if rule.target != argv[2]]
     if source.source:
         raise problem(b"the source key already has a source rule")
     target = changing(ctx, argv[2])
@@ -60,8 +65,7 @@ def ts_createrule(ctx: Context, argv: list[bytes]) -> object:
         raise problem(b"the destination key already has a src rule")
     if len(source.rules) >= MAX_RULES:
         raise problem(b"the source key has too many rules")
-    since_ms = source.last_ms() + 1 if source.blocks.count else 0
-    source.rules.append(Rule(argv[2], aggregates[0], bucket_ms, align_ms, -1, since_ms))
+    source.rules.append(Rule(argv[2], aggregates[0], bucket_ms, align_ms))
     target.source = argv[1]
     ctx.db.put(argv[1], source)
     ctx.changed(NOTIFY_MODULE, b"ts.createrule:src", argv[1])

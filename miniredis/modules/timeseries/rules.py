@@ -2,23 +2,25 @@
 
 from __future__ import annotations
 
+from miniredis.modules.timeseries.running import Running
+
 
 class Rule:
     """A rule from a source series to the series `target`.
 
-    `open_ms` is the start of the bucket that the rule has not written yet, -1 before the first sample.  Samples before
-    `since_ms` do not count in that bucket, nor as its neighbours; 0 means no such limit.
+    `open_ms` is the start of the bucket that the rule has not written yet, -1 before the first sample.
     """
 
-    def __init__(
-        self, target: bytes, aggregate: bytes, bucket_ms: int, align_ms: int, open_ms: int = -1, since_ms: int = 0
-    ) -> None:
+    def __init__(self, target: bytes, aggregate: bytes, bucket_ms: int, align_ms: int, open_ms: int = -1) -> None:
         self.target = target
         self.aggregate = aggregate
         self.bucket_ms = bucket_ms
         self.align_ms = align_ms
         self.open_ms = open_ms
-        self.since_ms = since_ms
+        #: Whether the first bucket includes the samples from before the rule: as in Redis, after a late sample.
+        self.counts_earlier = False
+        #: None while the open bucket follows from the samples of the source.
+        self.running: Running | None = None
 
     def bucket_of(self, time_ms: int) -> int:
         """The start of the bucket that contains a time, 0 at least."""
@@ -27,3 +29,7 @@ class Rule:
     def end_of(self, begin_ms: int) -> int:
         """The end of a bucket.  A bucket that would begin before 0 is shortened, so its end does not change."""
         return begin_ms - (begin_ms - self.align_ms) % self.bucket_ms + self.bucket_ms
+
+    def new_running(self) -> Running:
+        """An empty aggregate of the open bucket."""
+        return Running(self.aggregate, max(self.open_ms, 0), self.end_of(self.open_ms) if self.open_ms >= 0 else 0)

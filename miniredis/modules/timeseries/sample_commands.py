@@ -8,7 +8,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_MODULE
-from miniredis.modules.timeseries.compaction import clean, compact
+from miniredis.modules.timeseries.compaction import clean, compact, compact_late
 from miniredis.modules.timeseries.creation import create_series
 from miniredis.modules.timeseries.options import OPTIONS, POLICY_SYNTAX
 from miniredis.modules.timeseries.range_replies import last_reply
@@ -38,10 +38,13 @@ def _add(ctx: Context, key: bytes, series: Series, time_ms: int, value: float, p
     if series.is_ignored(time_ms, value, policy):
         return series.last_ms()
     is_last = series.blocks.count == 0 or time_ms > series.last_ms()
-    series.put(time_ms, value, policy)
+    replaced = series.put(time_ms, value, policy)
     if series.rules:
         clean(ctx, key, series)
-        compact(ctx, series, time_ms, is_last)
+        if is_last:
+            compact(ctx, series, time_ms, value)
+        else:
+            compact_late(ctx, series, time_ms, replaced)
     series.trim()
     ctx.touch(key)
     ctx.dirty(1)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import sys
 from array import array
+from functools import partial
 from itertools import islice
+from math import isclose
 from operator import lt
 from typing import Final
 
@@ -14,6 +16,7 @@ from miniredis.modules.timeseries.aggregates import NAMES, TWA, Samples, copied,
 from miniredis.modules.timeseries.blocks import SampleBlocks
 from miniredis.modules.timeseries.gorilla import HALF, chunk_load, new_chunk, saved_bits, saved_fields
 from miniredis.modules.timeseries.rules import Rule
+from miniredis.modules.timeseries.running import Running
 from miniredis.modules.timeseries.series_data import SeriesData
 from miniredis.modules.timeseries_directives import MAX_CHUNK
 
@@ -107,58 +110,25 @@ def _save_rule(series: SeriesData, rule: Rule, items: ItemWriter) -> None:
     items.unsigned(rule.align_ms)
     items.unsigned(NAMES.index(rule.aggregate) + 1)
     items.unsigned(rule.open_ms if rule.open_ms >= 0 else NO_BUCKET)
-    blocks = series.blocks
-    samples, first, _ = with_neighbours(blocks, blocks.find(max(rule.open_ms, rule.since_ms)), blocks.count)
-    values = [value for value in samples.values[first:] if value == value] if rule.open_ms >= 0 else []
-    name = rule.aggregate
-    if name == TWA:
-        _save_weighted(samples, rule, first, items)
-    elif name in (b"min", b"max", b"range"):
-        items.double(max(values, default=-sys.float_info.max))
-        items.double(min(values, default=sys.float_info.max))
-    elif name == b"avg":
-        items.double(sum(values))
-        items.double(float(len(values)))
-        items.unsigned(0)
-    elif name.startswith((b"std", b"var")):
-        items.double(sum(values))
-        items.double(sum([value * value for value in values]))
-        items.unsigned(len(values))
-    elif name == b"first":
-        items.double(values[0] if values else 0.0)
-        items.unsigned(int(not values))
-    elif name == b"last":
-        items.double(values[-1] if values else 0.0)
-    else:
-        items.double(sum(values) if name == b"sum" else float(len(values)))
-
-
-def _save_weighted(samples: Samples, rule: Rule, first: int, items: ItemWriter) -> None:
-    """Write the state of a time-weighted average.
-
-    It consists of the area so far, the last sample, the start and end of the bucket, and the time range of the area.
-    """
-    places = [place for place in range(first, len(samples.times)) if samples.values[place] == samples.values[place]]
-    before = samples.before(first)
-    if rule.open_ms < 0 or not places:
-        last = before if rule.open_ms >= 0 else -1
-        begin_ms = max(rule.open_ms, 0)
-        numbers = [0.0, 0, 0.0, begin_ms, rule.end_of(begin_ms) if rule.open_ms >= 0 else 0, 0, 0, int(last < 0), 0, 0]
-        if last >= 0:
-            numbers[1:3] = [samples.times[last], samples.values[last]]
-    else:
-        last = places[-1]
-        end_ms = rule.end_of(rule.open_ms)
-        from_ms = rule.open_ms if before >= 0 else samples.times[places[0]]
-        value = samples.aggregate(TWA, first, len(samples.times), rule.open_ms, end_ms)
-        area = value * (samples.times[last] - from_ms)
-        numbers = [area, samples.times[last], samples.values[last], rule.open_ms, end_ms, from_ms, samples.times[last]]
-        numbers += [int(before < 0), len(places), 0]
-    for number, is_double in zip(numbers, (True, False, True, *[False] * 7), strict=True):
-        if is_double:
+    running = rule.running or _running_of_samples(series, rule)
+    numbers = running.fields()
+    if rule.aggregate == TWA:
+        last_ms = max(running.last_ms, 0)
+        numbers += [last_ms, running.last, running.begin_ms, running.end_ms, running.from_ms]
+        numbers += [last_ms if running.count else 0, not running.has_before, running.count, 0]
+    for number, kind in zip(numbers, _state_of(rule.aggregate, LATEST), strict=True):
+        if kind == "d":
             items.double(number)
         else:
-            items.unsigned(int(number))
+            items.unsigned(min(max(int(number), 0), NO_BUCKET))
+
+
+def _running_of_samples(series: SeriesData, rule: Rule) -> Running:
+    running, blocks = rule.new_running(), series.blocks
+    if rule.open_ms >= 0:
+        samples = with_neighbours(blocks, blocks.find(rule.open_ms), blocks.count)[0]
+        running.add_all(samples.times.tolist(), samples.values.tolist())
+    return running
 
 
 def _save_compressed(series: SeriesData, items: ItemWriter, repacks: bool) -> None:
@@ -221,14 +191,27 @@ def load(series: SeriesData, items: ItemReader, encoding: int) -> None:
     if is_compressed and encoding >= KNOWS_CHUNKS:
         _check_size(series)
         _load_compressed(series, items)
-        return
-    samples = Samples(array("q"), array("d"))
-    for _ in range(items.count(2)):
-        if encoding < KNOWS_CHUNKS:
-            _load_sample(samples, items)
-        else:
-            _load_uncompressed(samples, items)
-    _complete(series, samples)
+    else:
+        samples = Samples(array("q"), array("d"))
+        for _ in range(items.count(2)):
+            if encoding < KNOWS_CHUNKS:
+                _load_sample(samples, items)
+            else:
+                _load_uncompressed(samples, items)
+        _complete(series, samples)
+    for rule in series.rules:
+        if rule.running is not None and _follows_from_samples(series, rule, rule.running):
+            rule.running = None
+
+
+def _follows_from_samples(series: SeriesData, rule: Rule, saved: Running) -> bool:
+    """Whether the samples explain the saved state of a rule.  They are better then, since they can change."""
+    found = _running_of_samples(series, rule)
+    if rule.aggregate in (b"countnan", b"countall") and saved.count != found.count:
+        # Releases until 0.4.0 saved the number of samples that are not NaN.
+        found = _running_of_samples(series, Rule(b"", b"count", rule.bucket_ms, rule.align_ms, rule.open_ms))
+    is_same_span = rule.aggregate != TWA or saved.from_ms == found.from_ms
+    return is_same_span and all(map(partial(isclose, rel_tol=1e-12), saved.fields(), found.fields()))
 
 
 def _load_labels(items: ItemReader) -> dict[bytes, bytes]:
@@ -256,15 +239,20 @@ def _load_rule(items: ItemReader, encoding: int) -> Rule:
     if not 1 <= number <= len(NAMES) or not 1 <= bucket_ms < HALF or align_ms >= HALF:
         raise FormatError("an unknown rule of a time series")
     name = NAMES[number - 1]
-    # Skip the saved state of the bucket, which is computed from the samples instead.
+    numbers: list[float] = []
     for kind in _state_of(name, encoding):
-        if kind == "d":
-            items.double()
-        elif kind == "u":
-            items.unsigned()
-        else:
+        if kind == "s":
             items.string()
-    return Rule(target, name, bucket_ms, align_ms, open_ms if open_ms < HALF else -1)
+        else:
+            numbers.append(items.double() if kind == "d" else items.unsigned())
+    rule = Rule(target, name, bucket_ms, align_ms, open_ms if open_ms < HALF else -1)
+    running = rule.new_running()
+    if rule.open_ms >= 0 and running.take_fields(list(map(float, numbers))):
+        rule.running = running
+        if name == TWA:
+            running.last_ms, running.last, running.from_ms = int(numbers[1]), numbers[2], int(numbers[5])
+            running.has_before, running.count = not numbers[7], int(numbers[8])
+    return rule
 
 
 def _state_of(name: bytes, encoding: int) -> str:

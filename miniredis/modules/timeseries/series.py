@@ -2,7 +2,7 @@
 
 Times are in milliseconds, values are doubles.  A compaction rule writes the aggregate of each time bucket to another
 series when a sample of a later bucket arrives, and again when an older bucket changes.  The aggregate of a bucket that
-is not written yet is computed from the samples, so rules need no state of their own.
+is not written yet is usually computed from the samples; running.py has the exceptions.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from mypy_extensions import mypyc_attr
 from miniredis.datatypes.key_index import KeyIndex
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries import saving
-from miniredis.modules.timeseries.aggregates import aggregate_bucket, aggregate_bucket_in_python
+from miniredis.modules.timeseries.aggregates import TWA, aggregate_bucket, aggregate_bucket_in_python
 from miniredis.modules.timeseries.label_index import LabelIndex
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.series_data import SeriesData
@@ -63,19 +63,21 @@ class Series(SeriesData):
             return False
         return policy == b"last" and abs(value - blocks.last_value) <= self.ignore_difference
 
-    def put(self, time_ms: int, value: float, policy: bytes) -> None:
-        """Add a sample; `policy` applies if there is one at that time.  Raises an error reply if it is refused."""
+    def put(self, time_ms: int, value: float, policy: bytes) -> float | None:
+        """Add a sample.  If there is one at that time, apply `policy` and return its value.  Raises an error reply."""
         blocks = self.blocks
         if blocks.count == 0 or time_ms > blocks.last_ms:
             blocks.append(time_ms, value, self.size_of_chunks())
-            return
+            return None
         if self.retention_ms and time_ms < blocks.last_ms - self.retention_ms:
             raise problem(b"Timestamp is older than retention")
         place = blocks.count - 1 if time_ms == blocks.last_ms else blocks.find(time_ms)
         if blocks.time_at(place) == time_ms:
-            blocks.replace(place, _merged(blocks.value_at(place), value, policy), self.size_of_chunks())
-        else:
-            blocks.insert(place, time_ms, value, self.size_of_chunks())
+            known = blocks.value_at(place)
+            blocks.replace(place, _merged(known, value, policy), self.size_of_chunks())
+            return known
+        blocks.insert(place, time_ms, value, self.size_of_chunks())
+        return None
 
     def trim(self, at_once: bool = False) -> None:
         """Remove samples older than the retention if there are many or `at_once`, except those that a rule needs."""
@@ -87,6 +89,8 @@ class Series(SeriesData):
         for rule in self.rules:
             oldest_ms = min(oldest_ms, rule.bucket_of(blocks.last_ms))
         if blocks.is_before(allowed, oldest_ms):
+            if any(rule.aggregate == TWA for rule in self.rules):  # it needs the sample before its bucket
+                oldest_ms = blocks.time_at(blocks.find(oldest_ms) - 1)
             self.remove(0, oldest_ms - 1)
 
     def remove(self, first_ms: int, last_ms: int) -> int:
@@ -115,12 +119,27 @@ class Series(SeriesData):
     def dependent_keys(self) -> list[bytes]:
         return [rule.target for rule in self.rules]
 
+    def referring_keys(self) -> list[bytes]:
+        return self.dependent_keys() + ([self.source] if self.source else [])
+
+    def follow_rename(self, key: bytes, new_key: bytes) -> None:
+        if self.source == key:
+            self.source = new_key
+        self.rules = [rule for rule in self.rules if rule.target != new_key]
+        for rule in self.rules:
+            if rule.target == key:
+                rule.target = new_key
+
+    def note_own_key(self, key: bytes) -> None:
+        self.name = key
+
     def bucket_value(self, rule: Rule, begin_ms: int) -> float | None:
         """The aggregate of a bucket for a rule, which may be NaN; None if the bucket has no samples."""
+        if rule.running is not None and begin_ms == rule.open_ms:
+            return rule.running.result(self.blocks.last_ms, self.blocks.last_value)
         end_ms = rule.end_of(begin_ms)
-        since_ms = rule.since_ms if begin_ms == rule.open_ms else 0
-        aggregate = aggregate_bucket if max(end_ms, since_ms) <= INT64_MAX else aggregate_bucket_in_python
-        return aggregate(self.blocks, rule.aggregate, begin_ms, end_ms, since_ms)
+        aggregate = aggregate_bucket if end_ms <= INT64_MAX else aggregate_bucket_in_python
+        return aggregate(self.blocks, rule.aggregate, begin_ms, end_ms)
 
     # -- copying and saving
 

@@ -24,6 +24,7 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.declaration import Command
 from miniredis.config.values import Refused
+from miniredis.datatypes.value import Value
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_ON_DEMAND
@@ -125,11 +126,18 @@ class OnDemand(Rule):
                 self.load_rest()
             elif keys:
                 self._load_keys(keys)
+                if command.full_name in (b"rename", b"renamenx") and self._base is not None:
+                    self._load_keys(self._referring_keys(argv[1]))
         except OSError:
             if session.is_replaying:
                 raise LoadError(self._damage) from None
             raise error(self._damage.encode("utf-8", "backslashreplace")) from None
         return None
+
+    def _referring_keys(self, key: bytes) -> list[bytes]:
+        """In all databases: a transaction may select another one before the command runs."""
+        values = [database.table.peek(key) for database in self._engine.keyspace.databases]
+        return [other for value in values if isinstance(value, Value) for other in value.referring_keys()]
 
     def _load_keys(self, keys: list[bytes]) -> None:
         try:

@@ -45,5 +45,6 @@ def needed_keys(command: Command, argv: list[bytes]) -> list[bytes] | None:
         names_keys = command.group in GROUPS_WITH_NAMED_KEYS and command.key_search is None
     if not names_keys or not command.may_have_keys():
         return None
-    # Not `key_positions`: a key specification finds only the first of two options STORE, for example.
-    return argv[1:2] if command.has_one_key else argv[1:]
+    # Not `key_positions`: a key specification finds only the first of two options STORE, for example, and
+    # CMS.MERGE declares only its target.
+    return argv[1:2] if command.has_one_key and not command.module else argv[1:]

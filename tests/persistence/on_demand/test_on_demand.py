@@ -389,3 +389,33 @@ def test_a_kill_or_a_full_disk_while_the_map_is_written_loses_nothing(begin: Sta
             disk.fails = only_the(disk.operations + step)
             server.persistence.write_key_map()
         assert digest(begin()) == expected
+
+
+@pytest.mark.parametrize(
+    ("before", "change", "question"),
+    [
+        ("CMS.INITBYDIM a 9 2; CMS.INITBYDIM b 9 2; CMS.INCRBY a x 7", "CMS.MERGE b 1 a", "CMS.QUERY b x"),
+        ("TDIGEST.CREATE a; TDIGEST.ADD a 7", "TDIGEST.MERGE b 1 a", "TDIGEST.MAX b"),
+        ("JSON.SET a $ [1]; JSON.SET b $ [1]", "JSON.MSET a $[0] 2 b $[0] 7", "JSON.GET b"),
+        (
+            "TS.CREATE a; TS.CREATE b; TS.CREATERULE a b AGGREGATION sum 5",
+            "RENAME a c",
+            "TS.MADD c 1 7 c 9 1; TS.GET b",
+        ),
+        (
+            "TS.CREATE a; TS.CREATE b; TS.CREATERULE a b AGGREGATION sum 5",
+            "RENAME b c",
+            "TS.MADD a 1 7 a 9 1; TS.GET c",
+        ),
+    ],
+)
+def test_a_write_finds_the_keys_that_it_does_not_declare(begin, monkeypatch, before, change, question):
+    monkeypatch.setattr(mapping, "RANGE_KEYS", 1)
+    server = begin()
+    run(server.client(), before)
+    rewrite(server)
+    stop(server)
+    server = begin()
+    assert run(server.client(), change) == [b"+OK\r\n"] and is_partial(server)
+    for each in (begin("replayed"), server):
+        assert b"7" in run(each.client(), question)[-1]
