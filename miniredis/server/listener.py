@@ -195,7 +195,8 @@ class UnixSessionPort(Listener):
         self._reader = session_factory(factory).hub
         super().__init__(reactor if self._reader is None else self._reader.descriptors, factory)
         self._own_file = own_file
-        self._addresses = UNIXAddress(None), UNIXAddress(os.fsencode(listening.getsockname()))
+        self._addresses = UNIXAddress(None), UNIXAddress(None)
+        self._addresses[1].name = os.fsencode(listening.getsockname())  # the constructor would import three modules
         self.adopt(listening)
 
     def stopListening(self) -> Deferred[None]:
