@@ -154,9 +154,9 @@ def test_endpoints_match_their_addresses_and_tls_settings(tmp_path: Path):
     assert Dialer(reactor, Settings(), fixed(Address())).with_prepared([[b"READONLY"]]).prepare == [[b"READONLY"]]
 
 
-def test_connect_uses_the_global_reactor():
-    from twisted.internet import reactor
-
+def test_connect_uses_the_global_reactor(monkeypatch):
+    reactor = MemoryReactorClock()
+    monkeypatch.setattr("twisted.internet.reactor", reactor, raising=False)
     client = connect()
     assert client._dialer.reactor is reactor
     client.close()
