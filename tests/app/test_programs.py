@@ -17,9 +17,11 @@ from pathlib import Path
 from pkgutil import resolve_name
 
 import pytest
+from twisted.internet.task import react
 
 from miniredis.app import main
 from miniredis.app.programs.subcommands import SUBCOMMANDS
+from miniredis.app.reactor import new_reactor
 
 from oracle.servers import free_port
 
@@ -37,6 +39,12 @@ MISTAKES = {
 
 Answer = tuple[object, str, str]
 Run = Callable[..., Answer]
+
+
+@pytest.fixture(autouse=True)
+def _benchmark_has_its_own_reactor(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The global one can run only once, and belongs to pytest-twisted."""
+    monkeypatch.setattr("miniredis.benchmark.main.react", lambda go: react(go, _reactor=new_reactor()))
 
 
 @pytest.fixture
