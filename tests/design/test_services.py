@@ -11,6 +11,8 @@ from twisted.internet.endpoints import TCP4ClientEndpoint
 from twisted.internet.task import LoopingCall
 from twisted.protocols.basic import LineReceiver
 
+from miniredis.app.service import ListenFailed
+
 from oracle.servers import free_port
 
 
@@ -106,6 +108,8 @@ async def test_ports_close_and_open_again_while_clients_stay(servers, name, dire
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(address)
     assert await client.ping() == "PONG"
+    with socket.create_server(address), pytest.raises(ListenFailed):
+        service.getServiceNamed(name).startService()
     service.getServiceNamed(name).startService()
     socket.create_connection(address).close()
 

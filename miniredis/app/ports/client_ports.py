@@ -72,7 +72,11 @@ class PortsService(Service):
             raise ListenFailed(f"listen-endpoint {problem}") from problem
 
     def startService(self) -> None:
-        self.privilegedStartService()
+        try:
+            self.privilegedStartService()
+        except ListenFailed:
+            self.stopService()  # so that the next start opens all ports again
+            raise
         self.running = 1
 
     def stopService(self) -> Deferred[None]:
