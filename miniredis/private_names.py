@@ -1,4 +1,4 @@
-"""Every use of a private name of Twisted, pyOpenSSL, cryptography, redis-py, pytest or Python's standard library.
+"""Every use of a private name of Twisted, pyOpenSSL, cryptography, redis-py, openpyxl, pytest or Python's library.
 
 These libraries have no public way to do what the functions here do.  A new version may remove such a name without
 notice, and tests/test_private_names.py then fails.  native/common/private_names.h is the same for CPython's C API.
@@ -66,6 +66,11 @@ def tls_addresses(connection: Any) -> tuple[int, int, int] | None:
 def socket_of(connection: Any) -> Any:
     """The socket of an open connection of redis-py."""
     return connection._sock
+
+
+def keep_serial_dates(book: Any) -> None:
+    """Make a read-only workbook of openpyxl give the numbers that it would take for dates."""
+    book._date_formats = set()
 
 
 def stop_rewriting_asserts(plugins: Any, package: str) -> None:

@@ -9,6 +9,7 @@ only look: they settle the types of the columns, the keys and the schema, and st
     sources      gives both kinds the same form: batches of records
     keys, schema, indexes                         the key of a record; a derived schema; the existing ones
     storing      writes the records, through `database`
+    piped        the console's import, which reaches its server through pipes
 
 An export reads the keys in order into a temporary file, and `writers` turns that into the chosen format.
 """

@@ -3,20 +3,23 @@
 The user's option decides first, then the schema of an existing index, then a guess.  A guess converts a column only if
 every cell fits and has no other ordinary reading.  Otherwise the text stays; but where a cell is one of two numbers,
 such as 1,234, the import stops, since it would be searched as a wrong one even if it stayed.
+
+A cell that is a `Number` or a `Text` has its type from the file.  It is not guessed at, and says nothing about others.
 """
 
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from decimal import Decimal
 from enum import Enum
 from typing import Any, Final, NamedTuple
 
-from miniredis.transfer.numbers import MARKS, Reading, read_number
-from miniredis.transfer.records import ListCell, Number, is_too_deep, parse_json
-from miniredis.transfer.report import Notes, TransferError, shown
+from miniredis.transfer.numbers import MARKS, Lookalikes, Reading, read_number
+from miniredis.transfer.records import ListCell, Number, Text, is_too_deep, parse_json
+from miniredis.transfer.report import Notes, TransferError, earlier_way, shown
 
 #: What people write for "no value"; it means that only in a column that is converted.
 NO_VALUE: Final = frozenset(
@@ -37,6 +40,7 @@ _TELLING: Final = (
     re.compile(r"^-?[1-9]\d{0,2}[.,]\d{3}$", re.MULTILINE),
     re.compile(r"^-?(?:(?:0|\d{4,})[.,]\d+|\d+[.,](?:\d\d?|\d{4,}))$", re.MULTILINE),
 )
+_PADDED: Final = re.compile(r"^-?\d+\.\d+0$", re.MULTILINE)
 
 
 class Type(Enum):
@@ -151,11 +155,32 @@ class Survey:
         self.ambiguous: Cell | None = None
         self.has_values = self.has_no_value_marks = False
         self.numbers = 0
+        self.lookalikes = Lookalikes(name)
+        #: The first cell that is declared to be text.
+        self._declared: Cell | None = None
+
+    def _untyped(self, lines: Sequence[int], cells: Sequence[str]) -> Sequence[str]:
+        """Note the typed cells, and return the column without those that are numbers."""
+        if set(map(type, cells)) == {str}:
+            return cells
+        for line, cell in zip(lines, cells, strict=True):
+            if type(cell) is Number:
+                self.has_values = True
+                self.numbers += 1
+                self.fitting = {each for each in self.fitting if self._fits(line, cell, each)}
+                for each in self.readings.values() if cell != "0" else ():
+                    each.bare = each.bare or (line, cell)
+            elif type(cell) is Text and self.wish is None and cell.lower() not in NO_VALUE:
+                self._declared = self._declared or (line, cell)
+                self.fitting.clear()
+        return ["" if type(cell) is Number else cell for cell in cells]
 
     def add(self, lines: Sequence[int], cells: Sequence[str]) -> None:
         if not self.may_be_numbers and not self.fitting:
             return
+        cells = self._untyped(lines, cells)
         joined = "\n".join(cells) + "\n"
+        self.lookalikes.add(lines, cells, joined)
         if self.may_be_numbers and any(_is_plain(joined, len(cells), mark) for mark in MARKS):
             # Three cells tell as much as all.
             found = (pattern.search(joined) for pattern in _TELLING if "." in joined or "," in joined)
@@ -228,6 +253,10 @@ class Survey:
             stray = self.readings[self.marks()[0]].stray()
             if stray and self.may_be_numbers and self.numbers > MAX_STRAYS:
                 self._keep(stray, "is not a number", notes)
+                notes.add(earlier_way("a column of mostly numbers is NUMERIC, so that ranges find them"))
+            return None
+        if self._declared:
+            self._keep(self._declared, f"is formatted as text; --type {self.name}=number converts it", notes)
             return None
         mark = self._mark(file, notes)
         readings = self.readings[mark]
@@ -241,11 +270,24 @@ class Survey:
             self._keep(stray, "has another decimal mark than --decimal names", notes)
         elif len(readings.units) > 1:
             notes.add(f"{shown(self.name)} stays text: it has the units {', '.join(sorted(readings.units))}.")
-        elif doubt := readings.doubt(mark in (file.option, file.proven)):
+        elif doubt := readings.doubt(mark in (file.option, file.proven)) or self._lookalike(mark, file):
             self._keep(doubt, f"may be something else than a number; --type {self.name}=number converts it", notes)
         else:
             return Conversion(self.name, Type.NUMBER, mark)
         return None
+
+    def _lookalike(self, mark: str, file: FileMarks) -> Cell | None:
+        """A fraction that may be a version or a list."""
+        if mark == ".":
+            return self.lookalikes.version()
+        if file.option or file.has_sure_commas or not self.lookalikes.are_pairs:
+            return None
+        has_points = "." in file.evident
+        if file.has_semicolons:
+            is_list = has_points and self.lookalikes.are_choices
+        else:
+            is_list = has_points or not file.has_likely_commas
+        return self.readings[mark].fraction if is_list else None
 
     def _keep(self, cell: Cell, reason: str, notes: Notes) -> None:
         notes.add(f"{shown(self.name)} stays text: {shown(cell[1])} in line {cell[0]} {reason}.")
@@ -279,6 +321,44 @@ class Survey:
         )
 
 
+class MajoritySurvey(Survey):
+    """For --like 0.3: a column has numbers if nine in ten of its values are, or all of several but one."""
+
+    def __init__(self, name: str, wish: Wish | None, guesses: Iterable[Type]) -> None:
+        super().__init__(name, wish, guesses)
+        self._counts = dict.fromkeys(MARKS, 0)
+        self._total = 0
+        self._has_codes = False
+
+    def add(self, lines: Sequence[int], cells: Sequence[str]) -> None:
+        super().add(lines, cells)
+        for cell, count in Counter(cells).items():
+            if cell and cell.lower() not in NO_VALUE:
+                self._total += count
+                for mark in MARKS:
+                    if reading := read_number(cell, mark):
+                        self._counts[mark] += count
+                        self._has_codes |= reading.is_code and "e" not in cell.lower()
+
+    def _add_number(self, line: int, cell: str) -> None:
+        super()._add_number(line, cell)
+        self.may_be_numbers = True
+
+    def marks(self) -> list[str]:
+        return [mark for mark, count in self._counts.items() if count == max(self._counts.values())]
+
+    def is_numeric(self) -> bool:
+        numbers = max(self._counts.values())
+        are_most = numbers >= 0.9 * self._total > 0 or numbers == self._total - 1 >= MAX_STRAYS
+        return are_most and not self._has_codes and len(self.readings[self.marks()[0]].units) <= 1
+
+    def conversion(self, file: FileMarks, notes: Notes) -> Conversion | None:
+        if not self.is_numeric():
+            return super().conversion(file, notes) if self.fitting else None
+        marks = self.marks() if len(self.marks()) == 1 or file.option else [*file.evident]
+        return Conversion(self.name, Type.NUMBER, marks[0] if len(marks) == 1 else self._mark(file, notes))
+
+
 class FileMarks:
     """What the whole file says about its decimal mark."""
 
@@ -293,6 +373,10 @@ class FileMarks:
         is_proven = len(self.evident) == 1 and any(each.is_grouping_proven for _, each in readings)
         #: The mark, if a number such as 1.049,00 shows that the file has thousands separators.
         self.proven = min(self.evident) if is_proven else ""
+        commas = [survey.lookalikes for mark, survey in clear if mark == ","]
+        #: Whether a cell such as 0,5 shows a decimal comma, and whether one such as 19,90 suggests it.
+        self.has_sure_commas = not all(each.are_pairs for each in commas)
+        self.has_likely_commas = not all(each.are_choices for each in commas)
 
 
 @dataclass(frozen=True)
@@ -311,6 +395,9 @@ class Conversion:
                 if isinstance(value, Number) and "." in value and Decimal(kept := repr(float(value))) != Decimal(value):
                     notes.converted(self.name, "as a number of 64 bits", line, value, kept)
                     break
+        if is_json and self.type is Type.NUMBER and (padded := _PADDED.search("\n".join(values))):
+            line = lines[values.index(padded[0])] if padded[0] in values else lines[0]
+            notes.converted(self.name, "without its last zeros", line, padded[0], repr(float(padded[0])))
         return values
 
     def _values(self, lines: Sequence[int], cells: Sequence[str], is_json: bool, notes: Notes) -> Sequence[Any]:
@@ -337,6 +424,8 @@ class Conversion:
         return value
 
     def _number(self, line: int, cell: str, is_json: bool, notes: Notes) -> str:
+        if type(cell) is Number:
+            return cell
         reading = read_number(cell, self.mark)
         if reading is None or (self.keeps_codes and not is_json and cell.lstrip("+-").isdecimal() and cell.isascii()):
             return cell

@@ -10,8 +10,8 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from enum import Enum
-from itertools import islice
-from typing import Any, Final
+from itertools import dropwhile, islice
+from typing import Final
 
 from miniredis.transfer.records import BATCH_BYTES, BATCH_RECORDS, KEY_COLUMN
 from miniredis.transfer.report import TransferError
@@ -27,6 +27,7 @@ MAX_CELL_LENGTH: Final = 512 << 20
 _SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?\s*\Z', re.IGNORECASE)
 _EXPORTED: Final = re.compile(KEY_COLUMN + r"([,\t]|\r?\n)")
 _SINGLE_QUOTED: Final = re.compile(rf"'[^']*'([{DELIMITERS}] ?'[^']*')+\s*\Z")
+_QUOTED_WITH_BLANKS: Final = re.compile(r'"[^"]*"( "[^"]*")+\s*\Z')
 _DECIMAL_COMMA: Final = re.compile(r"(-?[\d.]+(,\d+)?)?\s*\Z")
 _BACKSLASH: Final = re.compile(r'\\([\\"])')
 
@@ -43,6 +44,16 @@ class Quoting(Enum):
     NONE = "none"
 
 
+def _is_from_r(lines: list[str]) -> bool:
+    """`write.table` puts blanks between the cells, and by default quotes texts and numbers the rows."""
+    if len(lines) < 2 or set(DELIMITERS) & set("".join(lines[0].split('"')[::2])):
+        return False
+    if _QUOTED_WITH_BLANKS.match(lines[0]) or lines[1].startswith('"1" '):
+        return True
+    width = len(lines[0].split())
+    return width > 1 and all(each.split()[:-width] == [str(at)] for at, each in enumerate(lines[1:], 1))
+
+
 def _choose_delimiter(lines: list[str], quote: str) -> str:
     """The one that gives the most rows the same number of cells, and then the most cells."""
 
@@ -52,6 +63,10 @@ def _choose_delimiter(lines: list[str], quote: str) -> str:
         count, width = max(((count, width) for width, count in widths.items() if width > 1), default=(0, 0))
         return (count / widths.total(), width) if count * 4 >= widths.total() > 0 else (0, 0)
 
+    if len(uncommented := [*dropwhile(lambda line: line.startswith("#"), lines)]) > 1:
+        lines = uncommented
+    if _is_from_r(lines):
+        return " "
     if len(lines) > 1 and not set(DELIMITERS) & set(lines[0]) and all(map(_DECIMAL_COMMA.match, lines[1:])):
         return NO_DELIMITER
     best = max(DELIMITERS, key=fitness)
@@ -82,20 +97,48 @@ class CsvRows:
         if exported:
             delimiter = delimiter or ("\t" if exported[1] == "\t" else ",")
         self.delimiter = delimiter or (named[1] if named else _choose_delimiter(sample[:SAMPLE_ROWS], self._quote))
+        if quoting is not None and quoting is not Quoting.NONE:
+            self._check(quoting)
         self.quoting = quoting or self._find_quoting()
 
     def _find_quoting(self) -> Quoting:
-        """The first one with which the file can be read; else DOUBLE, so that `batches` names the faulty row."""
+        """The first one with which the file can be read."""
+        problems = []
         for quoting in (Quoting.DOUBLE, Quoting.PADDED, Quoting.BACKSLASH):
-            reader: Any = self._reader(self._lines(), quoting)
             try:
-                rows = sum(1 for _ in reader)
-            except csv.Error:
+                joins_lines = self._check(quoting)
+            except TransferError as problem:
+                problems.append(problem)
                 continue
             # Two marks for inches would make one cell of all rows between them.
-            may_swallow = self.delimiter == "\t" and rows < reader.line_num and not self.is_exported
+            may_swallow = self.delimiter == "\t" and joins_lines and not self.is_exported
             return Quoting.NONE if may_swallow and self._is_regular_without_quoting() else quoting
-        return Quoting.NONE if self._is_regular_without_quoting() else Quoting.DOUBLE
+        if self._is_regular_without_quoting():
+            return Quoting.NONE
+        raise problems[0]
+
+    def _check(self, quoting: Quoting) -> bool:
+        """Whether a row has several lines.  Raises TransferError if the file cannot be read in this way.
+
+        Lines that neither open nor close a cell are passed over, so an unclosed cell does not fill the memory.
+        """
+        start, joins_lines = 0, False
+
+        def lines() -> Iterator[str]:
+            nonlocal start, joins_lines
+            for number, line in enumerate(self._standard(self._lines(), quoting), self._start + 1):
+                if start:
+                    joins_lines = True
+                if self._quote in (line.replace(self._quote * 2, "") if start else line):
+                    start = start or number
+                    yield line
+
+        try:
+            for _ in self._reader(lines(), quoting):
+                start = 0
+        except csv.Error as problem:
+            raise _unreadable(start, problem) from None
+        return joins_lines
 
     def _is_regular_without_quoting(self) -> bool:
         """Without quoting, any file can be read; its rows must then show that no cell was cut."""
@@ -110,13 +153,17 @@ class CsvRows:
     def _lines(self) -> Iterator[str]:
         return islice(self._file.lines(is_exact=self._is_exact), self._start, None)
 
-    def _reader(self, lines: Iterable[str], quoting: Quoting) -> Iterator[list[str]]:
+    def _standard(self, lines: Iterable[str], quoting: Quoting) -> Iterable[str]:
+        """The lines as RFC 4180 has them."""
         if quoting is Quoting.BACKSLASH:
             lines = (_BACKSLASH.sub(lambda found: '""' if found[1] == '"' else "\\", line) for line in lines)
         elif quoting is Quoting.PADDED:
             end = re.escape(self.delimiter)
             padded = re.compile(rf'((?:^|{end}) *"(?:[^"]|"")*+") +(?={end}|[\r\n]|\Z)')
             lines = (padded.sub(r"\1", line) for line in lines)
+        return lines
+
+    def _reader(self, lines: Iterable[str], quoting: Quoting) -> Iterator[list[str]]:
         return csv.reader(
             lines,
             delimiter=self.delimiter,
@@ -147,7 +194,7 @@ class CsvRows:
         rows: list[list[str]] = []
         first = number = self._start + 1
         try:
-            for cells in self._reader(lines(), self.quoting):
+            for cells in self._reader(self._standard(lines(), self.quoting), self.quoting):
                 numbers.append(number)
                 rows.append(cells)
                 number = first + len(read)
@@ -156,8 +203,12 @@ class CsvRows:
                     numbers, rows, first, size = [], [], number, 0
                     read.clear()
         except csv.Error as problem:
-            raise TransferError(
-                f"the row that begins in line {number} has a quotation mark that is not closed or not doubled"
-                f" ({problem}); with --quoting none, quotation marks are text"
-            ) from None
+            raise _unreadable(number, problem) from None
         yield batch()
+
+
+def _unreadable(line: int, problem: csv.Error) -> TransferError:
+    return TransferError(
+        f"the row that begins in line {line} has a quotation mark that is not closed or not doubled"
+        f" ({problem}); with --quoting none, quotation marks are text"
+    )

@@ -37,6 +37,10 @@ _SERVER: Final = re.compile(
     r"([^/\\]*@)?(([\w.-]+|\[[\da-f:.]+\]):\d+|localhost|\d+(\.\d+){3}|\[[\da-f:.]+\])(/\d*)?", re.IGNORECASE
 )
 _HOST_NAME: Final = re.compile(r"([a-z\d-]+\.)+(com|net|org|io|cloud|internal|local|lan|svc)", re.IGNORECASE)
+#: For the connections of redis-py.
+SETTINGS: Final[dict[str, Any]] = {"socket_timeout": None}
+if int(redis.__version__.partition(".")[0]) >= 5:
+    SETTINGS["protocol"] = 2
 
 Command = list[bytes]
 Address = tuple[str, int]
@@ -52,6 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         " a password may be in REDISCLI_AUTH",
     )
     parser.add_argument("--prefix", help="the beginning of the keys (default: the name of the file and a colon)")
+    parser.add_argument("--like", choices=["0.3"], help="give the result of that release, where later ones differ")
 
 
 def url_of(database: str) -> str | None:
@@ -95,14 +100,22 @@ class Node(BlockingClient):
             raise TransferError("the server does not speak the protocol of Redis") from None
 
 
-class Database:
-    """A server or a cluster.  Errors of commands are returned as `ErrorReply`."""
+def _outcome(replies: list[Any]) -> Any:
+    """The first error, or else the last reply."""
+    return next((each for each in replies if isinstance(each, ErrorReply)), replies[-1])
 
-    def __init__(self, pool: Any, stack: ExitStack) -> None:
+
+class Database:
+    """A server or a cluster.  Errors of commands are returned as `ErrorReply`.
+
+    With `first`, that connection is the only way to its server, and `pool` serves only other nodes of its cluster.
+    """
+
+    def __init__(self, pool: Any, stack: ExitStack, first: Node | None = None) -> None:
         self._pool = pool
         self._stack = stack
         self._nodes: dict[Address, Node] = {}
-        self._first = self._open(pool.make_connection())
+        self._first = first or self._open(pool.make_connection())
         info = self._first.call([b"INFO", b"cluster"])
         if isinstance(info, ErrorReply) and info.startswith("NOAUTH"):
             raise TransferError("the server needs a password; give it in REDISCLI_AUTH or in the URL")
@@ -112,7 +125,7 @@ class Database:
         self._default = self._first
         # A user may be denied INFO.
         if isinstance(info, ErrorReply) or b"cluster_enabled:1" in info:
-            self._find_owners()
+            self._find_owners(first and first.call([b"CLUSTER", b"MYID"]))
 
     def _open(self, connection: Any) -> Node:
         self._stack.callback(connection.disconnect)
@@ -128,9 +141,12 @@ class Database:
             self._nodes[address] = self._open(kind(**settings | {"host": address[0], "port": port}))
         return self._nodes[address]
 
-    def _find_owners(self) -> None:
+    def _find_owners(self, first_id: object) -> None:
         ranges = self._first.call([b"CLUSTER", b"SLOTS"])
         if ranges and not isinstance(ranges, ErrorReply):
+            for host, port, *rest in (each[2] for each in ranges):
+                if rest[:1] == [first_id]:
+                    self._nodes[(host or b"").decode().strip("?") or "127.0.0.1", port] = self._first
             self._slots = slot_map([each[:3] for each in ranges], self._node)  # without connections to replicas
             self._default = next(filter(None, self._slots.primaries))
 
@@ -151,7 +167,19 @@ class Database:
         replies: dict[int, Any] = {}
         for node, share in shares.items():
             replies.update(zip(share, node.read_many(len(share)), strict=True))
-        return [self._redirected(command, replies[at]) for at, command in enumerate(commands)]
+        return [self._redirected([command], replies[at]) for at, command in enumerate(commands)]
+
+    def run_transactions(self, groups: Sequence[list[Command]], keys: Sequence[bytes]) -> list[Any]:
+        """For each group of commands on one key: their replies, or the error for which none of them ran."""
+        self._default.send([[b"MULTI"], [b"EXEC"]])
+        if isinstance(refusal := _outcome(self._default.read_many(2)), ErrorReply):
+            raise TransferError(f"the server refuses transactions: {refusal}")
+        nodes = [self._slots.primaries[key_slot(key)] or self._default for key in keys]
+        sent = [(node, [[b"MULTI"], *group, [b"EXEC"]]) for node, group in zip(nodes, groups, strict=True)]
+        for node, commands in sent:
+            node.send(commands)
+        outcomes = [(commands, _outcome(node.read_many(len(commands)))) for node, commands in sent]
+        return [self._redirected(*each) for each in outcomes]
 
     def received_bytes(self) -> int:
         return sum(node.received_bytes for node in (self._first, *self._nodes.values()))
@@ -163,8 +191,8 @@ class Database:
         self._first.write(b"".join([form % (len(key), key) for key in keys]))
         return self._first.read_many(len(keys))
 
-    def _redirected(self, command: Command, reply: Any) -> Any:
-        """Follow a command to the node that has its slot now."""
+    def _redirected(self, commands: list[Command], reply: Any) -> Any:
+        """Follow a command or a transaction to the node that has its slot now."""
         if not isinstance(reply, ErrorReply):
             return reply
         route = Route(self._first, lambda to, sender: self._node(to.host, to.port), MAX_REDIRECTS)
@@ -177,7 +205,8 @@ class Database:
                 break
             elif route.is_asking:
                 route.node.call([b"ASKING"])
-            reply = route.node.call(command)
+            route.node.send(commands)
+            reply = _outcome(route.node.read_many(len(commands)))
         return reply
 
     def existing(self, keys: Sequence[bytes]) -> set[bytes]:
@@ -205,9 +234,7 @@ class Database:
 def connect(database: str) -> Iterator[Database]:
     """A folder is made if it is missing."""
     with ExitStack() as stack:
-        settings: dict[str, Any] = {"socket_timeout": None}
-        if int(redis.__version__.partition(".")[0]) >= 5:
-            settings["protocol"] = 2
+        settings = dict(SETTINGS)
         url = url_of(database)
         if url is None:
             url = stack.enter_context(open_database(database)).url

@@ -20,7 +20,7 @@ from miniredis.transfer.database import Database, ErrorReply
 from miniredis.transfer.files import COMPRESSIONS, ending_of, is_other_ending, prefix_of
 from miniredis.transfer.indexes import VECTOR_CODES, dotted, indexes_at, unpacked
 from miniredis.transfer.records import AS_MEMBER, BATCH_BYTES, BATCH_RECORDS, KEY_COLUMN, Record, parse_json
-from miniredis.transfer.report import Findings, TransferError, counted, progress, run_program, shown
+from miniredis.transfer.report import Findings, TransferError, counted, earlier_way, progress, run_program, shown
 from miniredis.transfer.sorting import Spool, in_natural_order
 from miniredis.transfer.writers import JsonWriter, Page, ParquetWriter, SheetWriter, TableWriter, Writer
 
@@ -29,6 +29,8 @@ FORMATS: Final = ("csv", "tsv", "jsonl", "json", "xlsx", "parquet")
 READERS: Final = {b"hash": b"HGETALL", b"ReJSON-RL": b"JSON.GET"}
 #: The keys of the first batch; the size of their values decides that of the next.
 FIRST_BATCH_KEYS: Final = 200
+#: A page has a cell for each record and each name.  It is halved if most are empty, and more than these.
+MAX_EMPTY_CELLS: Final = 20_000
 _RESERVED: Final = f"not an object, or one with a member {KEY_COLUMN} or {AS_MEMBER}"
 
 
@@ -50,6 +52,8 @@ def main(words: Sequence[str]) -> int:
 
 def _format_of(options: argparse.Namespace) -> str:
     ending = ending_of(options.file)
+    if options.like and ending not in (".csv", ".tsv"):
+        return str(options.format or "jsonl")
     if options.format is None and is_other_ending(ending):
         raise TransferError(f"{ending} files are not written; the formats are {', '.join(FORMATS)}")
     return str(options.format or (ending[1:] if ending[1:] in FORMATS else "jsonl"))
@@ -76,17 +80,20 @@ def _run(options: argparse.Namespace) -> int:
         raise TransferError(f"there is no folder {options.database}")
     with Spool() as spool:
         writer = _writer(form, spool, prefix)
+        writer.is_plain = bool(options.like)
         with databases.connect(options.database) as database, progress("Reading") as bar:
             export = Export(database, prefix.encode())
             for page in export.pages():
                 writer.add(page)
                 bar.update(len(page.names))
-        if not writer.count:
+        if not writer.count and not (options.like and export.left_out.total()):
             cause = f"no hash or JSON document under {shown(prefix)} can be written:"
             nothing = f"no key begins with {shown(prefix)}; name another beginning with --prefix"
             raise TransferError("\n".join([cause, *export.left_out.lines()]) if export.left_out.total() else nothing)
         _write_file(options.file, writer, codecs.BOM_UTF8 if options.excel and not is_binary else b"")
-    lines = [f"Wrote {counted(writer.count, 'record')}."]
+    lines = [f"Wrote {counted(writer.count, 'record')}.", *writer.notes]
+    if form == "json" and not options.format:
+        lines.append(earlier_way("a .json file has JSON Lines instead of an array"))
     for name in export.vectors_written:
         lines.append(f"The vectors in {shown(name)} are lists of numbers: create the index before they are imported.")
     if writer.losses.total():
@@ -139,11 +146,10 @@ class Export:
         count = FIRST_BATCH_KEYS
         while batch := [*islice(keys, count)]:
             received = self._database.received_bytes()
-            page = self._page(batch, self._values(batch))
+            values = self._values(batch)
             size = self._database.received_bytes() - received
             count = max(1, min(BATCH_RECORDS, len(batch) * BATCH_BYTES // size))
-            if page.names:
-                yield page
+            yield from self._pages(*self._records(batch, values))
 
     def _values(self, keys: list[bytes]) -> list[Any]:
         """The reply for each key; None if it is left out.  Keys under a prefix mostly have the type of the first."""
@@ -165,7 +171,9 @@ class Export:
                     self.left_out.add(f"a {kind.decode()}" if is_other else "cannot be read", shown(keys[at]))
         return values
 
-    def _page(self, keys: list[bytes], values: list[Any]) -> Page:
+    def _records(
+        self, keys: list[bytes], values: list[Any]
+    ) -> tuple[list[str], list[list[bytes]], list[Record | None]]:
         names: list[str] = []
         hashes: list[list[bytes]] = []
         documents: list[Record | None] = []
@@ -187,6 +195,18 @@ class Export:
                 documents.append(document)
             else:
                 self.left_out.add(_RESERVED, shown(key))
+        return names, hashes, documents
+
+    def _pages(self, names: list[str], hashes: list[list[bytes]], documents: list[Record | None]) -> Iterator[Page]:
+        filled: list[object] = [*islice(chain.from_iterable(hashes), 0, None, 2)]
+        filled += chain.from_iterable(map(_paths, filter(None, documents)))
+        if len(set(filled)) * len(names) > 4 * len(filled) + MAX_EMPTY_CELLS:
+            for half in (slice(len(names) // 2), slice(len(names) // 2, None)):
+                yield from self._pages(names[half], hashes[half], documents[half])
+        elif names:
+            yield self._page(names, hashes, documents)
+
+    def _page(self, names: list[str], hashes: list[list[bytes]], documents: list[Record | None]) -> Page:
         fields = {}
         for field, column in _columns(hashes).items():
             text = field.decode("utf-8", "replace")
@@ -222,6 +242,14 @@ class Export:
 
     def _leave_out(self, what: str, name: str) -> None:
         self.left_out.add(what, shown(self._prefix + name.encode()))
+
+
+def _paths(document: Record, path: str = "") -> Iterator[str]:
+    for name, value in document.items():
+        if type(value) is dict and value:
+            yield from _paths(value, f"{path}{name}.")
+        else:
+            yield path + name
 
 
 def _columns(hashes: list[list[bytes]]) -> dict[bytes, Sequence[bytes | None]]:

@@ -17,7 +17,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import IO, Any, Final, NamedTuple
 
-from miniredis.transfer.report import TransferError
+from miniredis.transfer.report import TransferError, shown
 
 CHUNK: Final = 1 << 20
 
@@ -68,6 +68,7 @@ _OTHER_ENDINGS: Final = {
 }
 #: Formats that `export` does not write either.
 _BINARY_ENDINGS: Final = ".xls .xlsb .xlsm .ods .pdf .db .sqlite .duckdb .arrow .feather .avro .orc .rdb .zip .tar .zst"
+_TABLE_ENDINGS: Final = (".csv", ".tsv", ".json", ".jsonl", ".ndjson", ".geojson", ".xlsx", ".parquet")
 
 
 def other_format(what: str) -> TransferError:
@@ -94,7 +95,8 @@ def prefix_of(path: str, given: str | None) -> str:
         return given
     if path == "-":
         raise TransferError("name the beginning of the keys with --prefix")
-    return re.sub(r"\W+", "_", without_compression(path).stem).strip("_") + ":"
+    name = without_compression(re.sub(r"(?i)(\.[a-z]+)\.zip\Z", r"\1", path))
+    return re.sub(r"\W+", "_", name.stem).strip("_") + ":"
 
 
 def library(module: str, extra: Format) -> Any:
@@ -120,7 +122,7 @@ def format_of(data: IO[bytes], path: str) -> Format:
         if "xl/workbook.xml" in names:
             return Format.XLSX
         others = {"xl/workbook.bin": "an xlsb workbook", "content.xml": "an OpenDocument file"}
-        raise other_format(next((others[name] for name in others if name in names), "a ZIP archive"))
+        raise other_format(next((others[name] for name in others if name in names), "a ZIP archive without a table"))
     for start, what in _OTHER_CONTENTS.items():
         if re.match(start, head, re.DOTALL):
             raise other_format(what)
@@ -129,26 +131,47 @@ def format_of(data: IO[bytes], path: str) -> Format:
     return Format.TEXT
 
 
+def check_size(size: int, max_bytes: int | None) -> None:
+    if max_bytes is not None and size > max_bytes:
+        raise TransferError(f"the unpacked file has more than {max_bytes >> 20:,} MB")
+
+
+def _only_table(archive: zipfile.ZipFile) -> str | None:
+    """The name of the member to import; None for a document such as a workbook."""
+    names = [name for name in archive.namelist() if not re.search(r"(^|/)(\.[^/]|__MACOSX/|$)", name)]
+    if {"[Content_Types].xml", "xl/workbook.xml", "content.xml"} & set(names):
+        return None
+    tables = [name for name in names if ending_of(name) in _TABLE_ENDINGS] or names
+    if len(tables) > 1:
+        raise TransferError(f"the ZIP archive has several files: {', '.join(map(shown, tables[:10]))}; unpack one")
+    return tables[0] if tables else None
+
+
 @contextmanager
-def open_data(path: str, max_bytes: int | None) -> Iterator[IO[bytes]]:
-    """The unpacked content, which can be read several times.  `path` may be "-" for the standard input."""
+def open_data(path: str, max_bytes: int | None) -> Iterator[tuple[IO[bytes], str]]:
+    """The unpacked content, which can be read several times, and its name.  "-" is the standard input."""
     with ExitStack() as stack:
         data: IO[bytes] = sys.stdin.buffer if path == "-" else stack.enter_context(open(path, "rb"))
-
-        def check(size: int) -> None:
-            if max_bytes is not None and size > max_bytes:
-                raise TransferError(f"the unpacked file has more than {max_bytes >> 20:,} MB")
 
         def copy_of(source: IO[bytes]) -> IO[bytes]:
             copy = stack.enter_context(tempfile.TemporaryFile())
             while chunk := source.read(CHUNK):
                 copy.write(chunk)
-                check(copy.tell())
+                check_size(copy.tell(), max_bytes)
             copy.seek(0)
             return copy
 
         if not data.seekable():
             data = copy_of(data)
+        if data.read(4) == b"PK\x03\x04" and zipfile.is_zipfile(data):
+            try:
+                archive = zipfile.ZipFile(data)
+                if member := _only_table(archive):
+                    data, path = copy_of(archive.open(member)), member
+            # RuntimeError: it has a password or an unknown compression.
+            except (zipfile.BadZipFile, RuntimeError, ValueError, EOFError, zlib.error, lzma.LZMAError) as problem:
+                raise TransferError(f"the ZIP archive cannot be read: {problem}") from None
+        data.seek(0)
         head = data.read(16)
         data.seek(0)
         for compression in COMPRESSIONS.values():
@@ -160,8 +183,8 @@ def open_data(path: str, max_bytes: int | None) -> Iterator[IO[bytes]]:
                         raise
                     raise TransferError(f"the compressed file is damaged: {problem}") from None
         if max_bytes is not None:
-            check(_unpacked_size(data))
-        yield data
+            check_size(max(data.seek(0, 2), _unpacked_size(data)), max_bytes)
+        yield data, path
 
 
 def _unpacked_size(data: IO[bytes]) -> int:
@@ -169,6 +192,6 @@ def _unpacked_size(data: IO[bytes]) -> int:
     try:
         return sum(member.file_size for member in zipfile.ZipFile(data).infolist())
     except zipfile.BadZipFile:
-        return data.seek(0, 2)
+        return 0
     finally:
         data.seek(0)

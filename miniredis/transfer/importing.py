@@ -6,8 +6,9 @@ import argparse
 import codecs
 import json
 import shlex
-from collections.abc import Callable, Sequence
-from contextlib import ExitStack, suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, suppress
+from itertools import islice
 from typing import Any, Final
 
 import redis
@@ -16,30 +17,44 @@ from miniredis.transfer import database as databases
 from miniredis.transfer.columns import Type, Wish
 from miniredis.transfer.csv_rows import Quoting
 from miniredis.transfer.database import Command, Database, ErrorReply
-from miniredis.transfer.files import open_data, prefix_of
-from miniredis.transfer.indexes import Field, Index, dotted, indexes_at, pairs, read_index
-from miniredis.transfer.keys import highest_number, id_column, repeated_ids
+from miniredis.transfer.files import prefix_of
+from miniredis.transfer.indexes import Field, Index, dotted, indexes_at, read_index
+from miniredis.transfer.keys import (
+    REMEDY,
+    as_record,
+    highest_number,
+    id_columns,
+    is_among,
+    repeated_ids,
+    stored_id_columns,
+    stored_records,
+)
 from miniredis.transfer.records import KEY_COLUMN, Number, Record, flattened, to_text
-from miniredis.transfer.report import Findings, Notes, TransferError, counted, progress, run_program, shown
+from miniredis.transfer.report import Findings, Notes, TransferError, counted, earlier_way, progress, run_program, shown
 from miniredis.transfer.schema import MAX_FIELDS, Schema, schema_words
-from miniredis.transfer.sorting import Spool
 from miniredis.transfer.sources import Source, TableSource, open_source
 from miniredis.transfer.storing import Shaper, Store
 
 #: What --json shows of the records.
 PREVIEW_RECORDS: Final = 5
 PREVIEW_LENGTH: Final = 100
+#: How far a record may have moved in a corrected file.
+MAX_SHIFT: Final = 500
 _NOUNS: Final = {True: "JSON documents", False: "hashes"}
 _TYPES_OF_FIELDS: Final = {"NUMERIC": Type.NUMBER, "VECTOR": Type.VECTOR, "TAG": Type.TAG, "GEO": Type.GEO}
 
+Connect = Callable[[str], AbstractContextManager[Database]]
 
-def main(words: Sequence[str]) -> int:
+
+def main(words: Sequence[str], connect: Connect = databases.connect) -> int:
     parser = argparse.ArgumentParser(
         prog="miniredis import",
         description="Store the rows of a CSV, xlsx or Parquet file, or the objects of a JSON Lines or JSON file.",
         epilog="The exit status is 1 if a record was not stored or not indexed, and 2 after an error.",
     )
-    parser.add_argument("file", help="may be compressed with gzip, bzip2 or xz; - for the standard input")
+    parser.add_argument(
+        "file", help="may be in gzip, bzip2, xz or ZIP, or a folder of Parquet parts; - for the standard input"
+    )
     databases.add_arguments(parser)
     add = parser.add_argument
     add("--as", dest="stored_as", choices=["hash", "json"], help="default: hashes for tables, JSON documents for JSON")
@@ -70,7 +85,7 @@ def main(words: Sequence[str]) -> int:
     add("--sheet", metavar="NAME", help="the sheet of a workbook (default: the first with a table)")
     add("--records", metavar="NAME", help="the array with the records in a JSON object; . for the object itself")
     options = parser.parse_intermixed_args(words)
-    return run_program(parser, lambda: _run(options))
+    return run_program(parser, lambda: _run(options, connect))
 
 
 def _encoding(name: str) -> str:
@@ -102,18 +117,17 @@ def _type(text: str) -> tuple[str, Type]:
     return name, Type.__members__.get(word.upper(), Type.NUMBER)
 
 
-def _run(options: argparse.Namespace) -> int:
+def _run(options: argparse.Namespace, connect: Connect) -> int:
     prefix = prefix_of(options.file, options.prefix)
     output: list[str] = []
     say = output.append if options.json else print
     notes = Notes(say)
     with ExitStack() as stack:
-        data = stack.enter_context(open_data(options.file, options.max_size and options.max_size << 20))
-        source = open_source(data, options, notes, stack.enter_context(Spool()))
+        source = open_source(options, notes, stack)
         database = None
         if not databases.is_missing_folder(options.database):
             try:
-                database = stack.enter_context(databases.connect(options.database))
+                database = stack.enter_context(connect(options.database))
             except redis.ConnectionError as problem:
                 if not options.dry_run or isinstance(problem, redis.AuthenticationError):
                     raise
@@ -124,7 +138,7 @@ def _run(options: argparse.Namespace) -> int:
         if databases.is_missing_folder(options.database):
             say(f"{'Would create' if options.dry_run else 'Creating'} the folder {options.database}.")
             if not options.dry_run:
-                database = stack.enter_context(databases.connect(options.database))
+                database = stack.enter_context(connect(options.database))
         status = work.run(database)
     if options.json:
         print(json.dumps({**work.summary(), "output": output}))
@@ -151,20 +165,40 @@ class Import:
         self._say = say
         self._types: dict[str, Type] = dict(options.types)
         self._index: str = options.index_name or ((prefix.rstrip(":") or "index") if options.index else "")
+        #: How many characters of each ID repeat the prefix.
+        self._repeated_prefix = 0
+        if not (options.key or options.append or options.row_keys or options.like):
+            self._find_whole_keys()
         self._indexes = indexes_at(database, self._prefix) if database else []
         self._named = read_index(database, self._index.encode()) if database and self._index else None
-        self._shaper = Shaper(self._is_json(), options.stored_as is not None, notes)
+        self._shaper = Shaper(self._is_json(), options.stored_as is not None, notes, joins_cells=bool(options.like))
         covering = [
             each for each in self._indexes if each.covers(self._prefix) and each.is_json == self._shaper.is_json
         ]
         #: The fields of the existing indexes, first those of the one that was named.
         self._existing = [field for each in sorted(covering, key=self._is_other) for field in each.fields]
         self._derived: list[Field] = []
+        self._language: list[str] = []
         self._key_column: str | None = None
         self._first_number = 1
         self._store = Store(None, set(), is_dry=True, replaces=False)
         self._repeated: set[bytes] = set()
         self._preview: list[tuple[bytes, Record]] = []
+
+    def _find_whole_keys(self) -> None:
+        """A download of the console has whole keys in `_key`, and the name of their index."""
+        if isinstance(self._source, TableSource) and KEY_COLUMN not in self._source.names:
+            return
+        prefixes = [self._prefix]
+        if self._database and (self._options.prefix is None or self._index):
+            index = read_index(self._database, self._prefix.rstrip(b":"))
+            prefixes += index.prefixes if index else []
+        for prefix in (each.decode("utf-8", "replace") for each in dict.fromkeys(prefixes) if each.endswith(b":")):
+            keys = (key for _, ids in self._source.batches(Findings(), is_json=False, key=KEY_COLUMN) for key in ids)
+            if next(keys, "").startswith(prefix) and all(key.startswith(prefix) for key in keys):
+                self._notes.add(f"The keys begin with {shown(prefix)} already; --key {KEY_COLUMN} adds the prefix.")
+                self._prefix, self._repeated_prefix = prefix.encode(), len(prefix)
+                return
 
     def _is_other(self, index: Index) -> bool:
         return index.name != self._index.encode()
@@ -182,6 +216,8 @@ class Import:
         if stored_as := self._options.stored_as or self._source.stored_as:
             return bool(stored_as == "json")
         has_documents = self._source.has_documents
+        if self._options.like:
+            return has_documents
         if {each.is_json for each in self._own_indexes()} == {not has_documents} and (self._named or not has_documents):
             self._notes.add(f"The records become {_NOUNS[not has_documents]}, as the index needs; --as chooses.")
             return not has_documents
@@ -190,8 +226,8 @@ class Import:
     # -- before the first write
 
     def plan(self) -> None:
-        is_json, named = self._shaper.is_json, self._named
-        if named is not None and (not named.overlaps(self._prefix) or named.is_json != is_json):
+        is_json, named, like = self._shaper.is_json, self._named, self._options.like
+        if named is not None and (not named.overlaps(self._prefix) or named.is_json != is_json) and not like:
             raise TransferError(
                 f"the index {self._index} exists, but for {_NOUNS[named.is_json]} under"
                 f" {', '.join(map(shown, named.prefixes))}; name another one with --index-name"
@@ -203,7 +239,7 @@ class Import:
                 wishes.setdefault(dotted(field.place), Wish(_TYPES_OF_FIELDS.get(field.type, Type.TEXT)))
         derives = bool(self._index) and named is None
         # A hash holds texts: `True` stays as it is, and a list matters only to an index.
-        self._source.survey(wishes, [Type.BOOLEAN, Type.JSON] if is_json else [Type.JSON] if derives else [])
+        self._source.survey(wishes, [Type.BOOLEAN, Type.JSON] if is_json or like else [Type.JSON] if derives else [])
         self._plan_keys()
         if derives:
             self._derive_schema()
@@ -211,50 +247,93 @@ class Import:
         self._shaper.follow(each for each in fields if each.type == "VECTOR")
         self._shaper.follow(Field((name,), name, "VECTOR") for name, each in self._types.items() if each is Type.VECTOR)
         self._shaper.follow(fields)
-        if self._key_column is None and not self._options.row_keys:
+        if self._key_column is None and not self._options.row_keys and (self._options.append or not like):
             self._plan_numbers()
 
     def _plan_keys(self) -> None:
         chosen: str | None = self._options.key
         if chosen is not None and chosen not in self._source.names:
             raise self._source.no_column("--key", chosen)
-        if not self._options.append and not self._options.row_keys:
-            self._key_column = chosen or id_column(self._source.names)
-        if self._key_column is not None:
-            repeated = repeated_ids(self._key_column, self._source.ids(self._key_column), chosen is not None)
+        if chosen is not None:
+            self._key_column = chosen
+            repeated = repeated_ids(chosen, self._source.ids(chosen), is_chosen=True)
             self._repeated = {self._prefix + each.encode("utf-8", "surrogatepass") for each in repeated}
+        elif not self._options.append and not self._options.row_keys:
+            self._key_column = self._unique_id_column()
+            if self._key_column == "_id.$oid":
+                self._notes.add(earlier_way("the keys are not MongoDB's IDs"))
+        if self._key_column != KEY_COLUMN:
+            self._repeated_prefix = 0
+
+    def _unique_id_column(self) -> str | None:
+        """A column with a gap or a repetition is passed over, unless the stored records have their keys from it."""
+        like = self._options.like
+        for column in id_columns(name for name in self._source.names if not (like and "." in name)):
+            try:
+                repeated_ids(column, self._source.ids(column), is_chosen=False)
+            except TransferError as flaw:
+                if not like and (column == KEY_COLUMN or column.lower() in map(str.lower, self._stored_ids())):
+                    raise TransferError(f"{flaw}; {REMEDY}.  {earlier_way('the column is passed over')}") from None
+                self._notes.add(f"{shown(column)} does not give the keys, unless --key names it: {flaw}.")
+            else:
+                return column
+        return None
+
+    def _stored_ids(self) -> set[str]:
+        return stored_id_columns(self._database, self._prefix) if self._database else set()
 
     def _plan_numbers(self) -> None:
         """Records without IDs follow those that are there, unless they are these again."""
         highest = highest_number(self._database, self._prefix) if self._database else 0
         if highest and not self._options.append:
-            if self._begins_as_stored():
-                self._notes.add("The file begins like the stored records and gets their numbers; --append adds it.")
-                return
-            if self._options.replace:
+            first = next(self._comparable(0, 1))
+            begins_as_stored = bool(first) and [first] == self._stored(0, 1)
+            # With one column, nothing tells a corrected record from another one.
+            may_be_all = self._source.count >= highest or (begins_as_stored and len(first) == 1)
+            if self._options.replace and not (may_be_all and self._owns_prefix()) and not self._ends_as_stored(highest):
                 raise TransferError(
-                    "--replace: the file has no IDs that name the records to replace; name their column with --key,"
-                    " replace them by their numbers with --row-keys, or add the file with --append"
+                    "--replace: the file has no IDs, and its numbers may be those of another file's records; name the"
+                    " column of the keys with --key, replace by numbers with --row-keys, or add the file with --append"
                 )
+            if begins_as_stored:
+                self._notes.add("The file begins like the stored records and gets their numbers; --append adds it.")
+            if begins_as_stored or self._options.replace:
+                return
         self._first_number = highest + 1
         if highest:
             self._notes.add(f"The file is appended: its records are numbered from {self._first_number}.")
+            if not self._options.append:
+                self._notes.add(earlier_way("they are numbered from 1"))
 
-    def _begins_as_stored(self) -> bool:
+    def _owns_prefix(self) -> bool:
+        """Whether the stored records are numbered under the name of this file."""
+        file = self._options.file
+        return file != "-" and prefix_of(file, None).encode() == self._prefix and not self._stored_ids()
+
+    def _ends_as_stored(self, highest: int) -> bool:
+        """Whether the last record to be replaced is in the file.  If a file has grown, it is one of the next file."""
+        end = min(highest, self._source.count)
+        start = max(end - MAX_SHIFT, 0)
+        last = next(filter(None, reversed(self._stored(start, end))), None)
+        return last is not None and is_among(last, [*self._comparable(start, end + MAX_SHIFT)])
+
+    def _stored(self, start: int, end: int) -> list[Record]:
         assert self._database is not None
-        (lines, records), _ = next(self._source.batches(Findings(), self._shaper.is_json))
-        key = self._prefix + b"1"
-        with suppress(ValueError):
-            record, is_json = self._shaper.shaped(records[0])
-            command = self._shaper.command(lines[0], key, record, is_json)
-            (stored,) = self._database.run_on_each(b"JSON.GET" if is_json else b"HGETALL", [key])
-            if isinstance(stored, bytes):
-                return bool(json.loads(stored) == json.loads(command[3]))
-            return isinstance(stored, list) and pairs(stored) == pairs(command[2:])
-        return False
+        return stored_records(self._database, [b"%b%d" % (self._prefix, at + 1) for at in range(start, end)])
+
+    def _comparable(self, start: int, end: int) -> Iterator[Record]:
+        """Some records of the file, as `_stored` would return them."""
+        batches = self._source.batches(Findings(), self._shaper.is_json)
+        for line, given in islice((each for batch, _ in batches for each in zip(*batch, strict=True)), start, end):
+            try:
+                record, is_json = self._shaper.shaped(given)
+                command = self._shaper.command(line, b"", record, is_json)
+                yield as_record(command[3] if is_json else command[2:])
+            except ValueError:
+                yield {}
 
     def _derive_schema(self) -> None:
-        schema = Schema(self._shaper.is_json, self._types)
+        schema = Schema(self._shaper.is_json, self._types, by_majority=bool(self._options.like))
         with progress("Examining", self._source.count) as bar:
             for (_, records), _ in self._source.batches(Findings(), self._shaper.is_json):
                 shaped = []
@@ -264,6 +343,7 @@ class Import:
                 schema.add([record for record, is_json in shaped if is_json == self._shaper.is_json])
                 bar.update(len(records))
         self._derived = schema.fields(self._notes)
+        self._language = ["LANGUAGE", "chinese"] * schema.is_chinese(self._derived)
         if not self._derived:
             raise TransferError("the records have no field that can be indexed; import them without --index")
 
@@ -285,7 +365,7 @@ class Import:
 
     def _create_index(self) -> None:
         on = "JSON" if self._shaper.is_json else "HASH"
-        head = ["FT.CREATE", self._index, "ON", on, "PREFIX", "1", self._prefix.decode(), "SCHEMA"]
+        head = ["FT.CREATE", self._index, "ON", on, "PREFIX", "1", self._prefix.decode(), *self._language, "SCHEMA"]
         rows = [head, *schema_words(self._derived, self._shaper.is_json)]
         if self._database is not None and not self._options.dry_run:
             reply = self._database.call(*(word for row in rows for word in row))
@@ -297,10 +377,12 @@ class Import:
     def _write_all(self) -> None:
         shaper, skipped, number = self._shaper, self._store.skipped, self._first_number
         # A hash fits any TEXT and TAG.
-        checked = [each for each in self._existing if shaper.is_json or each.type not in ("TEXT", "TAG")]
+        refusing = [*self._existing, *(self._derived if self._options.like else ())]
+        checked = [each for each in refusing if shaper.is_json or each.type not in ("TEXT", "TAG")]
         own = self._own_indexes()
         unread = ""
-        if not self._index and not self._options.stored_as and {each.is_json for each in own} == {not shaper.is_json}:
+        is_chosen = self._index or self._options.stored_as or self._options.like
+        if not is_chosen and {each.is_json for each in own} == {not shaper.is_json}:
             unread = f"the index {shown(own[0].name)} reads {_NOUNS[own[0].is_json]}; --as chooses"
         with progress("Storing", self._source.count) as bar:
             for (lines, records), ids in self._source.batches(skipped, shaper.is_json, self._key_column):
@@ -313,7 +395,9 @@ class Import:
                         if not name:
                             raise ValueError(f"no value in {shown(self._key_column)}")
                         record, is_json = shaper.shaped(given)
-                        command = shaper.command(line, self._prefix + name.encode(), record, is_json)
+                        command = shaper.command(
+                            line, self._prefix + name[self._repeated_prefix :].encode(), record, is_json
+                        )
                     except ValueError as problem:
                         reason = "half of a Unicode character" if isinstance(problem, UnicodeError) else str(problem)
                         skipped.add(reason, f"line {line}")

@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from itertools import islice
+from contextlib import suppress
+from itertools import chain, islice
 from typing import Any, Final
 
 from miniredis.transfer.keys import ID_COLUMNS
 from miniredis.transfer.records import AS_MEMBER, MAX_DEPTH, Batch, Number, Record, in_batches, is_too_deep
 from miniredis.transfer.report import Findings, Notes, TransferError, shown
+from miniredis.transfer.sorting import PAGE_ITEMS, Spool
 from miniredis.transfer.text_file import TextFile
 
 #: How deep an array of records is looked for: `hits.hits`, `response.data.items`.
@@ -109,15 +111,20 @@ class _Stream:
                 raise TransferError("the array of records is not closed; is the file complete?")
             yield self.line(), *self.value()
 
+    def members(self) -> Iterator[str]:
+        """The names in the rest of an object; the caller reads the value of each."""
+        while not self.take("}"):
+            name = self.value()[0]
+            if type(name) is not str or not self.take(":"):
+                raise TransferError(f"line {self.line()} is not JSON: Expecting a name and a colon")
+            yield name
+
     def arrays(self, names: set[str], path: tuple[str, ...] = ()) -> Iterator[str]:
         """Walk the rest of an object and stop in each array of objects, which the caller must read.
 
         `names` collects those of the members.
         """
-        while not self.take("}"):
-            name = self.value()[0]
-            if type(name) is not str or not self.take(":"):
-                raise TransferError(f"line {self.line()} is not JSON: Expecting a name and a colon")
+        for name in self.members():
             names.add(name)
             if self.take("["):
                 if self.peek() == "{":
@@ -134,15 +141,64 @@ class _Stream:
             pass
 
 
+class _Frame:
+    """A table as pandas writes it by default: `{"name": {"0": "Ann", "1": "Bob"}, "age": {"0": 36, "1": 45}}`."""
+
+    def __init__(self, spool: Spool) -> None:
+        self._spool = spool
+        #: For each column the places of its pages, which have the label of each row and the JSON of its value.
+        self._columns: dict[str, list[tuple[int, int]]] = {}
+        self._is_counted = True
+
+    def read(self, stream: _Stream) -> bool:
+        """Whether the whole text is such a table.  Others may also raise TransferError."""
+        digests = set()
+        for name in stream.members() if stream.take("{") else ():
+            if not stream.take("{"):
+                return False
+            pages = self._columns[name] = []
+            cells = self._cells(stream)
+            digest = 0
+            while page := [*islice(cells, PAGE_ITEMS)]:
+                labels = tuple(label for label, _ in page)
+                self._is_counted &= all(each == str(at) for at, each in enumerate(labels, len(pages) * PAGE_ITEMS))
+                digest = hash((digest, labels))
+                pages.append(self._spool.write(page))
+            digests.add(digest)
+        return len(digests) == 1 and digests != {0} and not stream.peek()
+
+    def _cells(self, stream: _Stream) -> Iterator[tuple[str, str]]:
+        for label in stream.members():
+            if not label.isdecimal():
+                raise TransferError("the rows are not numbered")
+            yield label, stream.value()[1]
+
+    def rows(self, decoder: json.JSONDecoder) -> Iterator[tuple[int, Any, str]]:
+        """The line of a row is its number.  Labels that are not 0, 1, 2 may be IDs or times, and are kept."""
+        label = "index"
+        while label in self._columns:
+            label += "_"
+        columns = (chain.from_iterable(map(self._spool.read, pages)) for pages in self._columns.values())
+        for line, cells in enumerate(zip(*columns, strict=True), 1):
+            text = f"[{','.join(each for _, each in cells)}]"
+            record = dict(zip(self._columns, decoder.decode(text), strict=True))
+            yield line, record if self._is_counted else {label: cells[0][0], **record}, text
+
+
 class JsonRecords:
     """`member` names the array that has the records; None if it is to be found."""
 
-    def __init__(self, file: TextFile, member: str | None, notes: Notes) -> None:
+    def __init__(self, file: TextFile, member: str | None, notes: Notes, spool: Spool) -> None:
         self._file = file
         self._notes = notes
         self._decoder = json.JSONDecoder(parse_float=Number, parse_int=Number, parse_constant=self._no_number)
         first = _first_lines(file)[0]
-        self._member = None if member == WHOLE else self._find_member(member)
+        self._frame: _Frame | None = None
+        with suppress(TransferError):
+            if member is None and (frame := _Frame(spool)).read(_Stream(file, self._decoder)):
+                notes.add(f"The file has columns, as pandas writes them; --records {WHOLE} stores it as one record.")
+                self._frame = frame
+        self._member = None if member == WHOLE or self._frame else self._find_member(member)
         self._is_by_line = not self._member and first.startswith("{") and first.rstrip(",").endswith("}")
 
     def _no_number(self, name: str) -> None:
@@ -188,7 +244,8 @@ class JsonRecords:
         return in_batches(self._records(skipped))
 
     def _records(self, skipped: Findings) -> Iterator[tuple[int, Record, int]]:
-        for line, value, text in self._values_of_lines(skipped) if self._is_by_line else self._values_of_stream():
+        values = self._values_of_lines(skipped) if self._is_by_line else self._values_of_stream()
+        for line, value, text in self._frame.rows(self._decoder) if self._frame else values:
             if not isinstance(value, dict):
                 skipped.add("not an object", f"line {line}")
             elif is_too_deep(value, text):

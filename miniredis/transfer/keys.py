@@ -1,28 +1,31 @@
 """Chooses what follows the prefix in the key of each record.
 
-The names of the columns decide, not their values: a column of IDs with a gap or a repetition stops the import, because
-numbering its records instead would give them the keys of others.
+The database does not know from which file a record came.  So where a file lacks usable IDs, the stored records show
+whether the file's records would get the keys of others.
 """
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Iterator
-from itertools import pairwise
+from itertools import islice, pairwise
 from typing import Final
 
 from miniredis.transfer.database import Database
-from miniredis.transfer.records import KEY_COLUMN
+from miniredis.transfer.indexes import pairs
+from miniredis.transfer.records import BATCH_RECORDS, KEY_COLUMN, Record, value_of
 from miniredis.transfer.report import TransferError, shown
 from miniredis.transfer.sorting import sorted_on_disk
 
-#: The first of these that the file has gives the keys, in upper or lower case.  MongoDB writes `_id.$oid`.
+#: The first of these that tells the records apart gives the keys, in upper or lower case.  MongoDB writes `_id.$oid`.
 ID_COLUMNS: Final = (KEY_COLUMN, "id", "_id", "_id.$oid", "key", "uuid", "sku")
-_REMEDY: Final = "name the column of the keys with --key, or number the records with --append"
+REMEDY: Final = "name the column of the keys with --key, or number the records with --append"
 
 
-def id_column(names: Iterable[str]) -> str | None:
+def id_columns(names: Iterable[str]) -> list[str]:
+    """The best first."""
     ids = [name for name in names if name.lower() in ID_COLUMNS]
-    return min(ids, key=lambda name: ID_COLUMNS.index(name.lower()), default=None)
+    return sorted(ids, key=lambda name: ID_COLUMNS.index(name.lower()))
 
 
 def repeated_ids(column: str, ids: Iterable[tuple[str, int]], is_chosen: bool) -> set[str]:
@@ -36,14 +39,14 @@ def repeated_ids(column: str, ids: Iterable[tuple[str, int]], is_chosen: bool) -
             if each[0]:
                 yield [*each]
             elif not is_chosen:
-                raise TransferError(f"line {each[1]} has no value in the column {shown(column)}; {_REMEDY}")
+                raise TransferError(f"line {each[1]} has no value in the column {shown(column)}")
 
     repeated = set()
     for (one, first_line), (other, line) in pairwise(sorted_on_disk(present())):
         if one == other:
             if not is_chosen:
                 raise TransferError(
-                    f"line {line}: {shown(one)} in the column {shown(column)} is also in line {first_line}; {_REMEDY}"
+                    f"line {line}: {shown(one)} in the column {shown(column)} is also in line {first_line}"
                 )
             repeated.add(one)
     return repeated
@@ -53,3 +56,44 @@ def highest_number(database: Database, prefix: bytes) -> int:
     """Of the keys that are the prefix and a number; 0 if there is none."""
     names = (key[len(prefix) :] for key in database.keys(prefix))
     return max((int(name) for name in names if name.isdigit() and len(name) < 100), default=0)
+
+
+def as_record(value: object) -> Record:
+    """The fields and values of a hash, or the text of a document, in a form to compare; empty for anything else."""
+    if isinstance(value, list):
+        return pairs([each.decode("utf-8", "surrogateescape") for each in value])
+    document = json.loads(value) if isinstance(value, bytes) else None
+    return document if isinstance(document, dict) else {}
+
+
+def stored_records(database: Database, keys: list[bytes]) -> list[Record]:
+    hashes = database.run_on_each(b"HGETALL", keys)
+    others = [key for key, each in zip(keys, hashes, strict=True) if not isinstance(each, list)]
+    documents = dict(zip(others, database.run_on_each(b"JSON.GET", others), strict=True))
+    return [as_record(documents.get(key, each)) for key, each in zip(keys, hashes, strict=True)]
+
+
+def stored_id_columns(database: Database, prefix: bytes) -> set[str]:
+    """The columns such as `id` that end the key of every stored record."""
+    found: set[str] | None = None
+    keys = database.keys(prefix)
+    while found != set() and (batch := [*islice(keys, BATCH_RECORDS)]):
+        for key, record in zip(batch, stored_records(database, batch), strict=True):
+            if record:
+                name = key[len(prefix) :].decode("utf-8", "surrogateescape")
+                columns = id_columns([*record, "_id.$oid"]) if found is None else found
+                found = {each for each in columns if str(value_of(record, each)) == name}
+    return found or set()
+
+
+def is_among(stored: Record, records: list[Record]) -> bool:
+    """Whether a record is the stored one, perhaps corrected: it agrees in the first columns that tell them apart."""
+    names: list[str] = []
+    for name in stored:
+        names.append(name)
+        marks = {repr([*map(each.get, names)]) for each in records}
+        if repr([*map(stored.get, names)]) not in marks:
+            return False
+        if len(marks) == len(records):
+            break
+    return True

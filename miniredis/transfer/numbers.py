@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from miniredis.transfer.records import Number
@@ -12,6 +13,12 @@ MAX_LENGTH: Final = 400
 _FULL_WIDTH: Final = {code + 0xFEE0: code for code in range(ord("!"), ord(":"))}
 _UNIT: Final = re.compile(r"\s*([$\u00a3\u00a5\u20ac\u20b9%]|\b(?:USD|EUR|GBP|CHF)\b)\s*")
 _ACCOUNTING: Final = re.compile(r"\((.+)\)|(.+)-")
+_PAIR: Final = re.compile(r"[1-9]\d*,[1-9]\d*")
+#: Two answers to a question with several choices.
+_CHOICES: Final = frozenset(f"{one},{other}" for other in range(21) for one in range(1, other))
+_VERSION: Final = re.compile(r"\d{1,2}\.[1-4]?\d")
+_LAST_ZERO: Final = re.compile(r"\d+\.\d+0")
+_VERSION_NAME: Final = re.compile(r"(?<![a-z])(version|ver|release|revision|firmware|section|chapter)s?$")
 
 
 def _pattern(mark: str, other: str) -> re.Pattern[str]:
@@ -77,3 +84,30 @@ def read_number(cell: str, mark: str) -> Reading | None:
     return Reading(
         Number(number), separator, groups, bool(fraction), unit[1] if unit else "", bool(accounting), is_code
     )
+
+
+class Lookalikes:
+    """Finds out whether the fractions of a column may be lists such as 1,2 or versions such as 3.10."""
+
+    def __init__(self, name: str) -> None:
+        #: Whether this holds for all cells with a comma.
+        self.are_pairs = self.are_choices = True
+        self._is_named = _VERSION_NAME.search(re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).lower()) is not None
+        self._are_versions = True
+        self._has_one_decimal = False
+        self._last_zero: tuple[int, str] | None = None
+
+    def add(self, lines: Sequence[int], cells: Sequence[str], joined: str) -> None:
+        if self.are_pairs and "," in joined:
+            pairs = {cell for cell in cells if "," in cell}
+            self.are_pairs = all(map(_PAIR.fullmatch, pairs))
+            self.are_choices &= pairs <= _CHOICES
+        if self._are_versions and "." in joined:
+            dotted = [each for each in zip(lines, cells, strict=True) if "." in each[1]]
+            self._are_versions = self._is_named or all(_VERSION.fullmatch(cell) for _, cell in dotted)
+            self._has_one_decimal |= any(cell[-2:-1] == "." for _, cell in dotted)
+            self._last_zero = self._last_zero or next((each for each in dotted if _LAST_ZERO.fullmatch(each[1])), None)
+
+    def version(self) -> tuple[int, str] | None:
+        """A cell whose last zero matters, with its line.  Programs pad all amounts with zeros, or none."""
+        return self._last_zero if self._are_versions and (self._is_named or self._has_one_decimal) else None

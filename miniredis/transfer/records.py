@@ -26,6 +26,12 @@ class Number(str):
     __slots__ = ()
 
 
+class Text(str):
+    """A cell that its file declares to be text."""
+
+    __slots__ = ()
+
+
 class ListCell(list[Any]):
     """A list that was read from a cell.  A hash gets the cell's own text, unless an index needs the elements."""
 

@@ -31,6 +31,11 @@ def shown(value: object) -> str:
     return repr(text if len(text) <= MAX_SHOWN_LENGTH else text[:MAX_SHOWN_LENGTH] + "...")
 
 
+def earlier_way(what: str) -> str:
+    """The note for a result that differs from that of release 0.3."""
+    return f"With --like 0.3, {what}."
+
+
 def counted(count: int, noun: str) -> str:
     return f"{count:,} {noun}" + ("" if count == 1 else "es" if noun.endswith("h") else "s")
 
@@ -104,6 +109,8 @@ def run_program(parser: argparse.ArgumentParser, work: Callable[[], int]) -> int
             return work()
     except (TransferError, OpenError, RedisError) as problem:
         cause = str(problem)
+    except MemoryError:
+        cause = "there is not enough memory; a record may be very large, or lack a closing bracket"
     except BrokenPipeError:
         return 1
     except UnicodeEncodeError as problem:

@@ -5,16 +5,18 @@ from __future__ import annotations
 import argparse
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack
 from itertools import chain, repeat
-from typing import IO, Any, Final
+from pathlib import Path
+from typing import Any, Final
 
-from miniredis.transfer.columns import KEPT, Conversion, FileMarks, Survey, Type, Wish
+from miniredis.transfer.columns import KEPT, Conversion, FileMarks, MajoritySurvey, Survey, Type, Wish
 from miniredis.transfer.csv_rows import CsvRows, Quoting
-from miniredis.transfer.files import Format, ending_of, format_of
+from miniredis.transfer.files import Format, ending_of, format_of, open_data
 from miniredis.transfer.json_records import WHOLE, JsonRecords, is_json
 from miniredis.transfer.keys import ID_COLUMNS
-from miniredis.transfer.parquet import ParquetRecords
-from miniredis.transfer.records import AS_MEMBER, KEY_COLUMN, Batch, Number, Record, holder_of, to_text, value_of
+from miniredis.transfer.parquet import ParquetRecords, parts_in
+from miniredis.transfer.records import AS_MEMBER, KEY_COLUMN, Batch, Number, Record, Text, holder_of, to_text, value_of
 from miniredis.transfer.report import Findings, Notes, TransferError, progress, shown
 from miniredis.transfer.sorting import Spool
 from miniredis.transfer.tables import Table, from_cell
@@ -78,13 +80,14 @@ class Source(ABC):
 
 
 class TableSource(Source):
-    """A table, whose cells are all texts."""
+    """A table, whose cells are texts.  That of a workbook has no delimiter, and may have typed cells."""
 
     def __init__(self, table: Table, delimiter: str, notes: Notes, options: argparse.Namespace, spool: Spool) -> None:
         super().__init__(notes, options, spool)
         self.names = table.names
         self._table = table
         self._delimiter = delimiter
+        self._guessing = MajoritySurvey if options.like else Survey
 
     def survey(self, wishes: Mapping[str, Wish], guesses: Sequence[Type]) -> None:
         for name, wish in wishes.items():
@@ -92,7 +95,8 @@ class TableSource(Source):
                 raise self.no_column("--type", name)
         kept = Wish(Type.TEXT)
         wishes = {**wishes, KEY_COLUMN: kept}
-        surveys = [Survey(name, wishes.get(name, kept if self._all_text else None), guesses) for name in self.names]
+        wished = {name: wishes.get(name, kept if self._all_text else None) for name in self.names}
+        surveys = [(Survey if wish else self._guessing)(name, wish, guesses) for name, wish in wished.items()]
         skipped = Findings()
         with progress("Reading") as bar:
             for lines, columns in self._table.columns(skipped):
@@ -104,7 +108,7 @@ class TableSource(Source):
                 self._id_places.append(self._spool.write((lines, ids)))
                 for survey, cells in zip(surveys, columns, strict=True):
                     survey.add(lines, cells)
-        if self.names[0] == KEY_COLUMN and not self._mark:
+        if self.names[0] == KEY_COLUMN and not self._mark and self._guessing is Survey:
             # An export has its values as they were stored; only numbers that need no change get their type.
             surveys = [each for each in surveys if each.wish or not self._table.is_exact or not each.changes_cells()]
         self._settle(surveys, skipped, self._delimiter == ";")
@@ -117,13 +121,20 @@ class TableSource(Source):
                 else column
                 for name, column in zip(self.names, cells, strict=True)
             ]
+            if not self._delimiter:
+                columns = [self._untyped(*each) for each in zip(self.names, columns, strict=True)]
             records = [*map(dict, map(zip, repeat(self.names), zip(*columns, strict=True)))]
             for name, column in zip(self.names, columns, strict=True):
                 if "" in column:
                     for record, value in zip(records, column, strict=True):
                         if value == "":
                             del record[name]
-            yield Batch(lines, records), [] if key is None else list(cells[self.names.index(key)])
+            yield Batch(lines, records), list(cells[self.names.index(key)]) if key in self.names else []
+
+    def _untyped(self, name: str, values: Sequence[Any]) -> list[Any]:
+        """A column has one type, so a number in a column of texts is its digits."""
+        typed = Text if name in self._conversions else str
+        return [str(each) if isinstance(each, typed) else each for each in values]
 
 
 class RecordSource(Source):
@@ -189,6 +200,10 @@ def _text(value: object) -> str:
     return "" if value is None else to_text(value)
 
 
+def _same(cell: str) -> str:
+    return cell
+
+
 def _ids(records: list[Record], name: str) -> list[str]:
     values = (record[name] if name in record else value_of(record, name) for record in records)
     return [str(value) if isinstance(value, str) else "" for value in values]
@@ -203,23 +218,28 @@ def _as_texts(value: Any) -> Any:
     return str(to_text(value)) if isinstance(value, Number | bool) else value
 
 
-def open_source(data: IO[bytes], options: argparse.Namespace, notes: Notes, spool: Spool) -> Source:
-    form = format_of(data, options.file)
+def open_source(options: argparse.Namespace, notes: Notes, stack: ExitStack) -> Source:
+    spool = stack.enter_context(Spool())
+    max_bytes = options.max_size and options.max_size << 20
+    if options.file != "-" and (folder := Path(options.file)).is_dir():
+        return RecordSource(ParquetRecords(parts_in(folder), notes, max_bytes).batches, notes, options, spool)
+    data, name = stack.enter_context(open_data(options.file, max_bytes))
+    form = format_of(data, "" if options.like else name)
     if form is Format.PARQUET:
-        return RecordSource(ParquetRecords(data, notes).batches, notes, options, spool)
+        return RecordSource(ParquetRecords([(data, {})], notes, max_bytes).batches, notes, options, spool)
     rows: Sheet | CsvRows
     if form is Format.XLSX:
-        rows = Sheet(data, options.sheet, options.header_line, notes)
+        rows = Sheet(data, options.sheet, options.header_line, notes, max_bytes)
     else:
         file = TextFile(data, options.encoding)
         if file.encoding == FALLBACK and not options.encoding:
             notes.add("The file is not UTF-8 and is read as Windows-1252; --encoding names another encoding.")
         if not options.delimiter and is_json(file):
-            member = options.records or (WHOLE if ending_of(options.file) in (".jsonl", ".ndjson") else None)
-            source = RecordSource(JsonRecords(file, member, notes).batches, notes, options, spool)
+            member = options.records or (WHOLE if options.like or ending_of(name) in (".jsonl", ".ndjson") else None)
+            source = RecordSource(JsonRecords(file, member, notes, spool).batches, notes, options, spool)
             source.has_documents = True
             return source
-        if ending_of(options.file) in (".json", ".jsonl", ".geojson") and file.head.startswith(("[", "{")):
+        if ending_of(name) in (".json", ".jsonl", ".geojson") and file.head.startswith(("[", "{")):
             raise TransferError("the file is JSON without objects; each record must be an object")
         quoting = Quoting(options.quoting) if options.quoting else None
         rows = CsvRows(file, options.delimiter, quoting, options.header_line, options.all_text)
@@ -231,7 +251,7 @@ def open_source(data: IO[bytes], options: argparse.Namespace, notes: Notes, spoo
         notes,
         names=options.columns,
         has_no_titles=bool(options.header_line) or rows.is_exported,
-        exactly=from_cell if rows.is_exported and is_csv else str if rows.is_exported or options.all_text else None,
+        exactly=from_cell if rows.is_exported and is_csv else _same if rows.is_exported or options.all_text else None,
         has_exact_names=rows.is_exported,
     )
     return TableSource(table, rows.delimiter if isinstance(rows, CsvRows) else "", notes, options, spool)

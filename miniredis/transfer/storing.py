@@ -31,7 +31,9 @@ _TEXTS: Final = frozenset({str, Number})
 class Shaper:
     """Gives a record the form in which it is stored.  With `is_forced`, what a record says about itself is ignored."""
 
-    def __init__(self, is_json: bool, is_forced: bool, notes: Notes) -> None:
+    def __init__(self, is_json: bool, is_forced: bool, notes: Notes, joins_cells: bool) -> None:
+        #: Whether a list in a cell becomes tags also without an index.
+        self._joins_cells = joins_cells
         self.is_json = is_json
         self._is_forced = is_forced
         self._notes = notes
@@ -69,7 +71,7 @@ class Shaper:
             return packed(value, field.vector_type)
         text = to_text(value)
         # TAG reads texts with a separator between them.  A cell keeps its own text unless an index needs that.
-        if isinstance(value, list) and (field.type == "TAG" if field else type(value) is list):
+        if isinstance(value, list) and (field.type == "TAG" if field else self._joins_cells or type(value) is list):
             separator = field.separator if field else ","
             if all(type(each) is str and separator not in each for each in value):
                 self._notes.converted(name, "as tags", line, text, text := separator.join(value))
@@ -105,11 +107,7 @@ class Store:
                 self._written.add(key)
         replies: list[Any] = [None] * len(accepted)
         if self._database is not None and not self._is_dry:
-            commands = [
-                [b"EVAL", _REPLACE, b"1", command[1], command[0], *command[2:]] if exists else command
-                for _, command, _, exists in accepted
-            ]
-            replies = self._database.run(commands, [write[1][1] for write in accepted])
+            replies = _run(self._database, [(command, exists) for _, command, _, exists in accepted])
         for (line, command, flaw, exists), reply in zip(accepted, replies, strict=True):
             if isinstance(reply, ErrorReply):
                 self.skipped.add(f"the server replied {reply[:200]!r}", f"line {line}")
@@ -122,3 +120,20 @@ class Store:
             self.first_key = self.first_key or command[1]
             if flaw:
                 self.not_indexed.add(flaw, f"line {line}")
+
+
+def _run(database: Database, writes: list[tuple[Command, bool]]) -> list[Any]:
+    """The reply for each command.  It comes with whether it replaces a key."""
+    keys = [command[1] for command, _ in writes]
+    if not any(exists for _, exists in writes) or database.call("EVAL", "#!lua\nreturn 1", "0") == 1:
+        scripts = [
+            [b"EVAL", _REPLACE, b"1", each[1], each[0], *each[2:]] if exists else each for each, exists in writes
+        ]
+        return database.run(scripts, keys)
+    # Without Lua, a key whose new value is refused is missing until it is restored here.
+    groups = [[[b"DUMP", each[1]], [b"PTTL", each[1]], [b"DEL", each[1]], each] for each, _ in writes]
+    replies = database.run_transactions(groups, keys)
+    for key, reply in zip(keys, replies, strict=True):
+        if isinstance(reply, list) and isinstance(reply[-1], ErrorReply) and isinstance(reply[0], bytes):
+            database.run([[b"RESTORE", key, b"%d" % max(reply[1], 0), reply[0]]], [key])
+    return [reply[-1] if isinstance(reply, list) else reply for reply in replies]

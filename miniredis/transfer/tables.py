@@ -22,6 +22,10 @@ _YEAR: Final = re.compile(r"(19|20)\d\d")
 _TEXT_FORMULA: Final = re.compile(r'="([^"]*)"')
 SUM_LABEL: Final = re.compile(r"(grand )?(totals?|sum|summe|gesamt):?", re.IGNORECASE)
 _AMOUNT: Final = re.compile(r"[\W\d]*(\b[A-Z]{3}\b[\W\d]*)?")
+#: Words that headers often have, and data seldom.
+_ID_NAME: Final = re.compile(r"#|n[or]\.?|num(ber)?|rank|key|(.*[_ ])?id", re.IGNORECASE)
+_USUAL_NAME: Final = re.compile(r"#? ?(id|key|sku|(\w+[ _]?)?name|title|city|country|e-?mail|type|text)", re.IGNORECASE)
+_FIGURE: Final = re.compile(r"\W{0,2}\d[\W\d]*")
 
 Row = tuple[int, list[str]]
 
@@ -54,9 +58,10 @@ def from_cell(cell: str) -> str:
 
 def tidy(cell: str) -> str:
     """The text that a person means by a cell without quotation marks."""
-    cell = cell.strip()
-    formula = cell.startswith("=") and _TEXT_FORMULA.fullmatch(cell)
-    return formula[1] if formula else from_cell(cell)
+    text = cell.strip()
+    formula = text.startswith("=") and _TEXT_FORMULA.fullmatch(text)
+    text = formula[1] if formula else from_cell(text)
+    return type(cell)(text) if text else ""
 
 
 def _reach(cells: list[str]) -> int:
@@ -100,6 +105,10 @@ class Table:
         if not given:
             raise TransferError("the file has no rows")
         rows = [(line, [*map(tidy, cells)]) for line, cells in given]
+        if names is None and not has_exact_names and _has_row_names(rows, next(batches()).text):
+            notes.add("The header has no name for the first column, as in R's tables; it is called 'column1'.")
+            rows[0][1].insert(0, "")
+            has_no_titles = True
         at = -1 if names is not None else 0 if has_no_titles else _find_header(rows)
         for line, cells in rows[: max(at, 0)]:
             notes.add(f"Line {line} is above the header and is skipped: {shown(' '.join(filter(None, cells)))}")
@@ -187,7 +196,46 @@ def _is_footer(cells: list[str], after_gap: bool) -> bool:
     return is_sum or (after_gap and _reach(cells) == 1)
 
 
+def _has_row_names(rows: list[Row], text: str) -> bool:
+    """Whether each row begins with a name of its own, for which the header has no cell."""
+    header, *data = (cells for _, cells in rows)
+    if {len(cells) for cells in data} != {len(header) + 1} or not any(cells[-1] for cells in data):
+        return False
+    labels = [cells[0] for cells in data]
+    is_quoted = text.startswith('"') and f'\n"{labels[0]}"' in text
+    if labels == [*map(str, range(1, len(data) + 1))]:
+        return is_quoted or not _ID_NAME.fullmatch(header[0]) or all(cells[1].isdigit() for cells in data)
+    if len(set(labels)) < len(labels) or header[0].startswith("#"):
+        return False
+    is_matrix = "\t" in text and not _USUAL_NAME.fullmatch(header[0]) and all(map(_FIGURE.fullmatch, data[0][1:]))
+    return (is_quoted or is_matrix) and _is_header(header, data[0], data[1:], if_unclear=len(header) > 1)
+
+
+def _is_header(cells: list[str], following: list[str], below: list[list[str]], if_unclear: bool) -> bool:
+    """Whether a row has the names of the columns, rather than the following one."""
+    last = below[-1] if below else following
+    if above_figures := [cell for cell, under in zip(following, last, strict=False) if _FIGURE.fullmatch(under)]:
+        # Years and dates may be names.
+        if any(_FIGURE.fullmatch(cell) and not _YEAR.search(cell) for cell in above_figures[:1]):
+            return True
+        if_unclear = False
+    own, other = (any(map(_USUAL_NAME.fullmatch, each)) for each in (cells, following))
+    return if_unclear if own == other else own and not any(cell[:1].isalpha() for cell in above_figures)
+
+
 def _find_header(rows: list[Row]) -> int:
+    """Lines that begin with # are comments, but the last of them may be the header: `#,name` or `# x,y`."""
+    start = next((at for at, (_, cells) in enumerate(rows) if not cells[0].startswith("#")), 0)
+    if start:
+        cells, following, *below = (cells for _, cells in rows[start - 1 :])
+        is_name = re.match(r"#(\w*$| of )", cells[0]) is not None
+        if len(cells) >= _reach(following) and _is_header(cells, following, below, if_unclear=is_name):
+            # Data may begin with # too, such as colours.
+            return 0 if is_name and len({_reach(each) for _, each in rows[:start]}) == 1 else start - 1
+    return start + _first_full_row(rows[start:])
+
+
+def _first_full_row(rows: list[Row]) -> int:
     """The header is the first row that is as wide as the usual one, and mostly filled."""
     reaches = [_reach(cells) for _, cells in rows]
     usual = median_high([reach for reach in reaches if reach * 2 > max(reaches) or len(rows) > 20] or [0])
@@ -210,7 +258,7 @@ def _is_short_header(cells: list[str], following: list[str], below: list[list[st
     names = [cell for cell in cells if cell]
     if len(cells) < width - 1 or any(_PLAIN_NUMBER.match(name) or name.endswith(":") for name in names):
         return False
-    if len(cells) >= width and _is_data(following, below):
+    if len(cells) >= width and (_is_data(following, below) or _is_header(cells, following, below, len(names) > 1)):
         return True
     has_names_above_numbers = any(not _PLAIN_NUMBER.fullmatch(following[at]) for at in _numbers(following, below))
     return len(names) * 2 > width and not has_names_above_numbers

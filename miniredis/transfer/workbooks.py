@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import datetime
+import io
 import re
+import shutil
 import warnings
 import zipfile
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from decimal import Decimal
+from functools import lru_cache
 from typing import IO, Any, Final
 
-from miniredis.transfer.files import CHUNK, Format, library
-from miniredis.transfer.records import BATCH_RECORDS, KEY_COLUMN
+from miniredis.private_names import keep_serial_dates
+from miniredis.transfer.files import CHUNK, Format, check_size, library
+from miniredis.transfer.records import BATCH_BYTES, BATCH_RECORDS, KEY_COLUMN, Number, Text
 from miniredis.transfer.report import Notes, TransferError, shown
 from miniredis.transfer.tables import SAMPLE_ROWS, Rows
 
@@ -29,6 +33,13 @@ _NUMBER: Final = re.compile(r"-?(?:0|[1-9]\d*)(?:\.(\d+))?", re.ASCII)
 _NO_VALUE: Final = re.compile(rb'<c (?![^>]*t="str")[^>]*><f[^<]*</f>(<v ?/>|<v></v>|</c>)')
 #: Number formats that add zeros: 00000 for postal codes, 0.00 for prices.
 _PADDING: Final = re.compile(r"(0+)(?:\.(0+))?")
+#: The same for codes in groups: 00000-0000.
+_MASK: Final = re.compile(r"0+(?:-0+)+")
+#: ECMA-376, 18.8.30: the built-in dates and times of Chinese, Japanese, Korean and Thai, which openpyxl lacks.
+_REGIONAL: Final = {**dict.fromkeys([*range(27, 37), *range(50, 59), *range(71, 82)], "yyyy"), 79: "[h]"}
+#: In a number format: texts, fills, and colours, conditions and locales, but not the [h] of a duration.
+_LITERAL: Final = re.compile(r'"[^"]*"|[\\_*].|\[(?!(?:h+|m+|s+)\])[^]]*\]')
+_STRICT: Final = re.compile(rb"""(=["']http://)purl\.oclc\.org/ooxml/(\w+)""")
 
 
 @contextmanager
@@ -41,12 +52,44 @@ def _reading() -> Iterator[None]:
         raise TransferError(f"the workbook is damaged: {problem}") from None
 
 
-def _text_of(cell: Any) -> str:
+def _transitional(data: IO[bytes]) -> IO[bytes]:
+    """Strict Open XML has other namespaces than those which openpyxl knows."""
+    archive = zipfile.ZipFile(data)
+    if not _STRICT.search(archive.open("xl/workbook.xml").read(CHUNK)):
+        return data
+    copy = io.BytesIO()
+    with zipfile.ZipFile(copy, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as changed:
+        for name in archive.namelist():
+            with archive.open(name) as source, changed.open(name, "w", force_zip64=True) as target:
+                target.write(_STRICT.sub(rb"\1schemas.openxmlformats.org/\2/2006", source.read(CHUNK)))
+                shutil.copyfileobj(source, target)
+    return copy
+
+
+@lru_cache
+def _time_code(number_format: str) -> str:
+    """The letters of a format for dates, times or durations; empty for one of numbers, such as `0.00 DM`."""
+    code = _LITERAL.sub("", number_format.lower()).partition(";")[0]
+    has_digits = re.search(r"[0#?]|general|standard|g/", re.sub(r"(?<=[s\]])[.,]0+", "", code))
+    return code if not has_digits and re.search(r"[dmhyse]|aaa|bb", code) else ""
+
+
+def _text_of(cell: Any, epoch: datetime.datetime) -> str:
+    """A `Number` or a `Text` if the workbook says so."""
     value = cell.value
-    if value is None:
+    if value is None or value == "":
         return ""
     if isinstance(value, str):
-        return _ESCAPED.sub(lambda found: chr(int(found[1], 16)), value) if "_x" in value else value
+        text = _ESCAPED.sub(lambda found: chr(int(found[1], 16)), value) if "_x" in value else value
+        return Text(text) if cell.number_format == "@" else text
+    if type(value) in (int, float) and (
+        code := _time_code(_REGIONAL.get(cell.style_array.numFmtId, cell.number_format))
+    ):
+        with suppress(OverflowError, ValueError):  # no date has this number
+            value = library("openpyxl.utils.datetime", Format.XLSX).from_excel(value, epoch, timedelta="[" in code)
+    if isinstance(value, datetime.timedelta):
+        hours, rest = divmod(abs(value), datetime.timedelta(hours=1))
+        return f"{'-' * (value.days < 0)}{hours}{str(rest)[1:]}"
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, datetime.datetime):
@@ -55,11 +98,14 @@ def _text_of(cell: Any) -> str:
         return str(value)
     # Excel has 15 digits; more are the noise of a sum such as 0.1 + 0.2.
     text = str(value) if isinstance(value, int) else format(Decimal(f"{value:.{MAX_DIGITS}g}"), "f")
-    if padding := _PADDING.fullmatch(cell.number_format):
+    shape = re.sub(r'\[[^]]*\]|[\\"]|;@$', "", cell.number_format)
+    if padding := _PADDING.fullmatch(shape):
         whole, _, fraction = text.partition(".")
         fraction = fraction.ljust(len(padding[2] or ""), "0")
-        return whole.zfill(len(padding[1])) + ("." + fraction if fraction else "")
-    return text
+        text = whole.zfill(len(padding[1])) + ("." + fraction if fraction else "")
+    elif _MASK.fullmatch(shape) and text.isdigit() and len(text) <= shape.count("0"):
+        text = shape.replace("0", "{}").format(*text.zfill(shape.count("0")))
+    return Number(text) if _NUMBER.fullmatch(text) else Text(text)
 
 
 def _has_table(sheet: Any) -> bool:
@@ -79,15 +125,20 @@ def _has_formulas_without_values(data: IO[bytes]) -> bool:
 class Sheet:
     """The rows of a sheet from `first_line` on, as texts.  A formula gives the value that was saved with it."""
 
-    def __init__(self, data: IO[bytes], name: str | None, first_line: int, notes: Notes) -> None:
+    def __init__(self, data: IO[bytes], name: str | None, first_line: int, notes: Notes, max_bytes: int | None) -> None:
         openpyxl = library("openpyxl", Format.XLSX)
         with _reading():
-            book = openpyxl.load_workbook(data, read_only=True, data_only=True, keep_links=False)
+            book = openpyxl.load_workbook(_transitional(data), read_only=True, data_only=True, keep_links=False)
+        keep_serial_dates(book)
+        self._epoch = book.epoch
+        self._max_bytes = max_bytes
         sheets = {sheet.title: sheet for sheet in book.worksheets}
         visible = [title for title, sheet in sheets.items() if sheet.sheet_state == "visible"]
         for sheet in sheets.values():
             # Some programs write wrong dimensions, at which the reading would end.
             sheet.reset_dimensions()
+        if not sheets:
+            raise TransferError("the workbook has no sheet with cells")
         if name is None and len(visible) > 1:
             name = next((title for title in visible if _has_table(sheets[title])), visible[0])
             notes.add(f"The sheet {shown(name)} is read; --sheet names one of {', '.join(map(shown, visible))}.")
@@ -105,16 +156,21 @@ class Sheet:
 
     def batches(self) -> Iterator[Rows]:
         rows = self._sheet.iter_rows(min_row=self._first_line)
-        line = self._first_line
-        while True:
+        line, total, is_full = self._first_line, 0, True
+        while is_full:
+            batch, size, is_full = [], 0, False
             with _reading():
-                batch = [[*map(_text_of, row)] for _, row in zip(range(BATCH_RECORDS), rows, strict=False)]
+                for row in rows:
+                    batch.append([_text_of(cell, self._epoch) for cell in row])
+                    size += sum(map(len, batch[-1])) + len(row) + 1
+                    if is_full := len(batch) >= BATCH_RECORDS or size >= BATCH_BYTES:
+                        break
+            # The file has each text once, however many cells show it.
+            check_size(total := total + size, self._max_bytes)
             # A row ends at its last value; it is filled up so that it does not look like a line of text.
             width = max([2, *map(len, batch)])
             yield Rows([*range(line, line + len(batch))], [row + [""] * (width - len(row)) for row in batch])
             line += len(batch)
-            if len(batch) < BATCH_RECORDS:
-                return
 
 
 def is_exact_number(text: str) -> bool:

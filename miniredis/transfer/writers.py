@@ -18,7 +18,7 @@ from miniredis.transfer.columns import Survey
 from miniredis.transfer.csv_rows import NO_DELIMITER, CsvRows
 from miniredis.transfer.files import Format, format_of, library
 from miniredis.transfer.json_records import is_json
-from miniredis.transfer.keys import ID_COLUMNS, id_column
+from miniredis.transfer.keys import ID_COLUMNS, id_columns
 from miniredis.transfer.parquet import write_parquet
 from miniredis.transfer.records import (
     AS_MEMBER,
@@ -31,7 +31,7 @@ from miniredis.transfer.records import (
     to_text,
     value_of,
 )
-from miniredis.transfer.report import Findings, Notes, TransferError, shown
+from miniredis.transfer.report import Findings, Notes, TransferError, earlier_way, shown
 from miniredis.transfer.sorting import Spool
 from miniredis.transfer.tables import SUM_LABEL, Table, as_cell
 from miniredis.transfer.text_file import TextFile
@@ -58,6 +58,11 @@ class Writer(ABC):
         self.count = 0
         #: What `import` will not get back from this format.
         self.losses = Findings()
+        #: --like 0.3: nothing is added but the keys that `import` cannot derive.
+        self.is_plain = False
+        #: For the user, after `write`.
+        self.notes: list[str] = []
+        self._repeats_prefix = prefix.endswith(":")
         self._spool = spool
         self._prefix = prefix
         self._places: list[tuple[int, int]] = []
@@ -69,6 +74,7 @@ class Writer(ABC):
     def add(self, page: Page) -> None:
         names, fields, documents = page
         self._is_numbered &= names == [*map(str, range(self.count + 1, self.count + 1 + len(names)))]
+        self._repeats_prefix = self._repeats_prefix and all(name.startswith(self._prefix) for name in names)
         self.count += len(names)
         self._has_hashes |= None in documents
         self._has_documents |= documents.count(None) < len(documents)
@@ -78,17 +84,23 @@ class Writer(ABC):
         for name, document in zip(names, documents, strict=True):
             if document is not None:
                 nested = [each for each in ID_COLUMNS if "." in each and value_of(document, each) is not None]
-                for column in (*nested, *(each for each in document if each.lower() in ID_COLUMNS)):
+                for column in (
+                    *(() if self.is_plain else nested),
+                    *(each for each in document if each.lower() in ID_COLUMNS),
+                ):
                     self._ids[column] = self._ids.get(column, 0) + (name == value_of(document, column))
         self._places.append(self._spool.write(self._kept(page)))
 
     def _needs_keys(self) -> bool:
         """Whether `import` would give the records other keys without the column for them."""
-        column = id_column(self._ids)
+        column = next(iter(id_columns(self._ids)), None)
         return not self._is_numbered if column is None else len(self._ids) > 1 or self._ids[column] < self.count
 
     def _pages(self) -> Iterator[Any]:
-        return map(self._spool.read, self._places)
+        for names, *rest in map(self._spool.read, self._places):
+            # `import` takes names that all begin with the prefix for whole keys.
+            is_whole = self._repeats_prefix and not self.is_plain
+            yield [self._prefix + name for name in names] if is_whole else names, *rest
 
     @abstractmethod
     def _kept(self, page: Page) -> Any:
@@ -130,14 +142,18 @@ class JsonWriter(Writer):
 
     def write(self, file: IO[bytes]) -> None:
         # A single document with an array in it could be taken for a wrapper of records.
-        needs_keys = self._needs_keys() or (self.count == 1 and self._has_documents and not self._ids)
+        is_single = self.count == 1 and self._has_documents and not self._ids and not self.is_plain
+        needs_keys = self._needs_keys() or is_single
+        has_marks = self._has_hashes and not self.is_plain
+        if has_marks or (is_single and not self._needs_keys()):
+            self.notes.append(earlier_way(f"the records have no member {AS_MEMBER if has_marks else KEY_COLUMN}"))
         marks = {is_hash: f',"{AS_MEMBER}":"{"hash" if is_hash else "json"}"' for is_hash in (True, False)}
         between = ",\n" if self._is_array else "\n"
         before = "[\n" if self._is_array else ""
         for names, are_hashes, members in self._pages():
             if needs_keys:
                 members = [f',"{KEY_COLUMN}":{encode_basestring(a)}{b}' for a, b in zip(names, members, strict=True)]
-            if self._has_hashes:
+            if has_marks:
                 members = [each + marks[is_hash] for each, is_hash in zip(members, are_hashes, strict=True)]
             file.write((before + between.join([f"{{{each[1:]}}}" for each in members])).encode())
             before = between
@@ -219,10 +235,18 @@ class TableWriter(Writer):
             columns[name][at] = str(to_text(value))
 
     def _needs_keys(self) -> bool:
-        names = list(self._surveys)
-        if super()._needs_keys() or self._is_delicate or any(each.changes_cells() for each in self._surveys.values()):
+        if super()._needs_keys() or not self._surveys:
             return True
-        return not names or bool(SUM_LABEL.fullmatch(self._last.get(names[0], ""))) or not self._is_recognised(names)
+        if self.is_plain or not self._would_change():
+            return False
+        self.notes.append(earlier_way(f"the table has no column {KEY_COLUMN}, which makes import keep each cell"))
+        return True
+
+    def _would_change(self) -> bool:
+        names = list(self._surveys)
+        if self._is_delicate or any(each.changes_cells() for each in self._surveys.values()):
+            return True
+        return bool(SUM_LABEL.fullmatch(self._last.get(names[0], ""))) or not self._is_recognised(names)
 
     def _is_recognised(self, names: list[str]) -> bool:
         """Whether `import` finds the format, the delimiter and the header in the beginning of the table."""
@@ -241,7 +265,8 @@ class TableWriter(Writer):
         """The header, and then each page."""
         yield [[name] for name in [KEY_COLUMN] * with_keys + list(self._surveys)]
         for names, columns in self._pages():
-            yield [names] * with_keys + [columns.get(name) or [""] * len(names) for name in self._surveys]
+            empty = [""] * len(names)
+            yield [names] * with_keys + [columns.get(name, empty) for name in self._surveys]
 
     def write(self, file: IO[bytes]) -> None:
         for columns in self._columns(self._needs_keys()):

@@ -89,7 +89,7 @@ class Console:
         self.factory = SessionFactory(engine, partial(reactor.callLater, 0))
         self.live = LiveFigures(engine, figures, reactor)
         self.assets = Assets()
-        self.uploads = Uploads(engine.config, reactor)
+        self.uploads = Uploads(self.factory, reactor)
         #: Browsers send cookies to all ports of a host, so each server needs a cookie name of its own.
         self.cookie = f"miniredis-{engine.config.int('web-port')}".encode()
 
@@ -386,7 +386,7 @@ class ImportPage(ActionPage):
     def act(self, request: Request, login: Login) -> Any:
         try:
             asked = json.loads(body_of(request))
-            running = self.console.uploads.run(login, asked["name"], asked["options"])
+            running = self.console.uploads.run(login, asked["name"], asked["options"], addresses(request))
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as invalid:
             return refuse(request, HTTPStatus.BAD_REQUEST, f"Invalid import: {invalid}")
         except (UploadError, OSError) as problem:

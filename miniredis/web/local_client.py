@@ -19,7 +19,7 @@ from twisted.internet.task import deferLater
 
 from miniredis.remote.protocol import ClientProtocol, Request
 from miniredis.resp.encoder import encode_command
-from miniredis.resp.reply_parser import NEEDS_MORE
+from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.server.protocol import SessionFactory, SessionProtocol
 from miniredis.web.replies import error_of, parse_replies
 
@@ -58,6 +58,22 @@ class LaneProtocol(ClientProtocol[Request]):
     def __init__(self, on_event: Callable[[object], None], clock: Any = None) -> None:
         super().__init__(clock, JsonReplies())
         self._on_event = on_event
+        #: Finds the ends of replies, because the JSON form is made from whole ones.
+        self._ends = ReplyParser()
+        self._received = bytearray()
+
+    def whole_replies(self, data: bytes) -> bytes | None:
+        """The replies that `data` completes; None if they are too large.  Raises ProtocolError."""
+        self._received += data
+        if len(self._received) > MAX_REPLY_BYTES:
+            return None
+        self._ends.feed(data)
+        whole = 0
+        while self._ends.next() is not NEEDS_MORE:
+            whole = len(self._received) - self._ends.pending_bytes()
+        replies = bytes(self._received[:whole])
+        del self._received[:whole]
+        return replies
 
     def take_push(self, reply: object) -> bool:
         is_event = not self.sent or (isinstance(reply, dict) and "push" in reply)
@@ -203,16 +219,16 @@ class LocalClient(ConsoleClient):
     # -- called by the protocol, as its transport
 
     def write(self, data: bytes) -> None:
-        """Long replies come in pieces, without a pause between them; the last piece ends a reply."""
+        """Long replies come in pieces; those of a search even in several turns."""
         if len(self._received) <= MAX_REPLY_BYTES:
             self._received += data
         connection = None if self._protocol is None else self._protocol.connection
         if connection is not None and connection.unsent_bytes():
             return
-        replies, self._received = bytes(self._received), bytearray()
-        if len(replies) > MAX_REPLY_BYTES:
+        replies, self._received = self._connection.whole_replies(bytes(self._received)), bytearray()
+        if replies is None:
             self.close(TOO_LARGE)
-        else:
+        elif replies:
             self._connection.dataReceived(replies)
 
     def loseConnection(self) -> None:

@@ -16,9 +16,8 @@ from twisted.python.failure import Failure
 from miniredis.remote.protocol import Request
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ProtocolError
-from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.server.outgoing import OutgoingProtocol, Wrap
-from miniredis.web.local_client import MAX_REPLY_BYTES, TOO_LARGE, ConsoleClient, LaneProtocol, hello
+from miniredis.web.local_client import TOO_LARGE, ConsoleClient, LaneProtocol, hello
 from miniredis.web.replies import error_of
 
 CONNECT_S: Final = 3.0
@@ -94,9 +93,6 @@ class _Connection(LaneProtocol, OutgoingProtocol):
         super().__init__(on_event, reactor)
         self._endpoint = endpoint
         self._may_block = may_block
-        #: Finds the ends of replies, because the JSON form is made from whole ones.
-        self._ends = ReplyParser()
-        self._received = bytearray()
 
     def end_with(self, error: object) -> None:
         if not self.has_ended:
@@ -120,17 +116,11 @@ class _Connection(LaneProtocol, OutgoingProtocol):
         self._fail("does not answer")
 
     def dataReceived(self, data: bytes) -> None:
-        self._received += data
-        self._ends.feed(data)
-        whole = 0
         try:
-            while self._ends.next() is not NEEDS_MORE:
-                whole = len(self._received) - self._ends.pending_bytes()
-            if max(whole, len(self._received) - whole) > MAX_REPLY_BYTES:
+            replies = self.whole_replies(data)
+            if replies is None:
                 self.end_with(TOO_LARGE)
-            elif whole:
-                replies = bytes(self._received[:whole])
-                del self._received[:whole]
+            elif replies:
                 super().dataReceived(replies)
                 self._watch_silence()
         except (ProtocolError, ValueError):

@@ -7,8 +7,8 @@
     array         [...]     map  {"map": [[key, value], ...]}     set  {"set": [...]}     push  {"push": [...]}
     verbatim      {"text": ...}
 
-The engine always writes whole replies, so the data for `parse_replies` ends at the end of a reply.  Attributes are left
-out.  `argument` converts the arguments of requests.
+The data for `parse_replies` must end at the end of a reply.  Attributes are left out.  `argument` converts
+the arguments of requests.
 """
 
 from __future__ import annotations

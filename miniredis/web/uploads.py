@@ -4,8 +4,8 @@
     POST /api/import              {"name": "shop.csv", "options": {"dry-run": true, "type": ["zip=text"]}}
                                   ->  what `miniredis import --json` prints, or {"error": ...}
 
-The program is a process of its own, so that reading a large or a damaged file cannot delay or end the server.  It logs
-in at the server's port as the user of the page, whose permissions therefore apply.
+The program is a process of its own, so that reading a large or a damaged file cannot delay or end the server.  It is
+connected by pipes, and logs in as the user of the page, whose permissions therefore apply.
 """
 
 from __future__ import annotations
@@ -21,26 +21,25 @@ from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
-from urllib.parse import quote
 
 from twisted.internet.defer import Deferred
+from twisted.internet.interfaces import IAddress
 
-from miniredis.config.config import Config
+from miniredis.server.protocol import SessionFactory
 from miniredis.web.logins import Login
+from miniredis.web.pipes import PipeTransport
 
 MAX_FILE_MB: Final = 256
 MAX_UNPACKED_MB: Final = 1024
 #: Files that are kept at a time; each login has at most one.
 MAX_UPLOADS: Final = 4
 KEPT_S: Final = 15 * 60
-POLL_S: Final = 0.05
 #: A page may set only these options, none of which names a file or a server.
 SWITCHES: Final = ("dry-run", "index", "replace", "append", "row-keys", "all-text")
 OPTIONS: Final = (
     *("prefix", "as", "key", "type", "decimal"),
     *("encoding", "delimiter", "quoting", "header-line", "columns", "sheet", "records"),
 )
-_LOOPBACKS: Final = {"*": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::*": "::1", "::": "::1"}
 
 
 class UploadError(Exception):
@@ -61,18 +60,6 @@ def words_of(options: Mapping[str, Any]) -> list[str]:
     return words
 
 
-def own_url(config: Config, login: Login) -> str:
-    user = "" if login.password is None else quote(login.user, safe="") + "@"
-    if config.int("port"):
-        # An address with a dash may be missing on this machine.
-        host = min(config.words("bind"), key=lambda word: word.startswith(b"-"), default=b"*").decode().lstrip("-")
-        host = _LOOPBACKS.get(host, host)
-        return f"redis://{user}{f'[{host}]' if ':' in host else host}:{config.int('port')}"
-    if config.text("unixsocket"):
-        return f"unix://{user}{quote(os.path.abspath(config.text('unixsocket')))}"
-    raise UploadError("The console imports through `port` or `unixsocket`, and neither is open; use miniredis import.")
-
-
 class _Upload:
     """One file in a temporary folder, and the process that reads it."""
 
@@ -81,7 +68,7 @@ class _Upload:
         self.path = self.folder / "upload"
         self.size = 0
         self.timer = timer
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: PipeTransport | None = None
 
     def result(self, status: int) -> dict[str, Any]:
         if status in (0, 1) and (output := (self.folder / "output").read_bytes()):
@@ -94,8 +81,8 @@ class _Upload:
 class Uploads:
     """The uploaded files of one console.  Methods raise `UploadError` and `OSError`."""
 
-    def __init__(self, config: Config, reactor: Any) -> None:
-        self._config = config
+    def __init__(self, factory: SessionFactory, reactor: Any) -> None:
+        self._factory = factory
         self._reactor = reactor
         self._by_login: dict[Login, _Upload] = {}
         self._watched: set[Login] = set()
@@ -135,9 +122,11 @@ class Uploads:
         upload.timer.reset(KEPT_S)
         return upload
 
-    def run(self, login: Login, name: str, options: Mapping[str, Any]) -> Deferred[dict[str, Any]]:
+    def run(
+        self, login: Login, name: str, options: Mapping[str, Any], addresses: tuple[IAddress, IAddress]
+    ) -> Deferred[dict[str, Any]]:
         upload = self._idle(login)
-        words = [own_url(self._config, login), "--json", f"--max-size={MAX_UNPACKED_MB}", *words_of(options)]
+        words = ["--json", f"--max-size={MAX_UNPACKED_MB}", *words_of(options)]
         # Of the name, only its endings tell something about the format.
         endings = re.search(r"(\.\w{1,10}){0,2}\Z", name[-30:], re.ASCII)
         path = upload.folder / f"upload{endings[0] if endings else ''}"
@@ -145,23 +134,19 @@ class Uploads:
             upload.path = Path(shutil.move(upload.path, path))
         environment = {**os.environ, "PYTHONIOENCODING": "utf-8", "REDISCLI_AUTH": login.password or ""}
         environment["PYTHONPATH"] = os.pathsep.join(os.path.abspath(place) for place in sys.path if place)
-        with (upload.folder / "output").open("wb") as output, (upload.folder / "errors").open("wb") as errors:
-            upload.process = subprocess.Popen(
-                [sys.executable, "-P", "-m", "miniredis", "import", str(path), *words],
-                stdin=subprocess.DEVNULL,
-                stdout=output,
+        report, user = upload.folder / "output", "" if login.password is None else login.user
+        report.write_bytes(b"")
+        with (upload.folder / "errors").open("wb") as errors:
+            process = subprocess.Popen(
+                [sys.executable, "-P", "-m", "miniredis.transfer.piped", str(report), user, str(path), *words],
+                bufsize=0,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
                 stderr=errors,
                 env=environment,
             )
-        ended: Deferred[int] = Deferred()
-        self._poll(upload.process, ended)
-        return ended.addCallback(self._ended, login, upload)
-
-    def _poll(self, process: subprocess.Popen[bytes], ended: Deferred[int]) -> None:
-        if process.poll() is None:
-            self._reactor.callLater(POLL_S, self._poll, process, ended)
-        else:
-            ended.callback(process.returncode)
+        upload.process = PipeTransport(process, self._factory, addresses, self._reactor)
+        return upload.process.ended.addCallback(self._ended, login, upload)
 
     def _ended(self, status: int, login: Login, upload: _Upload) -> dict[str, Any]:
         upload.process = None

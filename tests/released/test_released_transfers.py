@@ -16,7 +16,7 @@ EARLIER, LATER = (
     json.loads((Path(__file__).parent / "files" / release / "transfers.json").read_text())
     for release in ("3299fbaa", "8f8a466b")
 )
-#: The cases in which the two releases differ, and in which parts.  The later result holds.
+#: The cases in which the two releases differ, and in which parts.  The later result holds; --like 0.3 gives the other.
 DIFFERENCES = {
     "no IDs beside other records": {"steps", "messages", "keys"},
     "replace without IDs": {"steps", "messages", "keys"},
@@ -36,6 +36,8 @@ DIFFERENCES = {
     "vectors": {"messages"},
     "export documents as a table": {"messages"},
 }
+#: Here the later release only stopped, so the earlier result holds.
+STOPPED = ("replace without IDs", "repeated id beside a unique sku")
 
 
 @pytest.fixture(scope="module")
@@ -46,7 +48,28 @@ def server():
 
 @pytest.mark.parametrize("name", transfers.CASES)
 def test_a_released_command_line_gives_the_same_result(server, name):
-    assert transfers.run_case(name, server) == LATER[name]
+    result = transfers.run_case(name, server)
+    if name in STOPPED:
+        remove_notes(result, "'id' does not give the keys")
+        assert result == EARLIER[name]
+    else:
+        notes = remove_notes(result, "With --like 0.3, ")
+        assert name not in EARLIER or notes == bool(DIFFERENCES.get(name, set()) - {"messages"})
+        assert result == LATER[name]
+
+
+def remove_notes(result, start):
+    """Returns how many lines began so."""
+    outputs = [lines for message in result["messages"] for lines in message.values()]
+    found = [(lines, line) for lines in outputs for line in lines if line.startswith(start)]
+    for lines, line in found:
+        lines.remove(line)
+    return len(found)
+
+
+@pytest.mark.parametrize("name", transfers.FIRST_CASES)
+def test_an_option_gives_the_earlier_result_in_all_but_its_wording(server, name):
+    assert transfers.run_case(name, server, "--like", "0.3") | {"messages": []} == EARLIER[name] | {"messages": []}
 
 
 def test_the_releases_differ_only_in_the_listed_cases():

@@ -123,7 +123,7 @@ CASES = FIRST_CASES | LATER_CASES
 READS = {b"hash": "HGETALL", b"ReJSON-RL": "JSON.GET", b"string": "GET"}
 
 
-def run_case(name: str, server: MiniRedis) -> dict[str, object]:
+def run_case(name: str, server: MiniRedis, *options: str) -> dict[str, object]:
     """What each step gives and prints, and the files, keys and indexes at the end."""
     steps, messages = [], []
     with (
@@ -142,7 +142,7 @@ def run_case(name: str, server: MiniRedis) -> dict[str, object]:
             if words[0].isupper():
                 steps.append({"command": line, "reply": repr(call(*words))})
                 continue
-            status, output, errors = run_program(words)
+            status, output, errors = run_program([*words, *options])
             steps.append({"command": f"miniredis {line}".strip(), "status": status})
             if words[:2] == ["export", "-"] or "--json" in words:
                 steps[-1]["stdout"] = output

@@ -7,6 +7,8 @@ import gzip
 import io
 import json
 import sys
+import tracemalloc
+import zipfile
 from decimal import Decimal
 
 import openpyxl
@@ -14,7 +16,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-from miniredis.transfer import exporting, json_records
+from miniredis.transfer import exporting, importing, json_records
 
 
 @pytest.mark.parametrize(
@@ -36,6 +38,19 @@ from miniredis.transfer import exporting, json_records
         ('id\ttext\n1\t"two\nlines"\n', {"id": "1", "text": "two\nlines"}),
         ("price\n19,90\n12,50\n", {"price": "19.90"}),
         ("| name | n |\n|---|---|\n| ann | 2 |\n", {"name": "ann", "n": "2"}),
+        (
+            "guest,town,,\nann,Rome,x,y\nbob,Oslo,x,y\n",
+            {"guest": "ann", "town": "Rome", "column3": "x", "column4": "y"},
+        ),
+        ("Guests,May,,\nname,a,b,c\nann,x,y,z\n", {"name": "ann", "a": "x", "b": "y", "c": "z"}),
+        ("# by Ann, Bob\nsite,depth\na,1\nb,2\n", {"site": "a", "depth": "1"}),
+        ("# a, b, c\n# d, e, f\n# g, h, i\nsite;kind\na;x\n", {"site": "a", "kind": "x"}),
+        ("#,site\n1,a\n2,b\n", {"#": "1", "site": "a"}),
+        ("##v4\n#chrom\tpos\nx\t5\n", {"#chrom": "x", "pos": "5"}),
+        ('"site" "n"\n"1" "a, \\"b\\"" 5\n"2" "c" NA\n', {"column1": "1", "site": 'a, "b"', "n": "5"}),
+        ('"mpg"\t"cyl"\n"Fiat 128"\t32.4\t4\n', {"column1": "Fiat 128", "mpg": "32.4", "cyl": "4"}),
+        ('"site" "n"\n"a" 5\n', {"site": "a", "n": "5"}),
+        ("site n\n1 a 5\n2 b 6\n", {"column1": "1", "site": "a", "n": "5"}),
         ("firm,seat\nTotal,Paris\n", {"firm": "Total", "seat": "Paris"}),
     ],
 )
@@ -169,6 +184,136 @@ def test_other_formats_are_refused_by_their_names(desk):
     assert ".xls files are not written" in desk.output
 
 
-def test_the_size_limit_is_that_of_the_unpacked_file(desk):
-    assert desk.load(gzip.compress(b"a\n" * 600_000), "--max-size", "1") == 2
+def zipped(members):
+    data = io.BytesIO()
+    with zipfile.ZipFile(data, "w", zipfile.ZIP_DEFLATED) as archive:
+        for name, content in members.items():
+            archive.writestr(name, content)
+    return data.getvalue()
+
+
+def changed(book, changes):
+    archive = zipfile.ZipFile(io.BytesIO(saved(book)))
+    members = {name: archive.read(name).decode() for name in archive.namelist()}
+    for old, new in changes.items():
+        members = {name: text.replace(old, new) for name, text in members.items()}
+    return zipped(members)
+
+
+def parquet(columns, **options):
+    data = io.BytesIO()
+    pq.write_table(pa.table(columns), data, **options)
+    return data.getvalue()
+
+
+LONG = "x" * 30_000
+LARGE = {
+    "gzip": lambda: gzip.compress(b"a\n" * 600_000),
+    "ZIP": lambda: zipped({"a.csv": "a\n" * 600_000}),
+    "xlsx": lambda: saved(workbook(A=[["a"], *[[LONG]] * 50])),
+    "Parquet's numbers": lambda: parquet({"a": pa.repeat(1, 200_000)}),
+    "Parquet's texts": lambda: parquet({"a": [LONG] * 50}),
+    "Parquet's nested texts": lambda: parquet({"a": [{"b": [LONG]}] * 50}),
+    "Parquet's deltas": lambda: parquet({"a": [LONG] * 50}, use_dictionary=False, column_encoding="DELTA_BYTE_ARRAY"),
+}
+
+
+@pytest.mark.parametrize("form", LARGE)
+def test_the_size_limit_is_that_of_the_unpacked_file(desk, form):
+    assert desk.load(LARGE[form](), "--max-size", "1") == 2
     assert "more than 1 MB" in desk.output
+
+
+@pytest.mark.parametrize(
+    ("number_format", "value", "text"),
+    [
+        *((each, 45000, "2023-03-15") for each in (27, 31, 58, 81, '[$-411]ggge"年"')),
+        (32, 0.5, "12:00:00"),
+        (46, 1.25, "30:00:00"),
+        ("mm:ss.0", 1 / 24, "01:00:00"),
+        ("yyyy-mm-dd", 20260131, "20260131"),
+        *((each, 12.5, "12.5") for each in (44, "#,##0.0 DM", "0.0 km", "Standard", "0.00E+00", '[Red]0.0" days"')),
+        ("00000\\-0000", 21340001, "02134-0001"),
+        ("@", "19,90", "19,90"),
+    ],
+)
+def test_the_format_of_a_cell_tells_dates_from_numbers_and_codes(desk, number_format, value, text):
+    book = workbook(A=[["id", "x"], [1, value]])
+    book["A"]["B2"].number_format = number_format if isinstance(number_format, str) else "mm-dd-yy"
+    assert desk.load(changed(book, {'numFmtId="14"': f'numFmtId="{number_format}"'})) == 0, desk.output
+    assert desk.hashes()["shop:1"]["x"] == text
+
+
+def test_a_strict_workbook_is_read(desk):
+    book = workbook(A=[["id", "day"], [1, datetime.date(2026, 1, 2)]])
+    book.iso_dates = True
+    parts = ("spreadsheetml", "officeDocument")
+    spaces = {f"schemas.openxmlformats.org/{each}/2006": f"purl.oclc.org/ooxml/{each}" for each in parts}
+    assert desk.load(changed(book, spaces)) == 0, desk.output
+    assert desk.hashes() == {"shop:1": {"id": "1", "day": "2026-01-02"}}
+
+
+def test_times_of_parquet_keep_their_years_and_nanoseconds(desk):
+    last, span = datetime.datetime.fromisoformat("9999-12-31"), pa.duration("ns")
+    columns = {
+        "last": [last],
+        "list": [[last]],
+        "fine": pa.array([1], pa.timestamp("ns")),
+        "took": pa.array([1_234_567], span),
+        "steps": pa.array([[("a", 1)]], pa.map_(pa.string(), span)),
+    }
+    assert desk.load(parquet(columns, use_deprecated_int96_timestamps=True), "--as", "json") == 0, desk.output
+    values = [str(last), [str(last)], "1970-01-01 00:00:00.000000001", "0:00:00.001234567", {"a": "0:00:00.000000001"}]
+    assert desk.documents() == {"shop:1": dict(zip(columns, values, strict=True))}
+
+
+def test_a_folder_of_parquet_parts_is_one_table(desk):
+    records = [{"id": 1, "year": 2025, "zip": "007"}, {"id": 2, "year": 2026, "zip": "a/b"}]
+    pq.write_to_dataset(pa.Table.from_pylist(records), desk.folder / "shop.parquet", ["year", "zip"])
+    (desk.folder / "shop.parquet" / "_SUCCESS").write_text("done")
+    assert desk.run(importing, "shop.parquet", "--as", "json") == 0, desk.output
+    assert desk.documents() == {"shop:1": records[0], "shop:2": records[1]}
+    (desk.folder / "shop.parquet" / "_delta_log").mkdir()
+    assert desk.run(importing, "shop.parquet") == 2
+
+
+def test_a_zip_archive_must_have_one_table(desk):
+    members = {"data/a.csv": "id\nx\n", "__MACOSX/data/._a.csv": "\0", "README.txt": "Hello"}
+    assert desk.load(zipped(members), name="shop.csv.zip") == 0
+    assert desk.hashes() == {"shop:x": {"id": "x"}}
+    assert desk.load(zipped(members | {"b.csv": ""})) == 2
+    assert "several files: 'data/a.csv', 'b.csv'" in desk.output
+
+
+def test_only_columns_with_the_same_numbered_rows_are_a_table_of_pandas(desk):
+    others = [{"a": {"0": 1}, "b": {"1": 2}}, {"a": {"x": 1}}]
+    for whole in ({"a": {"7": 1, "9": None}}, *others):
+        assert desk.load(json.dumps(whole)) == 0
+    expected = [{"index": "7", "a": 1}, {"index": "9", "a": None}, *others]
+    assert [each for _, each in sorted(desk.documents().items())] == expected
+
+
+def peak_mb(work):
+    tracemalloc.start()
+    try:
+        work()
+        return tracemalloc.get_traced_memory()[1] >> 20
+    finally:
+        tracemalloc.stop()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("words", [[], ["--quoting", "double"]])
+def test_an_unclosed_quotation_mark_does_not_fill_the_memory(desk, words):
+    content = b'id,text\n0,"oops\n' + (b"1," + b"x" * 1000 + b"\n") * 5000
+    assert peak_mb(lambda: desk.load(content, *words)) < 8
+    assert "begins in line 2" in desk.output
+
+
+@pytest.mark.slow
+def test_hashes_with_fields_of_their_own_are_exported_in_little_memory(desk):
+    carts = [{f"sku{cart}-{item}": "1" for item in range(20)} for cart in range(200)]
+    for number, cart in enumerate(carts, 1):
+        desk.client.hset(f"shop:{number}", mapping=cart)
+    assert peak_mb(lambda: desk.export("out.jsonl", "--like", "0.3")) < 6
+    assert [*map(json.loads, (desk.folder / "out.jsonl").read_text().splitlines())] == carts

@@ -63,14 +63,14 @@ def test_keys_may_be_nested(desk):
 @pytest.mark.parametrize("words", [[], ["--replace"]])
 def test_a_dry_run_says_what_the_real_run_does(desk, words):
     desk.load("id,name\n1,ann\n")
-    content = "id,name,price\n" + "".join(f'{n},x,"1,5"\n' for n in [*range(1, 1100), 2]) + ",y,\n"
+    content = "id,name,price\n" + "".join(f'{n},x,"6,5"\n' for n in [*range(1, 1100), 2]) + ",y,\n"
     results = []
     for more in (["--dry-run"], []):
         assert desk.client.dbsize() == 1
         assert desk.load(content, "--key", "id", "--json", *words, *more) == 1
         results.append(json.loads(desk.output.replace("Would store", "Stored").replace("would replace", "replaced")))
     assert results[0] == results[1]
-    assert results[0]["columns"][2] == {"name": "price", "type": "number", "field": None, "values": ["1.5"] * 5}
+    assert results[0]["columns"][2] == {"name": "price", "type": "number", "field": None, "values": ["6.5"] * 5}
 
 
 @pytest.mark.parametrize(
@@ -142,6 +142,11 @@ def test_a_cluster_takes_and_gives_all_records_while_a_slot_moves(desk):
         assert clients[1].execute_command("CLUSTER", "COUNTKEYSINSLOT", slot) == 1
         assert desk.export("out.csv").decode() == content
         for client in clients:
+            client.execute_command("ACL", "SETUSER", "default", "-@scripting")
+        content = content.replace("name ", "other ")
+        assert desk.load(content, "--replace") == 0, desk.output
+        assert desk.export("again.csv").decode() == content
+        for client in clients:
             client.close()
 
 
@@ -169,3 +174,46 @@ def test_replies_may_arrive_in_any_pieces_and_contain_line_ends(size):
 def test_a_server_of_another_protocol_is_reported(data):
     with pytest.raises(TransferError, match="does not speak the protocol"):
         Node(SimpleNamespace(recv=lambda _: data)).read_many(1)
+
+
+def month(name, days, amount=1):
+    return "shop,day,amount\n" + "".join(f"north,{name}-{day},{amount}\n" for day in range(days))
+
+
+@pytest.mark.parametrize("stored_as", ["hash", "json"])
+@pytest.mark.parametrize(
+    ("name", "days", "status"), [("jan", 2, 0), ("jan", 3, 2), ("jan", 5, 2), ("feb", 2, 2), ("mar", 5, 2)]
+)
+def test_replace_never_takes_the_number_of_another_files_record(desk, stored_as, name, days, status):
+    words = ["--prefix", "shop:", "--as", stored_as]
+    for each in ("jan", "feb"):
+        desk.load(month(each, 2), *words, name=f"{each}.csv")
+    assert desk.load(month(name, days, amount=2), *words, "--replace", name=f"{name}.csv") == status
+    stored = desk.hashes() if stored_as == "hash" else desk.documents()
+    assert sorted(each["day"] for each in stored.values()) == ["feb-0", "feb-1", "jan-0", "jan-1"]
+
+
+def test_a_file_without_ids_replaces_its_own_records_each_night(desk):
+    for name, days in [("jan", 2), ("feb", 3), ("feb", 2)]:
+        assert desk.load(month(name, days), "--replace") == 0
+    assert desk.load(month("feb", 4, amount=7), "--replace", "--prefix", "shop:", name="today.csv") == 0
+    assert [each["amount"] for each in desk.hashes().values()] == ["7"] * 4
+
+
+def test_replace_works_without_scripts_and_keeps_a_key_whose_value_is_refused(desk):
+    desk.client.execute_command("ACL", "SETUSER", "plain", "on", ">secret", "~*", "+@all", "-@scripting")
+    desk.address = f"plain:secret@{desk.address}"
+    desk.load("id,old\n1,a\n")
+    assert desk.load("id,name\n1,ann\n2,bob\n", "--replace") == 0
+    assert desk.load('{"id": 1, "n": 1e999}', "--replace") == 1
+    desk.client.execute_command("ACL", "SETUSER", "plain", "-multi")
+    assert desk.load("id,name\n1,cy\n", "--replace") == 2
+    assert desk.hashes() == {"shop:1": {"id": "1", "name": "ann"}, "shop:2": {"id": "2", "name": "bob"}}
+
+
+@pytest.mark.parametrize("content", ["_key,name\n%s:7,ann\n", '{"_key": "%s:7", "name": "ann", "_as": "hash"}'])
+def test_a_download_of_the_console_keeps_its_keys(desk, content):
+    assert desk.load(content % "shop") == 0
+    desk.client.execute_command("FT.CREATE", "shop", "PREFIX", 1, "item:", "SCHEMA", "name", "TAG")
+    assert desk.load(content % "item", "--prefix", "shop:", "--index") == 0, desk.output
+    assert names(desk) == {"shop:7": "ann", "item:7": "ann"}

@@ -100,6 +100,7 @@ test_export_then_import_gives_the_same_records_in_many_cases = pytest.mark.night
         {"a": {"n": "1"}, "total": {"n": "2"}},
         {"1": {"name": "a", "n": "1"}, "2": {"name": "total", "n": "2"}},
         {"1": {"name": "a"}, "2": {"name": "name"}},
+        {"shop:1": {"n": "1"}},
         {"1": {"2025": "1", "7": "2"}},
         {"1": {"id": "1", "a": " x ", "b": "x\ry", "c": "True", "d": "1,5"}},
         {"1": {"a;b": "1;2"}, "2": {"a;b": "3;4"}},

@@ -72,6 +72,7 @@ def test_rows_that_are_not_data_are_named_by_their_lines(desk):
         (b"PK\x03\x04rest", "save it as CSV"),
         (gzip.compress(CLEAN.encode(), mtime=0)[:-9], "compressed file is damaged"),
         ("id,name\n1,Köln\n".encode() + "2,Genève\n".encode("cp1252"), "line 3 is not in the encoding utf-8"),
+        ("id,site\n1,a,x\n2,b,y\n", "more cells than the 2 columns"),
         ("", "no rows"),
         ('<?xml version="1.0"?>\n<a>1,2</a>\n<a>3,4</a>', "is XML"),
         ("<items>\n<item>1</item>\n</items>", "is XML"),
@@ -171,10 +172,10 @@ def test_existing_keys_stay_unless_they_are_to_be_replaced(desk):
 
 
 def test_a_repeated_id_does_not_overwrite_a_row(desk):
-    assert desk.load("id,name\n5,a\n5,b\n") == 2
+    assert desk.load("id,name\n5,a\n5,b\n") == 0
     assert "line 3: '5' in the column 'id' is also in line 2" in desk.output
     assert desk.load("id,name\n5,a\n5,b\n", "--append") == 0
-    assert sorted(desk.hashes()) == ["shop:1", "shop:2"]
+    assert sorted(desk.hashes()) == ["shop:1", "shop:2", "shop:3", "shop:4"]
 
 
 def test_a_pipe_can_be_imported(desk, monkeypatch):

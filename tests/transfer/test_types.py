@@ -217,3 +217,17 @@ def test_a_derived_schema_indexes_all_records_of_its_file(desk, stored_as, recor
     desk.load(json.dumps([{"n": 1, **each} for each in records]), "--index", "--as", stored_as)
     assert "The index has" in desk.output, desk.output
     assert desk.found("*") == sorted(desk.client.keys()), desk.output
+
+
+@pytest.mark.parametrize("stored_as", ["hash", "json"])
+def test_the_derived_index_finds_the_values_of_its_file(desk, stored_as):
+    content = table(*["Portland, OR", "a|b, ME"] * 2, note=["今天我们去公园散步然后吃饭" + each for each in "甲乙丙丁"])
+    assert desk.load(content, "--index", "--as", stored_as) == 0
+    assert desk.found('@x:{"Portland, OR"} 公园') == ["shop:1", "shop:3"]
+    assert desk.found('@x:{"a|b, ME"}') == ["shop:2", "shop:4"]
+
+
+@pytest.mark.parametrize("cells", [["red,blue", "green"], ["red, blue", "blue"]])
+def test_a_list_in_a_cell_is_found_by_its_parts(desk, cells):
+    assert desk.load(table(*cells), "--index") == 0
+    assert desk.found("@x:{red}") == ["shop:1"]

@@ -10,7 +10,7 @@ from twisted.internet.protocol import Factory, Protocol
 
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.server.protocol import SessionFactory
-from miniredis.web import node_client
+from miniredis.web import local_client
 from miniredis.web.node_client import ANSWER_S
 from web.consoles import ConsoleUnderTest, WebSocket
 
@@ -169,7 +169,7 @@ def test_only_the_command_line_waits_for_a_silent_node(cluster: ClusterConsole, 
 def test_replies_may_arrive_in_pieces_but_not_be_too_large_or_invalid(
     cluster: ClusterConsole, page: WebSocket, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(node_client, "MAX_REPLY_BYTES", 1000)
+    monkeypatch.setattr(local_client, "MAX_REPLY_BYTES", 1000)
     assert "larger than" in typed(page, "SETRANGE a 2000 x", "GET a")["error"]
     assert typed(page, "STRLEN a") == 2001
     near = cluster.wires.ends[-2]

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import json
 import tempfile
+from queue import SimpleQueue
 
 import pytest
-import redis
 
-from miniredis.config.config import Config
-from miniredis.testing import MiniRedis
 from miniredis.web import uploads
-from miniredis.web.logins import Login
-from miniredis.web.uploads import UploadError, own_url, words_of
+from miniredis.web.uploads import UploadError, words_of
 from web.consoles import ConsoleUnderTest
 
 
@@ -29,13 +26,16 @@ class Page:
     def start(self, **options):
         login = self.console.console.logins.find(self.cookie.partition("=")[2])
         results = []
-        self.console.console.uploads.run(login, "shop.csv", {"prefix": "shop:", **options}).addBoth(results.append)
+        self.console.console.uploads.run(login, "shop.csv", {"prefix": "shop:", **options}, (None, None)).addBoth(
+            results.append
+        )
         return results
 
     def result(self, results):
-        for process in self.console.processes:
-            process.wait()
-        self.console.advance(0.1)
+        while not results:
+            work, *arguments = self.console.from_threads.get(timeout=60)
+            work(*arguments)
+            self.console.advance(0.1)
         return results[0]
 
 
@@ -43,14 +43,8 @@ class Page:
 def console(tmp_path, monkeypatch):
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     made = ConsoleUnderTest(port="0")
-    made.processes = []
-    start = uploads.subprocess.Popen
-
-    def started(*words, **settings):
-        made.processes.append(start(*words, **settings))
-        return made.processes[-1]
-
-    monkeypatch.setattr(uploads.subprocess, "Popen", started)
+    made.from_threads = SimpleQueue()
+    made.console.reactor.callFromThread = lambda *call: made.from_threads.put(call)
     yield made
     made.console.close()
     assert list(tmp_path.glob("miniredis-upload-*")) == []
@@ -89,39 +83,23 @@ def test_a_page_sets_only_known_options_and_its_values_stay_values(console):
             words_of(wrong)
     page = Page(console, console.cookie())
     page.upload(b"a")
-    for body, text in [(b"[]", "Invalid import"), (b'{"name": "a", "options": {}}', "neither is open")]:
+    for body, text in [(b"[]", "Invalid import"), (b'{"name": "a", "options": {"file": "b"}}', "no option")]:
         assert text in console.fetch("/api/import", "POST", body, cookie=page.cookie, x_token=page.token).text
 
 
-@pytest.mark.parametrize(
-    ("directives", "url"),
-    [
-        ({}, "redis://a%40b@127.0.0.1:6379"),
-        ({"bind": "-10.0.0.1 ::1"}, "redis://a%40b@[::1]:6379"),
-        ({"port": "0", "unixsocket": "/run/a b.sock"}, "unix://a%40b@/run/a%20b.sock"),
-    ],
-)
-def test_the_import_goes_to_the_servers_own_address(directives, url):
-    config = Config()
-    for name, value in directives.items():
-        config.assign(name, value.encode())
-    assert own_url(config, Login("a@b", "secret", 0)) == url
-
-
 @pytest.mark.slow
-def test_the_import_has_the_permissions_of_the_user_and_ends_with_the_login(console):
-    rules = ["ACL", "SETUSER", "ann", "on", ">secret", "~shop:1", "+@all"]
-    with MiniRedis("thread") as server, redis.Redis(server.host, server.port, protocol=2) as client:
-        client.execute_command(*rules)
-        console.server.connect().call(*(word.encode() for word in rules))
-        console.server.engine.config.assign("port", b"%d" % server.port)
-        page = Page(console, console.cookie("secret", "ann"))
-        page.upload(b"id,name\n1,ann\n")
-        running = page.start()
-        assert "still being read" in page.upload(b"a")
-        assert page.result(running)["keys"] == ["shop:1"]
-        assert "NOPERM" in page.result(page.start(prefix="other:"))["error"]
-        assert client.keys() == [b"shop:1"]
-        running = page.start()
-        console.console.logins.end_all()
-        assert "the login has ended" in page.result(running)["error"]
+def test_the_import_needs_no_port_has_the_permissions_of_the_user_and_ends_with_the_login(console):
+    client = console.server.connect()
+    client.call(*b"ACL SETUSER ann on >secret ~shop:1 +@all".split())
+    page = Page(console, console.cookie("secret", "ann"))
+    page.upload(b"id,name\n1," + b"n" * 300_000)
+    running = page.start()
+    assert "still being read" in page.upload(b"a")
+    assert page.result(running)["keys"] == ["shop:1"]
+    assert "NOPERM" in page.result(page.start(prefix="other:"))["error"]
+    client.call(*b"ACL SETUSER ann resetpass >another".split())
+    assert "WRONGPASS" in page.result(page.start(prefix="other:"))["error"]
+    assert console.open(console.cookie()).call("KEYS", "*") == ["shop:1"]
+    running = page.start()
+    console.console.logins.end_all()
+    assert "the login has ended" in page.result(running)["error"]

@@ -8,10 +8,12 @@ import { h, fill, typeBadge, badge, attempt, dialog, confirm, size, count, durat
 import { text, isBinary, pairs, items, number, object, draftOf, indented } from "./values.js";
 import { PAGE, MOST_TEXT, editable, ttlField, clipped, removal, pager } from "./rows.js";
 import { infoPage, showJson, showSeries, showArray } from "./newer.js";
-import { showVectorSet, similarButtonsOfKey } from "./vectors.js";
+import { showVectorSet, similarButtonsOfKey, vectorIndexesOf, vectorReader, shownVector } from "./vectors.js";
 
 // A view's first reads have the size of the value and its first page.
 const FIRST_READS = 2;
+// The most scans for one page of a filter.
+const FILTER_STEPS = 100;
 // The types of keys that can be indexed, by their names in FT.INFO.
 const DOCUMENTS = { hash: "HASH", "ReJSON-RL": "JSON" };
 
@@ -147,12 +149,21 @@ async function showList(body, key, run, change) {
   });
 }
 
+// Loads the elements whose names contain `wanted`; another text starts anew.
 function scanner(run, name, key) {
-  let cursor = "0";
-  return async () => {
-    const [next, reply] = await run(name, key, cursor, "COUNT", String(PAGE));
-    cursor = text(next);
-    return { reply, isEnd: cursor === "0" };
+  let scan = {};
+  return async (wanted) => {
+    if (scan.wanted !== wanted) scan = { wanted, cursor: "0" };
+    const mine = scan;
+    const options = wanted ? ["MATCH", `*${wanted.replace(/[*?[\]\\]/g, "\\$&")}*`, "COUNT", String(10 * PAGE)] : ["COUNT", String(PAGE)];
+    const reply = [];
+    for (let step = 0; step < (wanted ? FILTER_STEPS : 1); step++) {
+      const [next, found] = await run(name, key, mine.cursor, ...options);
+      mine.cursor = text(next);
+      reply.push(...items(found));
+      if (mine.cursor === "0" || reply.length >= PAGE || mine !== scan) break;
+    }
+    return { reply, isEnd: mine.cursor === "0" };
   };
 }
 
@@ -162,7 +173,8 @@ async function timesOf(run, key, fields) {
   return run("HPTTL", key, "FIELDS", String(fields.length), ...fields).catch(() => null);
 }
 
-async function showHash(body, key, run, change) {
+async function showHash(body, key, run, change, db) {
+  const vectorOf = vectorReader((db === 0 ? await vectorIndexesOf(key, "HASH") : []).map(({ info }) => info));
   const total = await run("HLEN", key);
   const scan = scanner(run, "HSCAN", key);
   const add = () => dialog("New field", [
@@ -187,15 +199,17 @@ async function showHash(body, key, run, change) {
     });
     const time = h("button", { className: "editable", title: "Change when the field expires", onclick: setTime },
       left > 0 ? `in ${duration(left / 1000)}` : h("span", { className: "muted" }, "never"));
-    return [[text(field), "mono field"], editable(value, save), [left === null ? "–" : time, "tight"],
+    const vector = vectorOf(field, value);
+    return [[text(field), "mono field"], editable(value, save, undefined, vector && shownVector(vector)), [left === null ? "–" : time, "tight"],
       [removal(text(field), () => change("Removed", [asShown], ["HDEL", key, field])), "tight"]];
   };
   await pager(body, {
     total,
     columns: ["Field", "Value", "Expires", ""],
     controls: [h("button", { onclick: add }, "Add a field")],
-    load: async () => {
-      const { reply, isEnd } = await scan();
+    filter: "Filter fields",
+    load: async (from, wanted) => {
+      const { reply, isEnd } = await scan(wanted);
       const found = pairs(reply);
       const times = await timesOf(run, key, found.map(([field]) => field));
       return { isEnd, fresh: found.map(([field, value], at) => row(field, value, times ? times[at] : null)) };
@@ -214,8 +228,9 @@ async function showSet(body, key, run, change) {
     total,
     columns: ["Member", ""],
     controls: [h("button", { onclick: add }, "Add a member")],
-    load: async () => {
-      const { reply, isEnd } = await scan();
+    filter: "Filter members",
+    load: async (from, wanted) => {
+      const { reply, isEnd } = await scan(wanted);
       return { isEnd, fresh: items(reply).map((member) => [[clipped(text(member)), "mono"], [removal(text(member), () => change("Removed", [expect(["SISMEMBER", key, member], 1)], ["SREM", key, member])), "tight"]]) };
     },
   });

@@ -5,11 +5,12 @@ import { text, isBinary } from "./values.js";
 
 export const PAGE = 100;
 export const MOST_TEXT = 65536;
+const FEW_ROWS = 20;
 
 // A button that shows the value and opens a dialog to change it.
-export function editable(value, save, title = "Change the value") {
+export function editable(value, save, title = "Change the value", shown = null) {
   const open = () => dialog(title, [{ name: "value", label: "Value", rows: 6, stored: value }], { submit: (given) => save(given.value) });
-  return h("button", { className: "editable", title, onclick: open }, text(value) === "" ? h("span", { className: "muted" }, "(empty)") : clipped(text(value), isBinary(value) ? 120 : undefined));
+  return h("button", { className: "editable", title, onclick: open }, shown ?? (text(value) === "" ? h("span", { className: "muted" }, "(empty)") : clipped(text(value), isBinary(value) ? 120 : undefined)));
 }
 
 // The field of a dialog for a time to live; `left` is the present one in ms.  Zero or less would delete the data.
@@ -33,21 +34,29 @@ export function removal(element, work) {
   } }, "✕");
 }
 
-// Pages of rows, loaded by a cursor or an offset.
-export function pager(body, { total, note, columns, load, controls }) {
+// Pages of rows, loaded by a cursor or an offset.  With `filter`, its label, `load` also gets the text to look for.
+export function pager(body, { total, note, columns, load, controls, filter }) {
   const place = h("div", {});
-  const rows = [];
+  let rows = [];
+  let wanted = "";
   const more = h("button", { onclick: () => attempt(next) }, "More");
   const seen = h("span", { className: "muted small" });
   async function next() {
-    const { fresh, isEnd } = await load(rows.length);
+    const mine = rows;
+    const { fresh, isEnd } = await load(rows.length, wanted);
+    if (mine !== rows) return;
     rows.push(...fresh);
-    fill(place, table(columns, rows, "The value is empty."));
+    fill(place, table(columns, rows, wanted ? `Nothing matches${isEnd ? "" : " so far"}.` : "The value is empty."));
     more.hidden = isEnd;
     seen.textContent = `${amount(rows.length)} of ${amount(total)}${note || ""}`;
   }
+  const narrow = ({ target }) => {
+    [rows, wanted] = [[], target.value];
+    attempt(next);
+  };
+  const input = filter && total > FEW_ROWS ? h("input", { type: "search", className: "mono", placeholder: filter, "aria-label": filter, spellcheck: false, autocapitalize: "none", oninput: narrow }) : null;
   fill(body, h("div", { className: "stack" },
-    h("div", { className: "row" }, seen, h("div", { className: "spacer" }), controls),
+    h("div", { className: "row" }, seen, h("div", { className: "spacer" }), input, controls),
     place, h("div", { className: "row" }, more)));
   return next();
 }

@@ -6,6 +6,7 @@ import { text, pairs, items, object, number, bytesOf, joined, unescaped, isSame 
 import { PAGE, clipped, removal, pager, keyLink } from "./rows.js";
 
 const NEIGHBOURS = 10;
+const SHOWN_NUMBERS = 4;
 // The first VRANGE sorts all elements at once, so a larger set shows random ones.
 const MAX_SORTED = 20000;
 
@@ -78,15 +79,55 @@ async function showSimilar(place, index, field, key) {
   reveal(place);
 }
 
-// For a hash or a JSON document: the buttons of all indexes with vectors whose prefixes cover its key.
-export async function similarButtonsOfKey(place, key, keyType) {
+const half = (bits) => {
+  const [exponent, fraction] = [(bits >> 10) & 31, (bits & 1023) / 1024];
+  return exponent === 31 ? NaN : (bits >> 15 ? -1 : 1) * (exponent ? 1 + fraction : 2 * fraction) * 2 ** (exponent - 15);
+};
+// With the fewest digits that give the same 32 bits.
+const short = (value) => [6, 7, 8, 9].map((digits) => Number(value.toPrecision(digits))).find((each) => Math.fround(each) === value);
+// The bytes of a number, and how to read it.
+const COMPONENTS = {
+  FLOAT64: [8, (view, at) => view.getFloat64(at, true)],
+  FLOAT32: [4, (view, at) => short(view.getFloat32(at, true))],
+  FLOAT16: [2, (view, at) => short(half(view.getUint16(at, true)))],
+  BFLOAT16: [2, (view, at) => short(new Float32Array(Uint32Array.of(view.getUint16(at, true) << 16).buffer)[0])],
+  INT8: [1, (view, at) => view.getInt8(at)],
+  UINT8: [1, (view, at) => view.getUint8(at)],
+};
+
+// From replies of FT.INFO: a function that gives the numbers in a field of a hash, or null if it is no vector.
+export function vectorReader(infos) {
+  const fields = infos.map(object).filter((info) => text(object(info.index_definition).key_type) === "HASH")
+    .flatMap((info) => info.attributes.map(object)).filter((field) => text(field.data_type) in COMPONENTS);
+  return (name, value) => {
+    const field = fields.find((each) => [each.identifier, each.attribute].map(text).includes(text(name)));
+    if (!field) return null;
+    const [width, read] = COMPONENTS[text(field.data_type)];
+    const view = new DataView(bytesOf(value).buffer);
+    if (view.byteLength !== width * number(field.dim)) return null;
+    const numbers = Array.from({ length: number(field.dim) }, (_, at) => read(view, at * width));
+    return numbers.every(Number.isFinite) ? numbers : null;
+  };
+}
+
+export function shownVector(numbers) {
+  const first = numbers.slice(0, SHOWN_NUMBERS).map((each) => Number(each.toPrecision(4))).join(", ");
+  return numbers.length > SHOWN_NUMBERS ? `[${first}, …] ${amount(numbers.length)} numbers` : `[${first}]`;
+}
+
+// For a hash or a JSON document: the indexes with vectors whose prefixes cover its key.
+export async function vectorIndexesOf(key, keyType) {
   const name = bytesOf(key);
   const covers = (prefix) => bytesOf(prefix).every((byte, at) => name[at] === byte);
   const indexes = items(await command(["FT._LIST"]).catch(() => [])).map((index) => index.ok ?? index);
   const infos = await Promise.all(indexes.map((index) => command(["FT.INFO", index]).catch(() => null)));
-  const fitting = indexes.map((index, at) => ({ index, info: infos[at] })).filter(({ info }) => {
+  return indexes.map((index, at) => ({ index, info: infos[at] })).filter(({ info }) => {
     const definition = info && object(object(info).index_definition);
     return info && text(definition.key_type) === keyType && definition.prefixes.some(covers) && vectorFields(info).length;
   });
+}
+
+export async function similarButtonsOfKey(place, key, keyType) {
+  const fitting = await vectorIndexesOf(key, keyType);
   return fitting.flatMap(({ index, info }) => similarButtons(place, index, vectorFields(info), key, fitting.length > 1 ? `Similar in ${text(index)}` : "Similar"));
 }

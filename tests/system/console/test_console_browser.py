@@ -6,6 +6,7 @@ error, a blocked resource) fails the test. With MINIREDIS_SCREENSHOTS=FOLDER pic
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -469,6 +470,39 @@ def test_a_dropped_file_is_previewed_imported_searched_and_downloaded(open_conso
     browser.wait_for("20 of 30", ".results")
     lines = downloaded(browser, tmp_path, "CSV", "my_shop.csv").splitlines()
     assert (len(lines), lines[:2]) == (31, ["_key,id,title,zip,price", "my_shop:1,1,'=<b>sea</b>,1234,19.90"])
+
+
+def test_many_results_with_vectors_are_counted_downloaded_and_imported(open_console: Open, tmp_path: Path) -> None:
+    browser, server = open_console()
+    client = server.connect()
+    schema = b"n NUMERIC SORTABLE v VECTOR FLAT 6 TYPE FLOAT32 DIM 6 DISTANCE_METRIC L2"
+    client(*b"FT.CREATE films PREFIX 1 film: SCHEMA".split(), *schema.split())
+    vector = struct.pack("<6f", 1, -0.1, 1 / 3, 0, 5, 6)
+    for number in range(1100):  # the first page of the download is too large for the console
+        client(b"HSET", b"film:%d" % number, b"n", b"%d" % (number % 150), b"v", vector, b"plot", b"far away " * 240)
+    browser.open("search/films")
+    browser.wait_for("[1, -0.1, 0.3333, 0, …] 6 numbers", ".results")
+    browser.picture("vectors")
+    lines = downloaded(browser, tmp_path, "CSV", "films.csv").splitlines()
+    assert len(lines) == 1101
+    browser.find("[aria-label=Kind] option[value='FT.AGGREGATE']").click()
+    browser.find("[aria-label=Options]").send_keys("GROUPBY 1 @n REDUCE COUNT 0 AS amount", Keys.ENTER)
+    browser.wait_for("20 of 150", ".results")
+    browser.button("More").click()
+    browser.wait_for("40 of 150", ".results")
+    client(b"DEL", b"film:0", b"film:1")
+    browser.driver.execute_script(DROP, "films.csv", "\n".join(lines[:3]))
+    browser.button("Import 2 records").click()
+    browser.wait_for("Search the records")
+    assert vector in client(b"HGET", b"film:1", b"v")
+    client(b"HSET", b"film:1", *(b"field%d" % (number // 2) for number in range(6000)), b"v[2]", b"x")
+    browser.open("keys/0/film:1")
+    browser.find("[aria-label='Filter fields']").send_keys("v")
+    browser.wait_for("2 of 3,004", ".detail")
+    browser.wait_for("6 numbers", ".detail")
+    browser.picture("filter")
+    browser.find("[aria-label='Filter fields']").send_keys("[")
+    browser.wait_for("1 of 3,004", ".detail")
 
 
 def test_documents_are_columns_below_the_query_however_many_fields_they_have(

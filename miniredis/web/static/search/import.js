@@ -33,7 +33,7 @@ async function upload(file, bar) {
 }
 
 function prefixOf(name) {
-  const stem = name.replace(/\.(gz|bz2|xz)$/i, "").replace(/(.)\.[^.]*$/, "$1");
+  const stem = name.replace(/(\.[a-z]+)\.zip$/i, "$1").replace(/\.(gz|bz2|xz)$/i, "").replace(/(.)\.[^.]*$/, "$1");
   return `${stem.replace(/[^\p{L}\p{N}_]+/gu, "_").replace(/^_+|_+$/g, "")}:`;
 }
 
@@ -164,7 +164,7 @@ function showPreview(place, file) {
 
 // The schema is in the table of columns, so its command is left out; the counts come first.
 function reportCard(title, result) {
-  const lines = result.output.filter((each) => !each.startsWith("FT.CREATE "));
+  const lines = result.output.filter((each) => !/^(FT\.CREATE|With --like) /.test(each));
   const counts = lines.findIndex((each) => /^(Stored|Would store) /.test(each));
   return card(title, h("pre", { className: "plan" }, [...lines.slice(counts), ...lines.slice(0, counts)].join("\n")));
 }

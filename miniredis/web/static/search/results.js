@@ -3,6 +3,7 @@
 import { h, fill, table, flushCard, attempt, count, amount, toast } from "../dom.js";
 import { text, object, pairs, number, isBinary, bytesOf } from "../values.js";
 import { clipped, keyLink } from "../rows.js";
+import { shownVector } from "../vectors.js";
 
 export const PAGE = 20;
 const LONGEST_VALUE = 400;
@@ -48,9 +49,12 @@ function flattened(value, path = "") {
   });
 }
 
-function rowOf(result) {
+function rowOf(result, vectorOf) {
   const { id, extra_attributes: attributes } = object(result);
-  const fields = new Map(pairs(attributes).map(([name, value]) => [text(name), value]));
+  const fields = new Map(pairs(attributes).map(([name, value]) => {
+    const vector = vectorOf(name, value);
+    return [text(name), vector ? { vector } : value];
+  }));
   const whole = documentOf(fields.get("$"));
   if (whole) fields.delete("$");
   return { id, fields, whole, values: new Map([...(whole ? flattened(whole) : []), ...fields]) };
@@ -61,10 +65,12 @@ function namesOf(rows) {
 }
 
 function textOf(value) {
+  if (value?.vector) return JSON.stringify(value.vector);
   return Array.isArray(value) ? value.map(text).join(", ") : text(value);
 }
 
 function shownValue(value) {
+  if (value?.vector) return shownVector(value.vector);
   if (isBinary(value)) return h("span", { className: "muted" }, `${bytesOf(value).length} bytes`);
   const given = clipped(textOf(value), LONGEST_VALUE);
   return given.length > 30 ? h("span", { title: given }, given) : given;
@@ -85,7 +91,7 @@ function csvOf(rows) {
 
 function linesOf(rows) {
   return rows.map(({ id, fields, whole }) => {
-    const texts = [...fields].filter(([, value]) => !isBinary(value)).map(([name, value]) => [`s${name}`, `s${textOf(value)}`]);
+    const texts = [...fields].filter(([, value]) => !isBinary(value)).map(([name, value]) => [`s${name}`, value?.vector?.map((each) => `n${each}`) ?? `s${textOf(value)}`]);
     const [key, kind] = id === undefined ? [] : [{ s_key: `s${text(id)}` }, { s_as: whole ? "sjson" : "shash" }];
     return `${jsonOf({ ...key, ...whole, ...Object.fromEntries(texts), ...kind })}\n`;
   });
@@ -94,13 +100,13 @@ function linesOf(rows) {
 const FORMATS = { CSV: ["csv", "text/csv", csvOf], "JSON Lines": ["jsonl", "application/jsonl", linesOf] };
 
 // One more than MOST_DOWNLOADED rows if there are that many.
-async function allRows(search) {
+async function allRows(search, vectorOf) {
   const rows = [];
   for (let size = DOWNLOAD_PAGE; rows.length <= MOST_DOWNLOADED;) {
     const wanted = Math.min(size, MOST_DOWNLOADED + 1 - rows.length);
     try {
       const fresh = object(await search(rows.length, wanted)).results;
-      rows.push(...fresh.map(rowOf));
+      rows.push(...fresh.map((each) => rowOf(each, vectorOf)));
       if (fresh.length < wanted) break;
     } catch (problem) {
       if (size === 1 || !problem.message.includes("reply is larger")) throw problem;
@@ -115,12 +121,12 @@ function download(name, rows, [ending, type, write]) {
   h("a", { href: address, download: `${name}.${ending}` }).click();
   setTimeout(() => URL.revokeObjectURL(address), 60000);
   if (rows.length > MOST_DOWNLOADED) toast(`The file has only the first ${amount(MOST_DOWNLOADED)} results.`, true);
-  if (rows.some((row) => [...row.fields.values()].some(isBinary))) toast("Binary values are left out; miniredis export writes vectors as numbers.");
+  if (rows.some((row) => [...row.fields.values()].some(isBinary))) toast("Binary values are left out.");
 }
 
 // `search(offset, count)` loads more, unless the query has its own LIMIT; `actions`, if given, makes the buttons of a
-// document.
-export function results(index, first, search, actions) {
+// document.  `vectorOf` is a `vectorReader`.
+export function results(index, first, search, actions, vectorOf) {
   const rows = [];
   const place = h("div", {});
   const seen = h("span", { className: "muted small" });
@@ -129,7 +135,7 @@ export function results(index, first, search, actions) {
 
   function add(reply) {
     const info = object(reply);
-    rows.push(...info.results.map(rowOf));
+    rows.push(...info.results.map((each) => rowOf(each, vectorOf)));
     const hasKeys = rows.some((row) => row.id !== undefined);
     const all = namesOf(rows);
     const names = all.slice(0, MOST_COLUMNS);
@@ -144,14 +150,14 @@ export function results(index, first, search, actions) {
     place.querySelector("table")?.classList.add("stacked", "labelled");
     const warnings = [...(info.warning || []).map(text), ...(all.length > names.length ? [`the first ${MOST_COLUMNS} fields`] : [])];
     seen.textContent = [`${count(rows.length)} of ${count(Math.max(total, rows.length))}`, ...warnings].join(" · ");
-    more.hidden = !search || !info.results.length || rows.length >= total;
+    more.hidden = !search || info.results.length < PAGE || rows.length >= total;
   }
 
   add(first);
   const downloads = Object.entries(FORMATS).map(([label, format]) => h("button", {
     className: "small",
     title: `Download the results as ${label}`,
-    onclick: () => attempt(async () => download(index, search ? await allRows(search) : rows, format)),
+    onclick: () => attempt(async () => download(index, search ? await allRows(search, vectorOf) : rows, format)),
   }, label));
   const title = h("div", { className: "row" }, h("h2", {}, "Results"), seen, h("div", { className: "spacer" }),
     rows.length ? [h("span", { className: "muted small" }, "Download"), downloads] : null);

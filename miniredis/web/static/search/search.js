@@ -3,7 +3,7 @@
 import { command, edit, expect, has, ReplyError } from "../wire.js";
 import { h, fill, head, table, flushCard, card, badge, attempt, confirm, count, size, pairsList, every } from "../dom.js";
 import { text, object, pairs, items, number, isBinary, words } from "../values.js";
-import { vectorFields, similarButtons } from "../vectors.js";
+import { vectorFields, similarButtons, vectorReader } from "../vectors.js";
 import { results, PAGE } from "./results.js";
 
 const MEGABYTE = 1048576;
@@ -147,14 +147,17 @@ export function show(view, [givenIndex, givenQuery]) {
         const more = words(options.value);
         if (more === null) throw new ReplyError("A quote in the options is not closed.");
         const [chosen, tail] = [kind.value, ["DIALECT", dialect.value]];
-        const search = (offset, most) => command([chosen, name, asked, ...more, ...(hasLimit(more) ? [] : ["LIMIT", String(offset), String(most)]), ...tail]);
+        // Otherwise the total of an aggregation is only that of its page.
+        const counting = chosen === "FT.AGGREGATE" ? ["WITHCOUNT"] : [];
+        const search = (offset, most) => command([chosen, name, asked, ...counting, ...more, ...(hasLimit(more) ? [] : ["LIMIT", String(offset), String(most)]), ...tail]);
         const explained = command(["FT.EXPLAIN", name, asked, ...parametersOf(more), ...tail]).catch((problem) => problem.message);
-        const vectors = command(["FT.INFO", name]).then(vectorFields, () => []);
-        const [plan, first, fields] = await Promise.all([explained, search(0, PAGE), vectors]);
+        const described = command(["FT.INFO", name]).then((info) => [info], () => []);
+        const [plan, first, infos] = await Promise.all([explained, search(0, PAGE), described]);
+        const fields = infos.flatMap(vectorFields);
         if (mine !== turn) return;
         const similar = h("section", { className: "card stack similar", tabIndex: -1, hidden: true });
         const actions = fields.length ? (key) => similarButtons(similar, name, fields, key) : null;
-        fill(found, similar, results(text(name), first, hasLimit(more) ? null : search, actions), understood(plan));
+        fill(found, similar, results(text(name), first, hasLimit(more) ? null : search, actions, vectorReader(infos)), understood(plan));
       } catch (problem) {
         if (mine === turn) fill(found, h("p", { className: "problem", role: "alert" }, problem.message));
       }
