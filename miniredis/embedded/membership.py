@@ -80,6 +80,7 @@ class Membership:
             self._lock_users()
             if operating_system.has(Feature.UNIX_SOCKETS):
                 self._sockets = Sockets(self.folder)
+                self._sockets.keep_urls_of_0_3()
                 self.socket_path = self._sockets.path(CLIENTS)
             self._connect(meanwhile)
             with no_fork:

@@ -7,6 +7,8 @@ Some cannot: a container or a service may have its own /tmp, and older versions 
 They find a symbolic link named `control.sock` there, and each attempt to connect changes its access time: they *knock*.
 The server then listens inside too, and so do the next servers until the last process has left.  A process whose outside
 folder has no sockets puts links to the inner ones there, so its URL stays the same.
+
+The URLs of release 0.3 lead inside, and programs may have stored them.  So its folders keep their sockets there.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis import operating_system
-from miniredis.embedded.folder import Folder
+from miniredis.embedded.folder import SYNCED_NOTE, Folder
 from miniredis.operating_system import sharing
 
 CLIENTS: Final = "redis.sock"
@@ -31,9 +33,13 @@ NAMES: Final = (CLIENTS, CONTROL)
 SHORTCUT: Final = "inside"
 #: Inside: the file to which the link for knocks leads.
 NOTE: Final = "sockets.txt"
+#: Inside: a file that keeps the sockets there.
+ALWAYS_INSIDE: Final = "sockets-inside"
 #: Paths that every library takes from a URL unchanged, and that leave room for the names above in the 104 bytes of a
 #: socket's address on macOS.
 PLAIN_PATH: Final = re.compile(r"/[\w./-]{1,82}", re.ASCII)
+#: Release 0.3 reached any other `.miniredis` through a link.
+PLAIN_IN_0_3: Final = re.compile(r"[\w./-]{1,90}", re.ASCII)
 
 
 class Sockets:
@@ -63,6 +69,12 @@ class Sockets:
     def listen(self, inside: bool) -> list[socket.socket]:
         """Make the sockets, in the order of `NAMES`."""
         place = self._outside or self._folder.private
+        if os.path.exists(self._folder.file(ALWAYS_INSIDE)):
+            inside = True
+            if not PLAIN_IN_0_3.fullmatch(self._folder.private):
+                with suppress(OSError):
+                    sharing.make_private_folder(os.path.dirname(link := self._link_of_0_3()))
+                    os.symlink(self._folder.private, link)
         if self._outside:
             _make_private(self._outside)
             if inside:
@@ -98,6 +110,8 @@ class Sockets:
         """Remove as much as possible.  Does not raise."""
         paths = [self._folder.file(name) for name in (*NAMES, NOTE)] if inside else []
         paths += [self.path(name) for name in (*NAMES, SHORTCUT)] if self._outside else []
+        if inside and os.path.exists(self._folder.file(ALWAYS_INSIDE)):
+            paths.append(self._link_of_0_3())
         for path in paths:
             with suppress(OSError):
                 os.unlink(path)
@@ -105,6 +119,22 @@ class Sockets:
             os.rmdir(self._outside)
 
     # -- for any process
+
+    def keep_urls_of_0_3(self) -> None:
+        """Mark a folder that only this release has served: later ones note how far its log is synced."""
+        names = set(os.listdir(self._folder.private))
+        is_old = "server.lock" in names and not names & {SYNCED_NOTE, NOTE, ALWAYS_INSIDE, "serving"}
+        has_log = os.path.isdir(os.path.join(self._folder.path, "appendonlydir"))
+        # A server that is just starting has not written its notes yet.
+        if is_old and has_log and (self.are_inside() or not self._folder.has_server()):
+            with suppress(OSError):  # the disk is full
+                os.close(operating_system.open_file(self._folder.file(ALWAYS_INSIDE), os.O_WRONLY | os.O_CREAT, 0o600))
+
+    def _link_of_0_3(self) -> str:
+        from hashlib import blake2b  # seldom needed
+
+        name = blake2b(os.fsencode(self._folder.path), digest_size=12).hexdigest()
+        return os.path.join(sharing.folders_for_sockets()[0], name)
 
     def knock(self) -> None:
         """For a process that cannot connect.  Not all file systems note an access by themselves.  Does not raise."""

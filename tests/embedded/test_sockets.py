@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import socket
 import tempfile
+from hashlib import blake2b
 from pathlib import Path
 
 import pytest
@@ -50,3 +52,20 @@ def test_the_url_survives_a_cleaning_of_the_temporary_folder(tmp_path: Path) -> 
         with socket.socket(socket.AF_UNIX) as probe:
             eventually(lambda: probe.connect_ex(str(path)) == 0)
         assert db.client().ping()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("release", "name"), [("3299fbaa", "db"), ("3299fbaa", "my db"), ("8f8a466b", "db")])
+def test_the_url_that_release_0_3_gave_for_its_folder_stays_valid(release: str, name: str) -> None:
+    with tempfile.TemporaryDirectory(dir="/tmp") as short:
+        folder = Path(short, name).resolve()
+        shutil.copytree(Path(__file__).parents[1] / "released" / "files" / release / "open-closed", folder)
+        link = Path(f"/tmp/miniredis-{os.geteuid()}", blake2b(bytes(folder), digest_size=12).hexdigest())
+        path = (link if " " in name else folder / ".miniredis") / "redis.sock"
+        for _ in range(2 if release == "3299fbaa" else 0):
+            with miniredis.open(folder) as db, redis.Redis.from_url(f"unix://{path}") as client:
+                assert client.info()["process_id"] == server_pid(db)
+        if release != "3299fbaa":
+            with miniredis.open(folder):
+                assert not sockets_in(folder)
+        assert not sockets_in(folder) and not link.is_symlink()
