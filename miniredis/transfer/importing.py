@@ -266,18 +266,22 @@ class Import:
             self._repeated_prefix = 0
 
     def _unique_id_column(self) -> str | None:
-        """A column with a gap or a repetition is passed over, unless the stored records have their keys from it."""
+        """A column with a gap or a repetition is passed over, unless the keys would be taken for its values."""
         like = self._options.like
+        found, flaws = None, {}
         for column in id_columns(name for name in self._source.names if not (like and "." in name)):
             try:
                 repeated_ids(column, self._source.ids(column), is_chosen=False)
-            except TransferError as flaw:
-                if not like and (column == KEY_COLUMN or column.lower() in map(str.lower, self._stored_ids())):
-                    raise TransferError(f"{flaw}; {REMEDY}.  {earlier_way('the column is passed over')}") from None
-                self._notes.add(f"{shown(column)} does not give the keys, unless --key names it: {flaw}.")
-            else:
-                return column
-        return None
+                found = column
+                break
+            except TransferError as problem:
+                flaws[column] = str(problem)
+        for column, flaw in flaws.items():
+            is_like_numbers = found is None and any(each.isdecimal() for each, _ in self._source.ids(column))
+            if not like and (is_like_numbers or column.lower() in (KEY_COLUMN, *map(str.lower, self._stored_ids()))):
+                raise TransferError(f"{flaw}; {REMEDY}.  {earlier_way('the column is passed over')}")
+            self._notes.add(f"{shown(column)} does not give the keys, unless --key names it: {flaw}.")
+        return found
 
     def _stored_ids(self) -> set[str]:
         return stored_id_columns(self._database, self._prefix) if self._database else set()

@@ -1,6 +1,6 @@
 """The console's import: `python -m miniredis.transfer.piped REPORT USER WORDS...`.
 
-Its commands go to the standard output, and the replies come from the standard input (see web/pipes.py).  So what
+Its commands go to the standard output, and the replies come from the standard input (see web/uploads.py).  So what
 `miniredis import WORDS...` prints goes to the file REPORT.  USER is empty if no login is needed.
 """
 

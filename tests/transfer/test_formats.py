@@ -43,6 +43,7 @@ from miniredis.transfer import exporting, importing, json_records
             {"guest": "ann", "town": "Rome", "column3": "x", "column4": "y"},
         ),
         ("Guests,May,,\nname,a,b,c\nann,x,y,z\n", {"name": "ann", "a": "x", "b": "y", "c": "z"}),
+        ("# by Ann, Bob\nguest,town\na,x\n", {"guest": "a", "town": "x"}),
         ("# by Ann, Bob\nsite,depth\na,1\nb,2\n", {"site": "a", "depth": "1"}),
         ("# a, b, c\n# d, e, f\n# g, h, i\nsite;kind\na;x\n", {"site": "a", "kind": "x"}),
         ("#,site\n1,a\n2,b\n", {"#": "1", "site": "a"}),

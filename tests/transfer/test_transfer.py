@@ -172,10 +172,10 @@ def test_existing_keys_stay_unless_they_are_to_be_replaced(desk):
 
 
 def test_a_repeated_id_does_not_overwrite_a_row(desk):
-    assert desk.load("id,name\n5,a\n5,b\n") == 0
+    assert desk.load("id,name\n5,a\n5,b\n") == 2
     assert "line 3: '5' in the column 'id' is also in line 2" in desk.output
     assert desk.load("id,name\n5,a\n5,b\n", "--append") == 0
-    assert sorted(desk.hashes()) == ["shop:1", "shop:2", "shop:3", "shop:4"]
+    assert sorted(desk.hashes()) == ["shop:1", "shop:2"]
 
 
 def test_a_pipe_can_be_imported(desk, monkeypatch):
