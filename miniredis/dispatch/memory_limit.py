@@ -1,11 +1,12 @@
 """maxmemory: evicts keys before commands that need memory, or refuses these commands.
 
 The limit applies to used_memory, our own count (`MemoryUsage.counted`), not to the memory of the process: the
-count falls as soon as a key is deleted, and is always the same for the same data and clients.
+count falls as soon as a key is deleted.  app/defrag.py keeps the process near the count.
 
 1. With a limit, GATE_MEMORY is set, so admission.py calls `apply` before commands.
-2. `make_room` evicts until the count is within the limit, but at most EVICTIONS_A_COMMAND keys.  It evicts nothing
-   during a busy script, loading, a pause or an import, and by default not on a replica.
+2. `make_room` evicts until the count is within the limit.  A large excess, after a lowered limit or one huge write,
+   is evicted bit by bit instead, but must not grow: each call evicts all that was added since the last, and some more.
+   Nothing is evicted during a busy script, loading, a pause or an import, and by default not on a replica.
 3. keyspace/eviction.py chooses each key from samples: by its expiry, by the stamp of its use (keyspace/usage.py), or
    at random.  For the policies that go by the last change, `ModifiedKeys` sets the stamps.
 4. `Database.evict` deletes the key and records a DEL and the event `evicted`.  These are delivered at once, so logs,
@@ -22,6 +23,7 @@ from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, WRITE, Command
 from miniredis.config.config import Config
+from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
@@ -38,8 +40,14 @@ from miniredis.keyspace.eviction import Eviction
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.errors import out_of_memory
 
-#: Maximum number of keys evicted before one command; the next commands continue, so that no client waits long.
-EVICTIONS_A_COMMAND: Final = 128
+#: An excess that remains after so many evictions is left to later calls, so that no client waits long.
+EVICTIONS_AT_ONCE: Final = 8192
+#: Each of those calls reduces it by so many keys.
+EVICTIONS_OF_EXCESS: Final = 128
+#: More than any count of bytes.
+ANY_BYTES: Final = 1 << 60
+#: A step of `DISCARDED.free` frees at least about so many entries.
+ENTRIES_A_STEP: Final = 8
 
 
 class MemoryLimit(Rule):
@@ -71,10 +79,14 @@ class MemoryLimit(Rule):
         self._session = session
         self.eviction = Eviction(keyspace)
         self.limit: int = 0
+        #: The count at which eviction last stopped; 0 within the limit, and ANY_BYTES if it has had no chance yet.
+        self._ceiling: int = ANY_BYTES
         self._modifications = ModifiedKeys(keyspace)
 
     def set_limit(self, limit: int) -> None:
         """Set the limit in bytes; 0 for none."""
+        if limit != self.limit:
+            self._ceiling = ANY_BYTES
         self.limit = limit
         if limit > 0 or self._clients.memory.limit > 0:
             self._admission.gates |= GATE_MEMORY
@@ -107,10 +119,10 @@ class MemoryLimit(Rule):
     def make_room(self) -> bool:
         """Evict keys as the policy allows; return whether commands that need memory may run."""
         counters = self._stats.counters
-        evicted = 0
-        while 0 < self.limit < self._usage.counted():
+        if 0 < self.limit < self._usage.counted():
             if self._admission.gates & GATE_BUSY:
                 return True  # a script is running, and its keys must not vanish
+            ceiling, self._ceiling = self._ceiling, ANY_BYTES
             if self._admission.gates & GATE_LOADING:
                 return True  # the rest of the append-only file may change any key
             if self._keyspace.is_frozen:
@@ -119,18 +131,35 @@ class MemoryLimit(Rule):
                 return False
             if self._role.is_replica and self._config.flag("replica-ignore-maxmemory"):
                 return True  # the primary decides which keys its replicas evict
-            has_evicted = self.eviction.evict_one()
-            # Indexes shrink only when they hear of it, and caching clients must hear of it before their next reply.
-            self._delivery.deliver_background(self._session)
-            evicted += 1
-            if not has_evicted or evicted >= EVICTIONS_A_COMMAND:
+            has_evicted = self._evict(ceiling)
+            if self._ceiling != 0:
                 if counters.exceeded_since_ms == 0:
                     counters.exceeded_since_ms = self._keyspace.clock.now_ms
                 return has_evicted
+        self._ceiling = 0
         if counters.exceeded_since_ms != 0:
             counters.exceeded_ms += self._keyspace.clock.now_ms - counters.exceeded_since_ms
             counters.exceeded_since_ms = 0
         return True
+
+    def _evict(self, ceiling: int) -> bool:
+        """Evict down to `ceiling`, if there is one, and then a limited number of keys.  False if no key is left."""
+        left = EVICTIONS_AT_ONCE if ceiling == 0 else EVICTIONS_OF_EXCESS
+        while True:
+            unfreed = DISCARDED.pending
+            has_evicted = self.eviction.evict_one()
+            # Indexes shrink only when they hear of it, and caching clients must hear of it before their next reply.
+            self._delivery.deliver_background(self._session)
+            if not has_evicted:
+                return False
+            if unfreed > 0 and ceiling == 0:  # writes could discard large values faster than the background frees them
+                DISCARDED.free((DISCARDED.pending - unfreed) // ENTRIES_A_STEP)
+            counted = self._usage.counted()
+            if ceiling == 0 or counted <= ceiling:
+                left -= 1
+            if counted <= self.limit or left == 0:
+                self._ceiling = 0 if counted <= self.limit else counted
+                return True
 
 
 class ModifiedKeys(EventSink):
