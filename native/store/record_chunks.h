@@ -39,6 +39,7 @@
 #define CHUNK_BYTES 32768
 #define CHUNK_LIMIT ((uint32_t)1 << 24)
 #define CHUNK_NONE UINT32_MAX
+#define ALLOCATION_BYTES 16 /* what the allocator adds to a block */
 
 enum { KIND_BYTES, KIND_FLAT, KIND_OBJECT, KIND_OPEN };
 
@@ -68,6 +69,7 @@ typedef struct {
     uint32_t *heap; /* has room for all chunks once there is an expiry */
     uint32_t heap_count, heap_capacity;
     size_t bytes, expiring;
+    size_t room; /* the bytes of all chunks, used or not */
 } Chunks;
 
 /* -- one record */
@@ -293,7 +295,7 @@ static int
 chunks_begin(Chunks *all, int class_number, size_t size)
 {
     const uint32_t previous = all->last[class_number];
-    const size_t capacity = previous == CHUNK_NONE ? 2 : Py_MIN(chunk_most(size), all->bytes / size / 16 + 2);
+    const size_t capacity = previous == CHUNK_NONE ? 1 + (size <= 64) : Py_MIN(chunk_most(size), all->bytes / size / 64 + 2);
     char *records = NULL;
     uint32_t number;
     if (all->first_free == CHUNK_NONE && all->count == all->capacity) {
@@ -318,6 +320,7 @@ chunks_begin(Chunks *all, int class_number, size_t size)
         all->first_free = all->chunks[number].previous;
     all->chunks[number] = (Chunk){records, INT64_MAX, previous, 0, (uint16_t)size, 0, (uint16_t)capacity, (uint8_t)class_number, 0, 0};
     all->last[class_number] = number;
+    all->room += capacity * size + ALLOCATION_BYTES;
     if (class_number & 1)
         heap_place(all, all->heap_count++, number);
     return 0;
@@ -344,8 +347,10 @@ chunks_add(Chunks *all, Record head, int64_t expiry_ms)
         const size_t capacity = count + count / 4 + 1 < most ? count + count / 4 + 1 : most;
         if (count == most ? chunks_begin(all, class_number, size) : resize_array(&all->chunks[number].records, capacity * size))
             return -1;
-        if (count < most)
+        if (count < most) {
             all->chunks[number].capacity = (uint16_t)capacity;
+            all->room += (capacity - count) * size;
+        }
         number = all->last[class_number];
     }
     chunk = &all->chunks[number];
@@ -385,14 +390,16 @@ chunks_remove(Chunks *all, uint32_t ref)
         if (last->class_number & 1)
             heap_remove(all, number);
         PyMem_RawFree(last->records);
+        all->room -= (size_t)last->capacity * last->record_size + ALLOCATION_BYTES;
         all->last[last->class_number] = last->previous;
         *last = (Chunk){.previous = all->first_free};
         all->first_free = number;
     }
-    else if (last->previous == CHUNK_NONE && last->capacity >= 2 * last->count + 4) {
+    else if (last->previous == CHUNK_NONE && last->capacity > 2 * last->count) {
         const size_t capacity = last->count + last->count / 4 + 1;
         char *fewer = PyMem_RawRealloc(last->records, capacity * last->record_size);
         if (fewer != NULL) {
+            all->room -= (last->capacity - capacity) * last->record_size;
             last->records = fewer;
             last->capacity = (uint16_t)capacity;
         }

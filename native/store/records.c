@@ -747,11 +747,18 @@ records_length(Table *table)
     return (Py_ssize_t)table->index.count;
 }
 
+/* A database leaves out its spare room, which is less than a chunk for each class: each eviction must lower its count.
+ * Other tables can be so many that theirs adds up. */
 METHOD(memory)
 {
+    const Chunks *all = &table->chunks;
+    size_t bytes;
     if (check_call(table, args, nargs, "") < 0 || (table->open_count > 0 && table_settle(table, 0) < 0))
         return NULL;
-    return PyLong_FromLongLong((long long)(table->chunks.bytes + SLOT_BYTES * table->index.count) + table->counted);
+    bytes = table->openers != NULL || all->bytes == 0
+        ? all->bytes
+        : all->room + all->capacity * sizeof(Chunk) + (all->classes + all->heap_capacity) * sizeof(uint32_t);
+    return PyLong_FromLongLong((long long)(bytes + SLOT_BYTES * table->index.count) + table->counted);
 }
 
 METHOD(expect)
@@ -873,7 +880,7 @@ METHOD(check)
 {
 #ifndef NDEBUG
     const Chunks *all = &table->chunks;
-    size_t count = 0, bytes = 0, expiring = 0, unusual = 0, open = 0, place;
+    size_t count = 0, bytes = 0, room = 0, expiring = 0, unusual = 0, open = 0, place;
     uint32_t position = 0;
     int64_t counted = 0;
     const Record *record;
@@ -895,13 +902,14 @@ METHOD(check)
         assert(record->kind != KIND_OPEN || table_open_entry(table, record)->ref == number * CHUNK_RECORDS + rank);
         count--;
         bytes += size;
+        room += rank == 0 ? chunk->capacity * size + ALLOCATION_BYTES : 0;
         expiring += record->has_expiry;
         unusual += record_is_unusual(record);
         open += record->kind == KIND_OPEN;
         counted += table_owned(table, record).open.counted + (record_long_key(record) ? record_key(record).size + BYTES_OVERHEAD : 0);
     }
     assert(count == 0 && bytes == all->bytes && expiring == all->expiring && unusual == table->unusual);
-    assert(open == table->open_count && counted == table->counted);
+    assert(open == table->open_count && counted == table->counted && room == all->room);
     for (place = 1; place < all->heap_count; place++)
         assert(all->chunks[all->heap[(place - 1) / 2]].earliest <= all->chunks[all->heap[place]].earliest);
 #endif

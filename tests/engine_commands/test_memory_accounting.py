@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import tracemalloc
 from collections.abc import Iterator
+from random import Random
 
 import pytest
 
@@ -117,6 +118,32 @@ def test_a_structure_counts_with_about_its_size_until_it_is_deleted(name: str) -
     assert engine.memory.used() == engine.memory.counted() == before + counted
     run(client, last)
     assert engine.memory.counted() == empty
+
+
+ADDING = [
+    "APPEND k{n} @", "HSET k{n} # @", "HSETEX k{n} EX 100 FIELDS 1 # @", "SADD k{n} #@", "ZADD k{n} 1 #@",
+    "RPUSH k{n} @", "LPUSH k{n} @", "XADD k{n} * f @", "ARSET k{n} # @", 'JSON.MERGE k{n} $ {{"#":"@"}}',
+]  # fmt: skip
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("items", "least", "most"), [(30, 300, 2000), (150, 100, 900), (5, 1000, 9000)])
+@pytest.mark.parametrize("adding", ADDING)
+@pytest.mark.usefixtures("tracing")
+def test_values_of_varied_length_count_with_their_spare_room(adding: str, items: int, least: int, most: int) -> None:
+    (server, client), random = limited(), Random(1)
+    run(client, adding.replace("#", "0"))
+    before = server.engine.memory.counted()
+    tracemalloc.start()
+    for item in range(3 * items):
+        run(client, adding.replace("#", str(item // 3)).replace("@", "x" * random.randint(least, most)), item % 3 + 1)
+    counted = server.engine.memory.counted() - before
+    gc.collect()
+    taken = tracemalloc.get_traced_memory()[0]
+    for key in (b"k1", b"k2", b"k3"):
+        server.engine.keyspace.databases[0].remove(key)
+    gc.collect()
+    assert counted == pytest.approx(taken - tracemalloc.get_traced_memory()[0], rel=0.15)
 
 
 @pytest.mark.parametrize("name", ["strings", "expiries", "small hashes", "document", "scripts", "tracked keys"])
