@@ -24,7 +24,7 @@ from miniredis.modules.api import LoadRefused, Module, ModuleServer, ModuleServe
 from miniredis.modules.builtin import BUILT_IN, BuiltIn
 from miniredis.modules.by_release import ByRelease
 from miniredis.modules.files import import_file, is_file_name
-from miniredis.modules.measuring import counted_memory
+from miniredis.modules.measuring import Measure
 from miniredis.modules.stored_commands import stored_commands
 from miniredis.modules.user_commands import UserCode
 from miniredis.modules.value_codecs import register_types, unregister_types
@@ -279,7 +279,7 @@ class LoadedModules(ModuleServers):
         undoing.append(lambda: unregister_types(values, module.types))
         if loaded.built_in is None:
             for value_class in module.types:
-                values.forms.measures[value_class] = partial(counted_memory, engine.time.monotonic_ns)
+                values.forms.measures[value_class] = Measure(engine.time.monotonic_ns)
                 undoing.append(partial(values.forms.measures.pop, value_class))
         for directive in module.directives:
             if not directive.name.startswith(module.name + "."):

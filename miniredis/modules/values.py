@@ -41,11 +41,12 @@ class ModuleValue(Value):
     OTHER_ENCODINGS: ClassVar[tuple[int, ...]] = ()
     #: Set it to False if read-only commands never change what `save` writes: snapshots then ignore these commands.
     CHANGES_ON_READ: ClassVar[bool] = True
-    #: The server's notes on a type of a user's module (measuring.py): the last result of `memory`, the time that it
-    #: took, and how many uses pass before the next call.
-    accounted: int = 0
-    measuring_shares: int = 0
-    unmeasured_uses: int = 0
+    #: The server does not use these three; they exist for modules that read them.
+    accounted: ClassVar[int] = 0
+    measuring_shares: ClassVar[int] = 0
+    unmeasured_uses: ClassVar[int] = 0
+    #: For measuring.py, if the type allows no weak references: one with `__slots__` in a compiled server.
+    _miniredis_measurement: object = None
 
     def save(self, items: ItemWriter) -> None:
         """Write everything that `load` needs."""

@@ -11,6 +11,7 @@ from twisted.internet.task import LoopingCall
 
 from miniredis import real_time
 from miniredis.app.arenas import ArenaRelease, release_arenas
+from miniredis.app.cycles import CycleCollection
 from miniredis.app.defrag import Defragmentation, prepare_walkers
 from miniredis.app.memory import MemoryReturn
 from miniredis.app.platform import queued_reader
@@ -87,6 +88,7 @@ class UpkeepService(Service):
         engine.platform.give_back_memory = purge
         arenas = ArenaRelease(engine.memory.used, engine.time.monotonic_ns, release)
         self.rounds.append(lambda: arenas.check(engine.memory.last_round_peak))
+        self.rounds.append(CycleCollection(engine, release, has_snapshot).check)
         if (new_walker := prepare_walkers()) is not None:
             self.rounds.append(Defragmentation(new_walker, engine, self._memory, has_snapshot).check)
             self._memory.in_thread = self._worker.run
