@@ -30,7 +30,7 @@ SANITIZERS = ["-fsanitize=address,undefined", "-fno-sanitize-recover=all", "-fno
 FLAGS = ["-g", *SANITIZERS, "--coverage"]
 TESTS = ROOT / "tests"
 #: These tests count the pages of glibc's allocator, which AddressSanitizer replaces.
-ABOUT_THE_ALLOCATOR = ("without_being_copied", "large_values_is_reused", "leaves_the_process")
+ABOUT_THE_ALLOCATOR = ("without_being_copied", "large_values_is_reused", "leaves_the_process", "that_of_glibc")
 
 
 def build_module(module: str, source: str) -> None:

@@ -31,7 +31,7 @@ PASSES: Final = 4
 SETTLING_ROUNDS: Final = 3
 SETTLING_S: Final = 0.12
 #: A run needs a thread and other lasting objects.  After deletions each would keep another arena, so they are created
-#: when the data first has this size.
+#: when the data first has this size, or an eighth of `maxmemory`.
 REHEARSAL_BYTES: Final = 32 << 20
 #: Copies do not start the garbage collector, since as many objects are freed; it would later examine all at once.
 COLLECTED_AT_ONCE: Final = 5000
@@ -41,6 +41,12 @@ COUNT_BITS: Final = 12
 #: A pass must promise so many bytes, and this fraction (1/20) of the data.
 WORTH_BYTES: Final = 1 << 20
 WORTH_SHARE: Final = 20
+#: Data that is replaced does not shrink.  A run then starts when the waste has grown by so many bytes and percent of
+#: the data: with `maxmemory`, and without.
+LIMITED_WASTE: Final = (4 << 20, 6)
+UNLIMITED_WASTE: Final = (32 << 20, 25)
+#: With `maxmemory`, so much new waste ends the rest.
+URGENT_WASTE: Final = (8 << 20, 15)
 
 #: A step may ask for some seconds before the next.
 Steps = Iterator[float | None]
@@ -71,14 +77,16 @@ class Defragmentation:
         self._memory = memory
         self._has_snapshot = has_snapshot
         self._job = engine.scheduler.job("defragmentation")
-        self._check_ns = 0
+        self._check_ns = self._rested_ns = 0
         self._classes: dict[type, object] = {}
         self._rehearsal = self._rehearse()
         #: The used memory at the last check, and its peak since the last complete run.
         self._used_bytes = 0
         self._peak_bytes = 0
-        #: The least wasted memory since the last complete run, which `activedefrag` does not try to gain again.
+        #: The least wasted memory since the last complete run, which is no reason for another.
         self._left_bytes = 0
+        #: The number of changes to the data before the last pass of that run, and before the latest pass.
+        self._changes = self._pass_changes = 0
         #: Of the present run: its passes so far, the new memory that the next may use, and the time of its slices.
         self._passes = 0
         self._spare_bytes = 0
@@ -91,7 +99,7 @@ class Defragmentation:
         """Called in each round of upkeep."""
         engine = self._engine
         now_ns, used_bytes = engine.time.monotonic_ns(), engine.memory.used()
-        if used_bytes >= REHEARSAL_BYTES:
+        if used_bytes >= REHEARSAL_BYTES or 0 < engine.memory_limit.limit < 8 * used_bytes:
             next(self._rehearsal, None)
         self._peak_bytes = max(self._peak_bytes, used_bytes, engine.memory.last_round_peak)
         if self._job.is_scheduled() or now_ns < self._check_ns:
@@ -99,11 +107,12 @@ class Defragmentation:
         self._check_ns = now_ns + EVERY_NS
         is_steady = abs(used_bytes - self._used_bytes) <= used_bytes // 32
         self._used_bytes = used_bytes
-        if not self._is_wanted():
+        if not self._is_wanted(is_resting=now_ns < self._rested_ns):
             if self._passes > 0:
                 self._note_complete()
+                self._rest()
         elif is_steady and DISCARDED.pending == 0 and not self._must_yield():
-            self._is_cancelled = False
+            self._is_cancelled, self._rested_ns, self._pass_changes = False, 0, engine.effects.dirty
             self._job.start(partial(self._run_slice, self._pass()))
 
     def _rehearse(self) -> Iterator[None]:
@@ -113,17 +122,22 @@ class Defragmentation:
     def _wasted_bytes(self) -> int:
         return self._engine.platform.rss_bytes() - self._engine.memory.at_start - self._used_bytes
 
-    def _is_wanted(self) -> bool:
-        config = self._engine.config
-        has_shrunk = self._peak_bytes - self._used_bytes >= max(MIN_FALL_BYTES, self._peak_bytes // 8)
-        if has_shrunk and config.flag("defrag-after-deletions"):
-            return self._wasted_bytes() > self._used_bytes // WORTH_SHARE
-        if not config.flag("activedefrag"):
-            return False
-        wasted_bytes = self._wasted_bytes()
+    def _is_wanted(self, is_resting: bool) -> bool:
+        config, wasted_bytes = self._engine.config, self._wasted_bytes()
         self._left_bytes = max(min(self._left_bytes, wasted_bytes), 0)
-        share = self._used_bytes * config.int("active-defrag-threshold-lower") // 100
-        return wasted_bytes - self._left_bytes > max(config.int("active-defrag-ignore-bytes"), share)
+        has_shrunk = self._peak_bytes - self._used_bytes >= max(MIN_FALL_BYTES, self._peak_bytes // 8)
+        if has_shrunk and config.flag("defrag-after-deletions") and not is_resting:
+            return wasted_bytes > self._used_bytes // WORTH_SHARE
+        thresholds = []
+        if config.flag("defrag-after-deletions") and self._changes != self._engine.effects.dirty:
+            if self._engine.memory_limit.limit > 0:
+                thresholds.append(URGENT_WASTE if is_resting else LIMITED_WASTE)
+            elif not is_resting:
+                thresholds.append(UNLIMITED_WASTE)
+        if config.flag("activedefrag") and not is_resting:
+            thresholds.append((config.int("active-defrag-ignore-bytes"), config.int("active-defrag-threshold-lower")))
+        new_bytes = wasted_bytes - self._left_bytes
+        return any(new_bytes > max(least, self._used_bytes * percent // 100) for least, percent in thresholds)
 
     def _must_yield(self) -> bool:
         """Growing data needs the holes that a pass has plugged, and flushed data must not be kept by its walk."""
@@ -158,9 +172,11 @@ class Defragmentation:
         self._engine.platform.defrag_percent = 0
         self._check_ns = self._engine.time.monotonic_ns() + EVERY_NS
         if self._passes == 0:
-            self._check_ns += REST * self._spent_ns
-            self._spent_ns = 0
+            self._rest()
         self._memory.return_freed()
+
+    def _rest(self) -> None:
+        self._rested_ns, self._spent_ns = self._check_ns + REST * self._spent_ns, 0
 
     def _take_steps(self, steps: Steps, end_ns: int) -> float | None:
         """Returns the seconds to wait beside the usual pause, or None at the end of the pass."""
@@ -227,4 +243,8 @@ class Defragmentation:
 
     def _note_complete(self) -> None:
         self._passes = self._spare_bytes = 0
-        self._peak_bytes, self._left_bytes = self._used_bytes, self._wasted_bytes()
+        self._peak_bytes, self._changes = self._used_bytes, self._pass_changes
+        if self._changes == self._engine.effects.dirty:
+            self._left_bytes = self._wasted_bytes()
+        else:  # some of the waste is newer than the pass
+            self._left_bytes = (self._left_bytes + self._wasted_bytes()) // 2

@@ -13,10 +13,11 @@ lets glibc return the small rest, unless the heap has too many holes for that.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from itertools import chain
 from typing import Final
 
 from miniredis.native import from_native
-from miniredis.operating_system.allocator import Allocator
+from miniredis.operating_system.allocator import Allocator, uses_glibc_malloc
 
 #: The interval between two checks.
 EVERY_NS: Final = 5_000_000_000
@@ -29,13 +30,21 @@ MAX_TRIMMED_HOLES: Final = 1000
 
 
 def growth_switch() -> Callable[[bool], object]:
-    """A function that, while it is on, lets long lists grow without being copied; without C it does nothing.
+    """A function that, while it is on, lets long lists grow without being copied; it needs C and glibc.
 
     Copying a list of a million items to new pages blocks the server for tens of milliseconds.  It is normally off,
     because large values would then get new pages, too.
     """
     switch: Callable[[bool], object] = from_native("growth", "map_growing", bool)
-    return switch
+    return switch if uses_glibc_malloc() else bool
+
+
+def release_pools() -> Iterator[None]:
+    """Release the free pages within the arenas of Python's allocator, in steps; without C it does nothing."""
+    step: Callable[[int], int] = from_native("defrag", "release_pools", lambda cursor: 0)
+    cursor = 0
+    while cursor := step(cursor):
+        yield
 
 
 class MemoryReturn:
@@ -99,7 +108,7 @@ class MemoryReturn:
     def _begin(self, free_bytes: int) -> None:
         def in_reactor() -> None:
             if self._steps is None:
-                self._steps = self.allocator.release_blocks(free_bytes)
+                self._steps = chain(release_pools(), self.allocator.release_blocks(free_bytes))
                 self._release_some()
 
         self.in_reactor(in_reactor)

@@ -133,7 +133,7 @@ MEMORY: Final = DirectiveGroup(
         Directive("hotkeys-window-seconds", Integer(1, 300), "1", "Time over which hot keys are counted.", _VALKEY_9_2),
         Directive("stream-stats", _YES_NO, "no", "Add histograms of streams to INFO.", "accepted recent"),
         Directive("activerehashing", _YES_NO, "yes", "Rehash tables in idle time.", "accepted"),
-        Directive("defrag-after-deletions", _YES_NO, "yes", "Defragment memory after the data has shrunk.", "own"),
+        Directive("defrag-after-deletions", _YES_NO, "yes", "Defragment after data was deleted or replaced.", "own"),
         Directive("activedefrag", _YES_NO, "no", "Defragment memory whenever the next two thresholds are exceeded."),
         Directive(
             "active-defrag-ignore-bytes",

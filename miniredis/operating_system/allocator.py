@@ -11,8 +11,9 @@ import sys
 from array import array
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from functools import cache
 from mmap import PAGESIZE
-from typing import Any, ClassVar, Final
+from typing import ClassVar, Final
 
 from miniredis.operating_system.c_library import c_function
 
@@ -52,18 +53,34 @@ FREED_AT_ONCE: Final = 256
 MADV_DONTNEED: Final = 4
 
 
+class OldInformation(ctypes.Structure):
+    """struct mallinfo, which every version of glibc has."""
+
+    _fields_: ClassVar = [("arena", ctypes.c_int), ("others", ctypes.c_int * 9)]
+
+
+@cache
+def uses_glibc_malloc() -> bool:
+    """False also if another allocator, such as tcmalloc or jemalloc, has replaced it: glibc's heap is empty then."""
+    if c_function("gnu_get_libc_version") is None:
+        return False
+    information = ctypes.CDLL("libc.so.6").mallinfo
+    information.restype = OldInformation
+    return bool(information().arena)
+
+
 def can_return_holes() -> bool:
     """Whether memory comes from glibc and Python's usual allocator, which a build without the global lock lacks."""
-    return c_function("malloc_trim") is not None and "t" not in getattr(sys, "abiflags", "")
+    return uses_glibc_malloc() and "t" not in getattr(sys, "abiflags", "")
 
 
 class Allocator:
-    """The C allocator of this process.  Without glibc's functions the methods do nothing."""
+    """The C allocator of this process.  Unless it is glibc's, the methods do nothing."""
 
     def __init__(self) -> None:
-        self._set: Any = c_function("mallopt")
-        self._trim: Any = c_function("malloc_trim")
-        self._information: Any = c_function("mallinfo2")
+        self._set, self._trim, self._information = (
+            c_function(name) if uses_glibc_malloc() else None for name in ("mallopt", "malloc_trim", "mallinfo2")
+        )
         if self._information is not None:
             self._information.restype = Information
         #: The free blocks below `STEP_BYTES` that were found last; `give_back` makes a system call for each.

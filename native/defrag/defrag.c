@@ -24,6 +24,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "arenas.h"
 #include "objects.h"
 
 #define USUAL_WORK 1024 /* parts after which a step ends, if it is between two pieces of a long container */
@@ -459,19 +460,9 @@ static PyTypeObject WalkerType = {
     .tp_methods = walker_methods,
 };
 
-static PyObject *
-align_arenas(PyObject *module, PyObject *unused)
-{
-#ifdef __linux__
-    PyObjectArenaAllocator allocator;
-    PyObject_GetArenaAllocator(&allocator);
-    allocator.alloc = map_arena;
-    PyObject_SetArenaAllocator(&allocator);
-#endif
-    Py_RETURN_NONE;
-}
-
-static PyMethodDef methods[] = {{"align_arenas", align_arenas, METH_NOARGS, NULL}, {NULL, NULL, 0, NULL}};
+static PyMethodDef methods[] = {
+    {"align_arenas", align_arenas, METH_NOARGS, NULL}, {"release_pools", release_pools, METH_O, NULL}, {NULL, NULL, 0, NULL},
+};
 
 static struct PyModuleDef module = {
     PyModuleDef_HEAD_INIT, "_defrag", "Moves data in memory; see miniredis/app/defrag.py.", -1, methods,

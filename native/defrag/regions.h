@@ -14,12 +14,7 @@
 #ifndef MINIREDIS_REGIONS_H
 #define MINIREDIS_REGIONS_H
 
-#ifdef __linux__
-#include <sys/mman.h>
-#endif
-
 #define DOMAINS 3
-#define ARENA_BYTES (1 << 20)
 #define SMALL_BYTES 512        /* Python's own allocator serves requests up to this size */
 #define MOST_MOVED (256 << 10) /* a larger block has its pages to itself */
 #define STEP_EFFORT (1 << 20)  /* bytes copied or plugged in one step */
@@ -104,26 +99,6 @@ is_exhausted(const Regions *regions)
 {
     return regions->effort >= regions->most_effort;
 }
-
-#ifdef __linux__
-/* Maps an arena as Python does, but at a multiple of its size: else each would lie in two regions. */
-static void *
-map_arena(void *context, size_t size)
-{
-    char *start = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    size_t before;
-    if (start == MAP_FAILED || size != ARENA_BYTES || (uintptr_t)start % size == 0)
-        return start == MAP_FAILED ? NULL : start;
-    munmap(start, size);
-    if ((start = mmap(NULL, 2 * size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)) == MAP_FAILED)
-        return NULL;
-    before = size - (uintptr_t)start % size; /* the upper part, which joins the previous arena in one mapping */
-    munmap(start, before);
-    if (before < size)
-        munmap(start + before + size, size - before);
-    return start + before;
-}
-#endif
 
 /* -- allocating, between `begin_directing` and `end_directing`.  Callers hold the global interpreter lock. */
 

@@ -34,6 +34,8 @@ turn(int wanted)
     if (reallocate == NULL) {
         PyMemAllocatorEx allocator;
         PyMem_GetAllocator(PYMEM_DOMAIN_RAW, &allocator);
+        if (allocator.ctx != NULL) /* it has a hook already; that for debugging would fill all pages of the huge block */
+            return;
         reallocate = allocator.realloc;
         allocator.realloc = reallocate_mapped;
         PyMem_SetAllocator(PYMEM_DOMAIN_RAW, &allocator);

@@ -192,3 +192,34 @@ def test_a_failed_pass_is_logged_and_not_repeated(process):
     process.step, process.used = None, 5 * MB
     process.run(9)
     assert "defragmentation failed" in str(process.server.logged) and process.walkers == 1
+
+
+@pytest.mark.parametrize(
+    ("settings", "resident", "walkers"),
+    [
+        (b"maxmemory 21mb", 23, 0),
+        (b"maxmemory 21mb", 26, 2),
+        (b"maxmemory 21mb defrag-after-deletions no", 60, 0),
+        (b"maxmemory 0", 40, 0),
+        (b"maxmemory 0", 60, 2),
+    ],
+)
+def test_waste_in_changing_data_starts_one_run_without_a_fall(process, settings, resident, walkers):
+    process.regions = lambda: quarters(range(20)) if process.walkers == 1 else []
+    process.client.call(b"CONFIG", b"SET", *settings.split())
+    process.resident = resident * MB
+    for _ in range(2):
+        process.client.call(b"INCR", b"k")
+        process.run(12)
+        assert process.walkers == walkers
+
+
+def test_much_new_waste_under_a_limit_ends_the_rest(process, monkeypatch):
+    monkeypatch.setattr(defrag, "REST", 10_000)
+    process.regions = list
+    process.client.call(b"CONFIG", b"SET", b"maxmemory", b"21mb")
+    for resident, walkers in ((26, 1), (32, 1), (36, 2)):
+        process.client.call(b"INCR", b"k")
+        process.resident = resident * MB
+        process.run(4)
+        assert process.walkers == walkers

@@ -267,6 +267,27 @@ def test_long_lists_can_grow_without_being_copied(tmp_path: Path) -> None:
     assert on < off / 4, "the most new pages in one step"
 
 
+def test_growing_lists_are_not_mapped_under_the_allocator_for_debugging(tmp_path: Path) -> None:
+    folder = Path(build_native("growth", tmp_path).__file__).parent
+    program = SHORTER_GROWING_LISTS + "print(open('/proc/self/status').read().split('VmHWM:')[1].split()[0])"
+    environment = {**os.environ, "PYTHONMALLOC": "debug"}
+    peak_kb = subprocess.check_output([sys.executable, "-c", program, str(folder), "on"], env=environment).split()[-1]
+    assert int(peak_kb) < 500_000
+
+
+USES_OF_GLIBC = """
+from miniredis.operating_system.allocator import Allocator, can_return_holes
+print(can_return_holes(), Allocator()._trim is not None)
+"""
+
+
+@pytest.mark.external  # Debian's redis-server brings jemalloc
+@pytest.mark.parametrize(("library", "uses"), [("", b"True True\n"), ("libjemalloc.so.2", b"False False\n")])
+def test_an_allocator_that_replaces_that_of_glibc_is_left_alone(library: str, uses: bytes) -> None:
+    environment = {**os.environ, "LD_PRELOAD": library}
+    assert subprocess.check_output([sys.executable, "-c", USES_OF_GLIBC], env=environment) == uses
+
+
 def test_without_glibc_the_allocator_does_nothing() -> None:
     allocator = Allocator()
     allocator._trim = allocator._information = allocator._set = None

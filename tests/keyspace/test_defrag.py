@@ -181,6 +181,33 @@ def test_an_arena_is_one_region(defrag, monkeypatch):
     assert int(fewest) > 2200  # an arena has room for 2304
 
 
+POOLS = """
+import _defrag
+def resident():
+    return int(open("/proc/self/statm").read().split()[1])
+_defrag.align_arenas()
+for size in (400, 400, 300):  # released pools are used again, for their former size and for another
+    texts = [b"%*d" % (size, number) for number in range(50_000)]
+    kept = texts[::1000]
+    assert all(int(text) == number for number, text in enumerate(texts))
+    del texts
+    before, cursor = resident(), 0
+    while cursor := _defrag.release_pools(cursor):
+        pass
+    print(before - resident())
+    assert list(map(int, kept)) == list(range(0, 50_000, 1000))
+del kept
+_defrag.release_pools(0)
+"""
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only there are pools released")
+def test_arenas_with_few_objects_return_most_of_their_pages(defrag, monkeypatch):
+    monkeypatch.setenv("PYTHONMALLOC", "pymalloc")
+    pages = subprocess.check_output([sys.executable, "-c", POOLS], cwd=defrag.__file__.rpartition("/")[0])
+    assert min(map(int, pages.split())) > 2000
+
+
 @pytest.mark.parametrize("kind", KINDS)
 def test_commands_between_the_steps_give_the_same_results(defrag, kind):
     making, changes = KINDS[kind]
