@@ -18,6 +18,14 @@ def read_string(ctx: Context, key: bytes) -> bytes | None:
     raise wrong_type()
 
 
+def view_string(ctx: Context, key: bytes) -> bytes | bytearray | None:
+    """As `read_string`, without copying a string that was edited; it must not become part of a reply."""
+    value = ctx.db.lookup(key)
+    if value is None or isinstance(value, (bytes, bytearray)):
+        return value
+    raise wrong_type()
+
+
 def write_string(ctx: Context, key: bytes) -> bytes | bytearray | None:
     """The string at `key` for a command that changes it."""
     value = ctx.db.lookup_write(key)

@@ -9,7 +9,7 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ_KEY
-from miniredis.commands.lookup import edit_string, read_string, write_string
+from miniredis.commands.lookup import edit_string, view_string, write_string
 from miniredis.commands.strings.bitmaps import bad_offset, check_bit_offset
 from miniredis.datatypes.strings.bitmaps import Overflow, fit_field, get_field, set_field
 from miniredis.keyspace.effects import NOTIFY_STRING
@@ -144,7 +144,7 @@ def bitfield(ctx: Context, argv: list[bytes]) -> object:
         if operation.kind != _Verb.GET:
             end = max(end, operation.offset + operation.width)
     if end == 0:
-        value = read_string(ctx, key) or b""
+        value = view_string(ctx, key) or b""
         return [_read(value, operation) for operation in operations]
     old = write_string(ctx, key)
     length = (end + 7) // 8
@@ -182,5 +182,5 @@ def bitfield_ro(ctx: Context, argv: list[bytes]) -> object:
     for operation in operations:
         if operation.kind != _Verb.GET:
             raise error(b"BITFIELD_RO only supports the GET subcommand")
-    value = read_string(ctx, argv[1]) or b""
+    value = view_string(ctx, argv[1]) or b""
     return [_read(value, operation) for operation in operations]

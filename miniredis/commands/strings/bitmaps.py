@@ -8,7 +8,7 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
-from miniredis.commands.lookup import edit_string, read_string, write_string
+from miniredis.commands.lookup import edit_string, view_string, write_string
 from miniredis.commands.strings.string_edits import length_limit
 from miniredis.datatypes.strings.bitmaps import (
     bits_and,
@@ -88,12 +88,8 @@ def setbit(ctx: Context, argv: list[bytes]) -> object:
 )
 def getbit(ctx: Context, argv: list[bytes]) -> object:
     offset = _bit_offset(ctx, argv[2])
-    value = ctx.db.lookup(argv[1])
-    if value is None:
-        return 0
-    if not isinstance(value, (bytes, bytearray)):
-        raise wrong_type()
-    return get_bit(value, offset)
+    value = view_string(ctx, argv[1])
+    return 0 if value is None else get_bit(value, offset)
 
 
 class _BitRange:
@@ -128,14 +124,14 @@ def _parse_unit(argument: bytes) -> bool:
 def bitcount(ctx: Context, argv: list[bytes]) -> object:
     count = len(argv)
     if count == 2:
-        value = read_string(ctx, argv[1])
+        value = view_string(ctx, argv[1])
         return 0 if value is None else count_bits(value, 0, len(value) * 8 - 1)
     if count > 5:
         raise syntax_error()
     start = parse_int(argv[2])
     end = parse_int(argv[3]) if count > 3 else -1
     in_bits = count == 5 and _parse_unit(argv[4])
-    value = read_string(ctx, argv[1])
+    value = view_string(ctx, argv[1])
     if value is None:
         return 0
     if start < 0 and end < 0 and start > end:
@@ -175,7 +171,7 @@ def bitrangeintarray(ctx: Context, argv: list[bytes]) -> object:
             at += 1
             if limit < 0:
                 raise error(b"LIMIT can't be negative")
-    value = read_string(ctx, argv[1])
+    value = view_string(ctx, argv[1])
     if value is None or (start < 0 and end < 0 and start > end):
         return []
     bits = _BitRange(len(value), start, end, in_bits)
@@ -202,7 +198,7 @@ def bitpos(ctx: Context, argv: list[bytes]) -> object:
     start = parse_int(argv[3]) if count > 3 else 0
     in_bits = count == 6 and _parse_unit(argv[5])
     end = parse_int(argv[4]) if count > 4 else -1
-    value = read_string(ctx, argv[1])
+    value = view_string(ctx, argv[1])
     if value is None:
         return -1 if bit else 0
     bits = _BitRange(len(value), start, end, in_bits)

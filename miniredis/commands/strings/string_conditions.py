@@ -25,13 +25,13 @@ CONDITIONS: Final[dict[bytes, int]] = {b"IFEQ": IFEQ, b"IFNE": IFNE, b"IFDEQ": I
 DIGEST_DIGITS: Final = 16
 
 
-def condition_holds(value: bytes | None, condition: int, comparison: bytes) -> bool:
+def condition_holds(value: bytes | bytearray | None, condition: int, comparison: bytes) -> bool:
     """Whether a string meets the condition; None, for a missing key, meets only IFNE and IFDNE."""
     if value is None:
         return condition in (IFNE, IFDNE)
     if condition >= IFDEQ and len(comparison) != DIGEST_DIGITS:
         raise error(b"must be exactly 16 hexadecimal characters")
-    is_equal = value == comparison if condition < IFDEQ else digest_text(value) == comparison.lower()
+    is_equal = value == comparison if condition < IFDEQ else digest_text(bytes(value)) == comparison.lower()
     return is_equal == (condition in (IFEQ, IFDEQ))
 
 
@@ -65,7 +65,7 @@ def delex(ctx: Context, argv: list[bytes]) -> object:
         condition = CONDITIONS.get(argv[2].upper(), 0)
         if condition == 0:
             raise error(b"Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
-        if not condition_holds(bytes(value), condition, argv[3]):
+        if not condition_holds(value, condition, argv[3]):
             return 0
     delete_key(ctx, key)
     return 1

@@ -8,10 +8,10 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import INSERT_KEY, READ_KEY, TEST_KEY, UPDATE_KEY
-from miniredis.commands.lookup import edit_string, read_string, write_string
+from miniredis.commands.lookup import edit_string, view_string, write_string
 from miniredis.datatypes.strings.strings import CommonSubsequence
 from miniredis.keyspace.effects import NOTIFY_STRING
-from miniredis.resp.errors import error, syntax_error, wrong_type
+from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.replies import MapReply
 
 group = CommandGroup("string")
@@ -43,7 +43,7 @@ def check_length(ctx: Context, length: int) -> None:
     reply="int",
 )
 def strlen(ctx: Context, argv: list[bytes]) -> object:
-    value = read_string(ctx, argv[1])
+    value = view_string(ctx, argv[1])
     return 0 if value is None else len(value)
 
 
@@ -103,11 +103,9 @@ def setrange(ctx: Context, argv: list[bytes]) -> object:
 def _getrange(ctx: Context, argv: list[bytes]) -> object:
     start = parse_int(argv[2])
     end = parse_int(argv[3])
-    value = ctx.db.lookup(argv[1])
+    value = view_string(ctx, argv[1])
     if value is None:
         return b""
-    if not isinstance(value, (bytes, bytearray)):
-        raise wrong_type()
     length = len(value)
     if start < 0:
         if end < 0 and start > end:

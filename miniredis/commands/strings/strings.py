@@ -14,7 +14,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY, OVERWRITE_KEY, READ_KEY, READ_KEYS, TAKE_KEY
 from miniredis.commands.keys.expiry import expire_key, expiry_time, is_over
-from miniredis.commands.lookup import read_string
+from miniredis.commands.lookup import read_string, view_string
 from miniredis.commands.strings.string_conditions import CONDITIONS, condition_holds, delete_key
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_STRING
 from miniredis.resp.errors import error, syntax_error, wrong_number_of_arguments, wrong_type
@@ -92,7 +92,7 @@ class SetOptions:
         """Whether the key meets the conditions.  If not, that is a use of the key, as storing it would have been."""
         holds = True
         if self.condition:
-            value = read_string(ctx, key) if ctx.db.exists(key) else None  # a missing key is no miss
+            value = view_string(ctx, key) if ctx.db.exists(key) else None  # a missing key is no miss
             holds = condition_holds(value, self.condition, self.comparison)
         if holds and (self.existence == 0 or ctx.db.exists(key) == (self.existence == _XX)):
             return True

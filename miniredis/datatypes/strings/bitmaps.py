@@ -106,12 +106,14 @@ def find_bit(value: bytes | bytearray, bit: int, first: int, last: int) -> int:
     if position >= 0:
         return position
     skipped = b"\x00" if bit else b"\xff"
-    for at in range(start + 1, end, _SLICE):
-        piece = value[at : min(at + _SLICE, end)]
+    at = start + 1
+    while at < end:
+        piece = value[at : min(at + min(64 * (at - start), _SLICE), end)]  # short at first: the bit is often near
         rest = len(piece.lstrip(skipped))
         if rest:
             index = at + len(piece) - rest
             return _find_in_byte(value[index], bit, index, first, last)
+        at += len(piece)
     return -1
 
 

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
-from miniredis.commands.lookup import read_string
+from miniredis.commands.lookup import view_string
 from miniredis.resp.errors import error
 
 _LENGTHS: Final = {b"IFEQ": 3, b"IFNE": 3, b"NX": 2, b"XX": 2}
@@ -49,4 +49,4 @@ def holds(ctx: Context, condition: Condition) -> bool:
     """Raises WRONGTYPE if a value that is to be compared is not a string."""
     if condition.word in (b"NX", b"XX"):
         return (ctx.db.examine(condition.key) is not None) == (condition.word == b"XX")
-    return (read_string(ctx, condition.key) == condition.value) == (condition.word == b"IFEQ")
+    return (view_string(ctx, condition.key) == condition.value) == (condition.word == b"IFEQ")
