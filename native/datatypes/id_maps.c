@@ -281,15 +281,29 @@ id_map_last(IdMap *map, PyObject *unused)
     return new_id(row[0], row[1]);
 }
 
+/* Whether the group with these rows has an entry that was released, or last delivered by a time. */
+static int
+is_idle(const IdMap *map, Place place, const IdMap *rows, int64_t latest_ms)
+{
+    if (rows != map && !map_find(rows, map_row(map, place), &place))
+        return 0;
+    return map_row(rows, place)[OWNER] == 0 || (int64_t)map_row(rows, place)[DELIVERED_MS] <= latest_ms;
+}
+
 static PyObject *
 id_map_range(IdMap *map, PyObject *args)
 {
     uint64_t first[KEY_WORDS], last[KEY_WORDS];
     PyObject *start, *end, *found;
-    long long count;
+    long long count, latest_ms = 0;
+    IdMap *rows = NULL;
     Place place;
-    if (!PyArg_ParseTuple(args, "OOL", &start, &end, &count) || !read_id(start, &first[0], &first[1])
-        || !read_id(end, &last[0], &last[1]) || (found = PyList_New(0)) == NULL)
+    if (!PyArg_ParseTuple(args, "OOL|O!L", &start, &end, &count, &IdMapType, &rows, &latest_ms)
+        || !read_id(start, &first[0], &first[1]) || !read_id(end, &last[0], &last[1]))
+        return NULL;
+    if (rows != NULL && rows->row_words != KEY_WORDS + MAX_WIDTH)
+        return PyErr_Format(PyExc_ValueError, "the rows are not those of a group");
+    if ((found = PyList_New(0)) == NULL)
         return NULL;
     map_find(map, first, &place);
     while (place.block < map->block_count && PyList_GET_SIZE(found) < count) {
@@ -300,6 +314,10 @@ id_map_range(IdMap *map, PyObject *args)
         }
         if (is_below(last, map_row(map, place)))
             break;
+        if (rows != NULL && !is_idle(map, place, rows, latest_ms)) {
+            place.row++;
+            continue;
+        }
         if ((row = map_tuple(map, place, 1)) == NULL || PyList_Append(found, row) < 0) {
             Py_XDECREF(row);
             Py_DECREF(found);

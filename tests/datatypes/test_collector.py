@@ -8,14 +8,13 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from miniredis.datatypes import hashes
+from miniredis.datatypes import deques, hashes
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.lists import list_row
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
-from miniredis.datatypes.streams import stream_blocks, streams
+from miniredis.datatypes.streams import stream_blocks
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.value import Value
 from native_build import build_native
@@ -64,7 +63,7 @@ def untracked(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         if str(hashes.__file__).endswith(".py"):
             native = build_native("records", tmp_path_factory.mktemp("native"))
-            for module in (list_row, stream_blocks, streams):
+            for module in (deques, stream_blocks):
                 patch.setattr(module, "untrack", native.untrack)
         yield
 

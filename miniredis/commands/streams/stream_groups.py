@@ -25,7 +25,7 @@ from miniredis.commands.streams.stream_arguments import (
 )
 from miniredis.datatypes.streams.stream_groups import MAX_DELIVERIES, UNKNOWN_READ, Consumer, ConsumerGroup, Pending
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id, parse_id
-from miniredis.datatypes.streams.streams import EVERYTHING, StreamValue
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.keyspace.effects import GROUP_DESTROYED, NOTIFY_STREAM
 from miniredis.resp.errors import ReplyError, error, printed, subcommand_syntax_error, syntax_error
 from miniredis.resp.numbers import parse_int64
@@ -262,16 +262,18 @@ def xpending(ctx: Context, argv: list[bytes]) -> object:
         entries = consumer.pending
     now_ms = ctx.now_ms
     replies: list[object] = []
-    for pending in entries.range(start, end, EVERYTHING if min_idle_ms > 0 else count):
-        if len(replies) >= count:
-            break
+    for pending in (
+        entries.idle_range(start, end, count, now_ms - min_idle_ms)
+        if min_idle_ms > 0
+        else entries.range(start, end, count)
+    ):
         owner = pending.consumer
         if owner is None:
             replies.append([format_id(pending.id), b"", -1, pending.deliveries])
-            continue
-        idle_ms = now_ms - pending.delivered_ms
-        if min_idle_ms <= 0 or idle_ms >= min_idle_ms:
-            replies.append([format_id(pending.id), owner.name, max(idle_ms, 0), pending.deliveries])
+        else:
+            replies.append(
+                [format_id(pending.id), owner.name, max(now_ms - pending.delivered_ms, 0), pending.deliveries]
+            )
     return replies
 
 

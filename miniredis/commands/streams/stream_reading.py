@@ -46,6 +46,8 @@ BATCH: Final = 64
 SHORTEST_WAIT_MS: Final = 10
 
 
+#: No entry takes less of a reply, so a limit on bytes also limits the entries that are read.
+MIN_ENTRY_BYTES: Final = 18
 #: More entries than any stream has, and small enough for compiled code to compute without objects.
 UNLIMITED: Final = 1 << 60
 
@@ -61,6 +63,8 @@ class ReadReply:
         self._resp: int = resp
         self._count: int = count if count > 0 else UNLIMITED
         self._left: int = most if most > 0 else UNLIMITED
+        if most_bytes > 0:
+            self._left = min(self._left, most_bytes // MIN_ENTRY_BYTES + 1)
         self._most_bytes: int = most_bytes
         self._bytes: int = 0
         self._is_begun: bool = False  # the reply has an entry
@@ -338,7 +342,13 @@ class Reading:
         now_ms = ctx.now_ms
         # Claimed entries get a position after this limit, so that they are not found again, even for an idle time of 0.
         limit = found.age_limit(now_ms - self.min_idle_ms)
-        for pending in list(found.released.values()):
+        released: list[Pending] = []
+        for entry_id in found.released:
+            if len(released) == reply.room():
+                break
+            if stream.get(entry_id) is not None:
+                released.append(found.released[entry_id])
+        for pending in released:
             self._take_over(ctx, key, stream, found, pending, consumer, reply)
         after = -1
         while reply.room() > 0:

@@ -2,19 +2,18 @@
 
 The rules are those of Redis's quicklist, so that DEBUG and OBJECT ENCODING reply the same.
 
-`_starts[i]` is the index at which block i begins, counted from a fixed origin: the start of the block that was second
+`_starts.at(i)` is the index where block i begins, counted from a fixed origin: the start of the block that was second
 when the first entry was computed.  Pushes and pops at the ends therefore do not change it.  A change inside a block
 only invalidates the entries of the blocks after it, which are computed again when needed.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from typing import Final
+from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
 
-from miniredis.datatypes.collector import untrack
+from miniredis.datatypes.deques import Deque
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.list_blocks import (
     ESTIMATED_OVERHEAD,
@@ -27,8 +26,22 @@ from miniredis.datatypes.lists.list_blocks import (
 from miniredis.datatypes.lists.list_packs import EMPTY, pack_count, pack_delete, pack_insert, pack_read, pack_splice
 from miniredis.datatypes.packed_entries import LISTPACK_HEADER
 
-ROW_BYTES: Final = 260  # the object and its two lists
+ROW_BYTES: Final = 356  # the object and its two deques
 BLOCK_BYTES: Final = 124  # a block, its entry in the list, and the header and rounding of its `bytes`
+#: An index is sought from the tail if that is so many times nearer than the last known start.
+TAIL_ADVANTAGE: Final = 32
+
+
+@mypyc_attr(acyclic=True)
+class Blocks(Deque):
+    def at(self, place: int) -> Block:
+        return cast(Block, self.item(place))
+
+
+@mypyc_attr(acyclic=True)
+class Starts(Deque):
+    def at(self, place: int) -> int:
+        return cast(int, self.item(place))
 
 
 @mypyc_attr(acyclic=True)
@@ -37,15 +50,13 @@ class BlockRow:
 
     def __init__(self, limits: EncodingLimits) -> None:
         self.limits: Final[EncodingLimits] = limits
-        self.blocks: list[Block] = []
+        self.blocks: Blocks = Blocks()
         self.size: int = 0  # elements
-        self._starts: list[int] = []
+        self._starts: Starts = Starts()
         self._data_bytes: int = 0
-        untrack(self.blocks)
-        untrack(self._starts)
 
     def memory(self) -> int:
-        return ROW_BYTES + BLOCK_BYTES * len(self.blocks) + self._data_bytes
+        return ROW_BYTES + BLOCK_BYTES * self.blocks.size() + self._data_bytes
 
     def _count_in(self, block: Block) -> Block:
         """Call this for a block that is added to the list."""
@@ -84,51 +95,48 @@ class BlockRow:
 
     def _split(self, place: int, offset: int) -> Block:
         """Move the elements from `offset` on to a new block after this one, and return that."""
-        block = self.blocks[place]
+        block = self.blocks.at(place)
         upper = self._count_in(Block(pack_delete(self._pack(block), 0, offset), plain=False))
         self._delete(block, offset, upper.count)
         self._add_block(place + 1, upper)
         return upper
 
-    def _place_of(self, index: int) -> int:
-        """The number of the block that holds element `index`, which must exist."""
-        blocks = self.blocks
-        head = blocks[0].count
+    def _locate(self, index: int) -> tuple[int, int]:
+        """The number of the block that holds element `index`, which must exist, and its offset in that block."""
+        blocks, starts = self.blocks, self._starts
+        head = blocks.at(0).count
         if index < head:
-            return 0
-        last = len(blocks) - 1
-        if index >= self.size - blocks[last].count:
-            return last
-        starts = self._starts
-        known = len(starts)
-        if known <= last:
-            if known < 2:
-                starts.clear()
-                starts.append(0)
-                starts.append(0)
-                known = 2
-            while known <= last:
-                starts.append(starts[known - 1] + blocks[known - 1].count)
-                known += 1
-        return bisect_right(starts, index - head + starts[1], 1) - 1
-
-    def _start_of(self, place: int) -> int:
-        """The index of the first element of the block that `_place_of` has just returned."""
-        if place == 0:
-            return 0
-        blocks = self.blocks
-        if place == len(blocks) - 1:
-            return self.size - blocks[place].count
-        starts = self._starts
-        return starts[place] - starts[1] + blocks[0].count
+            return 0, index
+        place = blocks.size() - 1
+        offset = index - self.size + blocks.at(place).count
+        if offset >= 0:
+            return place, offset
+        while starts.size() < 2:
+            starts.append(0)
+        wanted = index - head + starts.at(1)
+        if -offset * TAIL_ADVANTAGE < wanted - starts.at(-1):
+            while offset < 0:
+                place -= 1
+                offset += blocks.at(place).count
+            return place, offset
+        while starts.at(-1) <= wanted:
+            starts.append(starts.at(-1) + blocks.at(starts.size() - 1).count)
+        place, later = 1, starts.size() - 1
+        while later - place > 1:
+            middle = (place + later) // 2
+            if starts.at(middle) <= wanted:
+                place = middle
+            else:
+                later = middle
+        return place, wanted - starts.at(place)
 
     def _forget(self, place: int) -> None:
         """Invalidate the starts after this block: its size changed, or blocks were added or removed after it."""
         self._keep_starts(place + 1 if place > 0 else 0)
 
     def _keep_starts(self, count: int) -> None:
-        if count < len(self._starts):
-            del self._starts[count:]
+        if count < self._starts.size():
+            self._starts.delete(count, self._starts.size())
 
     def _single(self, element: bytes, large: bool) -> Block:
         """A new block of one element, which the caller adds to the list."""
@@ -161,7 +169,7 @@ class BlockRow:
     def _insert(self, place: int, offset: int, element: bytes, after: bool) -> None:
         """Insert an element before or after entry `offset` of a block, into the same node as Redis would."""
         blocks = self.blocks
-        block = blocks[place]
+        block = blocks.at(place)
         large = self._is_large(element)
         at_head = not after and offset == 0
         at_tail = after and offset == block.count - 1
@@ -171,8 +179,8 @@ class BlockRow:
             self._forget(place)
         elif at_tail or at_head:
             beside = place + 1 if at_tail else place - 1
-            if not large and 0 <= beside < len(blocks) and self._allows(blocks[beside], len(element)):
-                neighbour = blocks[beside]
+            if not large and 0 <= beside < blocks.size() and self._allows(blocks.at(beside), len(element)):
+                neighbour = blocks.at(beside)
                 self._put(neighbour, 0 if at_tail else neighbour.count, element)
                 self._compress_inner(neighbour, beside)
                 self._forget(min(place, beside))
@@ -191,10 +199,10 @@ class BlockRow:
 
     def _replace_by_large(self, place: int, offset: int, element: bytes) -> None:
         """Replace a packed entry by an element that needs a node of its own."""
-        block = self.blocks[place]
+        block = self.blocks.at(place)
         if block.count == 1:
             self._count_out(block)
-            self.blocks[place] = self._single(element, large=True)
+            self.blocks.put(place, self._single(element, large=True))
             return
         if offset == 0:
             self._delete(block, 0, 1)
@@ -216,10 +224,10 @@ class BlockRow:
     def _merge(self, place: int) -> int:
         """Merge the block at `place` with the next one if both exist and fit into one; return 1 if merged, else 0."""
         blocks = self.blocks
-        if place < 0 or place + 1 >= len(blocks):
+        if place < 0 or place + 1 >= blocks.size():
             return 0
-        block = blocks[place]
-        other = blocks[place + 1]
+        block = blocks.at(place)
+        other = blocks.at(place + 1)
         if block.plain or other.plain:
             return 0
         size = block.size + other.size - LISTPACK_HEADER
@@ -228,7 +236,7 @@ class BlockRow:
         self._store(block, pack_splice(self._pack(block), block.count, 0, pack_read(self._pack(other), 0, other.count)))
         self._count_out(other)
         self._forget(place - 1 if place > 0 else 0)
-        del blocks[place + 1]
+        blocks.delete(place + 1, place + 2)
         return 1
 
     # Compression of all blocks except `list-compress-depth` at both ends.
@@ -237,7 +245,7 @@ class BlockRow:
         """Compress a changed block if it is far enough from both ends."""
         depth = self.limits.list_compress_depth
         compressor = self.limits.list_compressor
-        if depth == 0 or compressor is None or not depth <= place < len(self.blocks) - depth:
+        if depth == 0 or compressor is None or not depth <= place < self.blocks.size() - depth:
             return
         if block.compressed or block.plain or block.size < MIN_COMPRESSED:
             return
@@ -251,8 +259,8 @@ class BlockRow:
 
     def _compress_near(self, place: int) -> None:
         if self.limits.list_compress_depth > 0:
-            for near in range(max(place - 3, 0), min(place + 4, len(self.blocks))):
-                self._compress_inner(self.blocks[near], near)
+            for near in range(max(place - 3, 0), min(place + 4, self.blocks.size())):
+                self._compress_inner(self.blocks.at(near), near)
             self._compress_ends()
 
     def _compress_ends(self) -> None:
@@ -261,23 +269,23 @@ class BlockRow:
         if depth == 0:
             return
         blocks = self.blocks
-        last = len(blocks) - 1
+        last = blocks.size() - 1
         for distance in range(min(depth, last + 1)):
-            self._decompress(blocks[distance])
-            self._decompress(blocks[last - distance])
+            self._decompress(blocks.at(distance))
+            self._decompress(blocks.at(last - distance))
         if last >= depth:
-            self._compress_inner(blocks[depth], depth)
-            self._compress_inner(blocks[last - depth], last - depth)
+            self._compress_inner(blocks.at(depth), depth)
+            self._compress_inner(blocks.at(last - depth), last - depth)
 
     def _check(self) -> None:
-        for place, block in enumerate(self.blocks):
+        for place, block in enumerate(self.blocks.all()):
             elements = block.elements(self.limits.list_compressor)
             assert len(elements) == block.count > 0
             if not block.plain:
                 assert self._pack(block) == pack_splice(EMPTY, 0, 0, elements)
                 assert block.size == len(self._pack(block)) - 1
-            if 1 < place < len(self._starts):
-                assert self._starts[place] == self._starts[place - 1] + self.blocks[place - 1].count
-        assert self.size == sum([block.count for block in self.blocks])
-        assert self._data_bytes == sum([len(block.data) for block in self.blocks])
-        assert len(self._starts) <= max(len(self.blocks), 2)
+            if 1 < place < self._starts.size():
+                assert self._starts.at(place) == self._starts.at(place - 1) + self.blocks.at(place - 1).count
+        assert self.size == sum([block.count for block in self.blocks.all()])
+        assert self._data_bytes == sum([len(block.data) for block in self.blocks.all()])
+        assert self._starts.size() <= max(self.blocks.size(), 2)

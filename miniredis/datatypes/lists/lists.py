@@ -90,8 +90,8 @@ class ListValue(Value):
 
     def _shrink(self, row: Quicklist, parts: int) -> None:
         """Become a listpack if only one block is left and it is within the limit divided by `parts`."""
-        if len(row.blocks) == 1:
-            block = row.blocks[0]
+        if row.blocks.size() == 1:
+            block = row.blocks.at(0)
             if not block.plain and fits_listpack(self.limits.list_max_listpack_size, block.size, block.count, parts):
                 self._pack = block.pack(self.limits.list_compressor)
                 self._row = None
@@ -100,11 +100,11 @@ class ListValue(Value):
 
     def block_count(self) -> int:
         row = self._row
-        return min(pack_count(self._pack), 1) if row is None else len(row.blocks)
+        return min(pack_count(self._pack), 1) if row is None else row.blocks.size()
 
     def node(self, place: int) -> Block:
         row = self._row
-        return Block(self._pack, plain=False) if row is None else row.blocks[place]
+        return Block(self._pack, plain=False) if row is None else row.blocks.at(place)
 
     def blocks(self) -> list[Block]:
         return [self.node(place) for place in range(self.block_count())]
@@ -310,7 +310,7 @@ class ListValue(Value):
                 total = size
                 offsets = pack_find(self._pack, element, most)
             else:
-                block = row.blocks[places - 1 - step if backwards else step]
+                block = row.blocks.at(places - 1 - step if backwards else step)
                 total = block.count
                 offsets = row.find_in(block, element, most)
             for offset in offsets:

@@ -23,7 +23,7 @@ from miniredis.resp.encoder import append_bulk
 class Quicklist(BlockRow):
     def copy(self) -> Quicklist:
         twin = Quicklist(self.limits)
-        for block in self.blocks:
+        for block in self.blocks.all():
             twin.blocks.append(twin._count_in(block.copy()))
         return twin
 
@@ -35,29 +35,29 @@ class Quicklist(BlockRow):
 
     def push(self, element: bytes, left: bool) -> None:
         blocks = self.blocks
-        if blocks:
-            block = blocks[0 if left else -1]
+        if blocks.size() > 0:
+            block = blocks.at(0 if left else -1)
             if self._allows(block, len(element)):
                 self._put(block, 0 if left else block.count, element)
                 return
             starts = self._starts
-            if left and len(starts) > 1:
-                starts.insert(1, starts[1] - block.count)
-            elif not left and 1 < len(starts) == len(blocks):
-                starts.append(starts[-1] + block.count)
-        blocks.insert(0 if left else len(blocks), self._single(element, self._is_large(element)))
+            if left and starts.size() > 1:
+                starts.insert(1, starts.at(1) - block.count)
+            elif not left and 1 < starts.size() == blocks.size():
+                starts.append(starts.at(-1) + block.count)
+        blocks.insert(0 if left else blocks.size(), self._single(element, self._is_large(element)))
         self._compress_ends()
 
     def extend(self, elements: list[bytes], left: bool) -> None:
         """Push each element in turn, but copy each block only once."""
         at = 0
         while at < len(elements):
-            end = self._fitting(self.blocks[0 if left else -1], elements, at) if self.blocks else at
+            end = self._fitting(self.blocks.at(0 if left else -1), elements, at) if self.blocks.size() > 0 else at
             if end == at:
                 self.push(elements[at], left)
                 at += 1
                 continue
-            block = self.blocks[0 if left else -1]
+            block = self.blocks.at(0 if left else -1)
             added = elements[at:end]
             if left:
                 added.reverse()
@@ -80,7 +80,7 @@ class Quicklist(BlockRow):
         return at
 
     def pop(self, left: bool) -> bytes:
-        block = self.blocks[0 if left else -1]
+        block = self.blocks.at(0 if left else -1)
         offset = 0 if left else block.count - 1
         element = block.data if block.plain else pack_get(self._pack(block), offset)
         if block.count > 1:
@@ -94,45 +94,44 @@ class Quicklist(BlockRow):
     def drop_first(self, count: int) -> None:
         blocks = self.blocks
         whole = 0
-        while whole < len(blocks) and count >= blocks[whole].count:
-            count -= blocks[whole].count
-            self._count_out(blocks[whole])
+        while whole < blocks.size() and count >= blocks.at(whole).count:
+            count -= blocks.at(whole).count
+            self._count_out(blocks.at(whole))
             whole += 1
         if count > 0:
-            self._delete(blocks[whole], 0, count)
+            self._delete(blocks.at(whole), 0, count)
         if whole > 0:
-            del blocks[:whole]
-            del self._starts[:whole]
+            blocks.delete(0, whole)
+            self._starts.delete(0, min(whole, self._starts.size()))
             self._compress_ends()
 
     def drop_last(self, count: int) -> None:
         blocks = self.blocks
-        kept = len(blocks)
-        while kept > 0 and count >= blocks[kept - 1].count:
+        kept = blocks.size()
+        while kept > 0 and count >= blocks.at(kept - 1).count:
             kept -= 1
-            count -= blocks[kept].count
-            self._count_out(blocks[kept])
+            count -= blocks.at(kept).count
+            self._count_out(blocks.at(kept))
         if count > 0:
-            self._delete(blocks[kept - 1], blocks[kept - 1].count - count, count)
-        if kept < len(blocks):
-            del blocks[kept:]
+            self._delete(blocks.at(kept - 1), blocks.at(kept - 1).count - count, count)
+        if kept < blocks.size():
+            blocks.delete(kept, blocks.size())
             self._keep_starts(kept)
             self._compress_ends()
 
     # Access by index.
 
     def get(self, index: int) -> bytes:
-        place = self._place_of(index)
-        block = self.blocks[place]
-        return block.data if block.plain else pack_get(self._pack(block), index - self._start_of(place))
+        place, offset = self._locate(index)
+        block = self.blocks.at(place)
+        return block.data if block.plain else pack_get(self._pack(block), offset)
 
     def read(self, start: int, count: int, encoded: bool) -> list[bytes]:
         """`count` elements from `start` on; if `encoded`, as pieces of a reply."""
         found: list[bytes] = []
-        place = self._place_of(start)
-        offset = start - self._start_of(place)
+        place, offset = self._locate(start)
         while count > 0:
-            block = self.blocks[place]
+            block = self.blocks.at(place)
             here = min(block.count - offset, count)
             if block.plain and encoded:
                 append_bulk(found, block.data)
@@ -148,16 +147,15 @@ class Quicklist(BlockRow):
         return found
 
     def set(self, index: int, element: bytes) -> None:
-        place = self._place_of(index)
-        offset = index - self._start_of(place)
-        block = self.blocks[place]
+        place, offset = self._locate(index)
+        block = self.blocks.at(place)
         if self._is_large(element):
             self._replace_by_large(place, offset, element)
         elif block.plain:
             # The element is stored as if it were inserted, possibly in the next block.
             self._insert(place, 0, element, after=True)
             self._count_out(block)
-            del self.blocks[place]
+            self.blocks.delete(place, place + 1)
             place = max(place - 1, 0)
             self._forget(place)
         else:
@@ -173,8 +171,8 @@ class Quicklist(BlockRow):
         return pack_find(self._pack(block), element, most)
 
     def insert(self, pivot: bytes, element: bytes, after: bool) -> bool:
-        for place in range(len(self.blocks)):
-            offsets = self.find_in(self.blocks[place], pivot, 1)
+        for place in range(self.blocks.size()):
+            offsets = self.find_in(self.blocks.at(place), pivot, 1)
             if offsets:
                 self._insert(place, offsets[0], element, after)
                 return True
@@ -185,12 +183,12 @@ class Quicklist(BlockRow):
         blocks = self.blocks
         final_size = self.size - most
         emptied: set[int] = set()
-        for step in range(len(blocks)):
+        for step in range(blocks.size()):
             left = self.size - final_size
             if left == 0:
                 break
-            place = len(blocks) - 1 - step if backwards else step
-            block = blocks[place]
+            place = blocks.size() - 1 - step if backwards else step
+            block = blocks.at(place)
             if block.plain:
                 if block.data == element:
                     self._count_out(block)
@@ -205,6 +203,12 @@ class Quicklist(BlockRow):
                 self._compress_inner(block, place)
                 self._forget(place)
         if emptied:
-            blocks[:] = [block for place, block in enumerate(blocks) if place not in emptied]
-            self._forget(0)
+            first, end = min(emptied), max(emptied) + 1
+            kept = first
+            for place in range(first, end):
+                if place not in emptied:
+                    blocks.put(kept, blocks.at(place))
+                    kept += 1
+            blocks.delete(kept, end)
+            self._forget(first - 1)
             self._compress_ends()

@@ -64,17 +64,29 @@ class IdMapInPython:
         """The highest key, or -1."""
         return self._chunks[-1][-1] if self._chunks else -1
 
-    def range(self, start: int, end: int, count: int) -> list[Row]:
-        """The first `count` rows with keys from `start` to `end`, each with its key in front."""
+    def range(
+        self, start: int, end: int, count: int, rows: IdMapInPython | None = None, latest_ms: int = 0
+    ) -> list[Row]:
+        """The first `count` rows with keys from `start` to `end`, each with its key in front.
+
+        With the `rows` of a group, only entries that were released, or last delivered by `latest_ms`.
+        """
         found: list[Row] = []
         chunk = max(bisect_right(self._lowest, start) - 1, 0)
         while chunk < len(self._chunks) and self._lowest[chunk] <= end and len(found) < count:
             keys = self._chunks[chunk]
-            lower = bisect_left(keys, start)
-            upper = min(bisect_right(keys, end), lower + count - len(found))
-            found.extend([(key, *self._rows[key]) for key in keys[lower:upper]])
+            for index in range(bisect_left(keys, start), bisect_right(keys, end)):
+                key = keys[index]
+                if rows is None or rows._is_idle(key, latest_ms):
+                    found.append((key, *self._rows[key]))
+                    if len(found) == count:
+                        break
             chunk += 1
         return found
+
+    def _is_idle(self, key: int, latest_ms: int) -> bool:
+        owner, delivered_ms, _, _ = self._rows[key]
+        return owner == 0 or delivered_ms <= latest_ms
 
     def load_pending(self, data: bytes, position: int, most: int) -> tuple[int, int]:
         """Add up to `most` pending entries of a group from RDB data; return the next position and their number.

@@ -99,6 +99,11 @@ class PendingMap:
     def range(self, start: int, end: int, count: int) -> list[Pending]:
         return [self._read(entry_id) for entry_id in self.ids(start, end, count)]
 
+    def idle_range(self, start: int, end: int, count: int, latest_ms: int) -> list[Pending]:
+        """As `range`, of the entries that were released, or last delivered by this time."""
+        rows: list[Row] = [] if start > end else self._ids.range(start, end, count, self._rows, latest_ms)
+        return [self._read(row[0]) for row in rows]
+
     def all(self) -> list[Pending]:
         return self.range(0, MAX_ID, self.size())
 

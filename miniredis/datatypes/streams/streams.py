@@ -7,12 +7,11 @@ of a block are those of Redis, because approximate trimming depends on them.
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from typing import Final
+from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
 
-from miniredis.datatypes.collector import untrack
+from miniredis.datatypes.deques import Deque
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamEntry
 from miniredis.datatypes.streams.stream_entries import EncodeEntries
@@ -21,6 +20,7 @@ from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, ma
 from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.value import Value
 
+ID_BYTES: Final = 16
 MAX_BLOCK_BYTES: Final = 1 << 30
 STREAM_BYTES: Final = 500  # for the objects of a stream without its blocks and groups
 EVERYTHING: Final = (1 << 63) - 1  # as a number of entries: no limit
@@ -32,15 +32,19 @@ WHEN_ACKNOWLEDGED: Final = 2  # only entries that all groups have read and ackno
 
 
 @mypyc_attr(acyclic=True)
+class StreamBlocks(Deque):
+    def at(self, place: int) -> StreamBlock:
+        return cast(StreamBlock, self.item(place))
+
+
+@mypyc_attr(acyclic=True)
 class StreamValue(Value):
     """A stream.  IDs are integers from `stream_ids`; 0 is 0-0, which no entry can have."""
 
     def __init__(self, limits: EncodingLimits) -> None:
         self.limits: EncodingLimits = limits
-        self._blocks: list[StreamBlock] = []
-        self._master_ids: list[int] = []
-        untrack(self._blocks)
-        untrack(self._master_ids)
+        self._blocks: StreamBlocks = StreamBlocks()
+        self._tree_nodes: int = 0  # 0 until `tree_nodes` is first called; from then on it follows each change
         self._full_bytes: int = 0  # size of all blocks but the last, which alone can grow
         self._length: int = 0
         self.first_id: int = 0
@@ -67,8 +71,8 @@ class StreamValue(Value):
 
     def copy(self) -> StreamValue:
         twin = self.without_entries()
-        twin._blocks = [block.copy() for block in self._blocks]
-        twin._master_ids = list(self._master_ids)
+        for block in self._blocks.all():
+            twin._blocks.append(block.copy())
         twin._full_bytes = self._full_bytes
         return twin
 
@@ -91,7 +95,7 @@ class StreamValue(Value):
 
     def memory(self) -> int:
         blocks = self._blocks
-        total = STREAM_BYTES + self._full_bytes + (blocks[-1].memory() if blocks else 0)
+        total = STREAM_BYTES + self._full_bytes + (blocks.at(-1).memory() if blocks.size() > 0 else 0)
         if self.producers is not None:
             total += self.producers.memory()
         return total if self._tally is None else total + self._tally.bytes
@@ -176,11 +180,11 @@ class StreamValue(Value):
     def add(self, entry_id: int, items: list[bytes]) -> None:
         """Append an entry (fields and values, alternating); its ID must be greater than `last_id`."""
         blocks = self._blocks
-        if not blocks or self._is_full(blocks[-1], items):
-            if blocks:
-                blocks[-1].shrink_to_fit()
+        if blocks.size() == 0 or self._is_full(blocks.at(-1), items):
+            if blocks.size() > 0:
+                blocks.at(-1).shrink_to_fit()
             self._append_block(StreamBlock(entry_id, items[::2]))
-        blocks[-1].append(entry_id, items)
+        blocks.at(-1).append(entry_id, items)
         self._flat = None
         self._length += 1
         self.entries_added += 1
@@ -189,19 +193,35 @@ class StreamValue(Value):
             self.first_id = entry_id
 
     def _append_block(self, block: StreamBlock) -> None:
-        if self._blocks:
-            block.share_fields(self._blocks[-1])
-            self._full_bytes += self._blocks[-1].memory()
+        if self._blocks.size() > 0:
+            block.share_fields(self._blocks.at(-1))
+            self._full_bytes += self._blocks.at(-1).memory()
+        if self._tree_nodes > 0:
+            self._tree_nodes += self._nodes_for(block.master_id)
         self._blocks.append(block)
-        self._master_ids.append(block.master_id)
 
-    def _remove_blocks(self, first: int, end: int) -> None:
+    def _remove_block(self, place: int) -> None:
         blocks = self._blocks
-        # If the last block goes, the one before these becomes the last.
-        for block in blocks[first:end] if end < len(blocks) else blocks[max(first - 1, 0) : end - 1]:
-            self._full_bytes -= block.memory()
-        del blocks[first:end]
-        del self._master_ids[first:end]
+        master_id = blocks.at(place).master_id
+        if blocks.size() > 1:  # if the last block goes, the one before it becomes the last
+            self._full_bytes -= blocks.at(min(place, blocks.size() - 2)).memory()
+        blocks.delete(place, place + 1)
+        if self._tree_nodes > 0:
+            self._tree_nodes -= self._nodes_for(master_id)
+
+    def _place_after(self, entry_id: int) -> int:
+        """The number of blocks that begin at or before this ID."""
+        blocks = self._blocks
+        low, high = 0, blocks.size()
+        if high == 0 or blocks.at(-1).master_id <= entry_id:  # most consumers read at the end
+            return high
+        while low < high:
+            middle = (low + high) // 2
+            if blocks.at(middle).master_id <= entry_id:
+                low = middle + 1
+            else:
+                high = middle
+        return low
 
     def _is_full(self, block: StreamBlock, items: list[bytes]) -> bool:
         limits = self.limits
@@ -220,11 +240,9 @@ class StreamValue(Value):
         """The first `count` entries with IDs from `start` to `end`, without deleted ones."""
         found: list[StreamEntry] = []
         blocks = self._blocks
-        place = len(blocks) - 1
-        if place < 0 or start < blocks[place].master_id:  # most consumers read at the end
-            place = max(bisect_right(self._master_ids, start) - 1, 0)
-        while place < len(blocks) and blocks[place].master_id <= end and len(found) < count:
-            blocks[place].read_into(found, start, end, count - len(found))
+        place = max(self._place_after(start) - 1, 0)
+        while place < blocks.size() and blocks.at(place).master_id <= end and len(found) < count:
+            blocks.at(place).read_into(found, start, end, count - len(found))
             place += 1
         return found
 
@@ -232,9 +250,9 @@ class StreamValue(Value):
         """As `range`, but in descending order, from `end` to `start`."""
         found: list[StreamEntry] = []
         blocks = self._blocks
-        place = bisect_right(self._master_ids, end) - 1
-        while place >= 0 and blocks[place].last_id >= start and len(found) < count:
-            blocks[place].read_backwards_into(found, start, end, count - len(found))
+        place = self._place_after(end) - 1
+        while place >= 0 and blocks.at(place).last_id >= start and len(found) < count:
+            blocks.at(place).read_backwards_into(found, start, end, count - len(found))
             place -= 1
         return found
 
@@ -247,11 +265,11 @@ class StreamValue(Value):
         first = (start >> SEQ_BITS, start & SEQ_MAX)
         last = (end >> SEQ_BITS, end & SEQ_MAX)
         blocks = self._blocks
-        lowest = max(bisect_right(self._master_ids, start) - 1, 0)
-        above = bisect_right(self._master_ids, end)
+        lowest = max(self._place_after(start) - 1, 0)
+        above = self._place_after(end)
         places = range(above - 1, lowest - 1, -1) if backwards else range(lowest, above)
         for place in places:
-            block = blocks[place]
+            block = blocks.at(place)
             master = (block.master_id >> SEQ_BITS, block.master_id & SEQ_MAX)
             piece, found = encode(block.data, block.skipped, master, block.fields, first, last, left, backwards)
             pieces.append(piece)
@@ -273,12 +291,12 @@ class StreamValue(Value):
 
     def delete(self, entry_id: int) -> bool:
         """Delete an entry as XDEL does, and update `max_deleted_id`; False if it does not exist."""
-        place = bisect_right(self._master_ids, entry_id) - 1
-        if place < 0 or not self._blocks[place].mark_deleted(entry_id):
+        place = self._place_after(entry_id) - 1
+        if place < 0 or not self._blocks.at(place).mark_deleted(entry_id):
             return False
         self._length -= 1
-        if self._blocks[place].count == 0:
-            self._remove_blocks(place, place + 1)
+        if self._blocks.at(place).count == 0:
+            self._remove_block(place)
         self.max_deleted_id = max(self.max_deleted_id, entry_id)
         if self._length == 0 or entry_id == self.first_id:
             self.find_first()
@@ -293,13 +311,13 @@ class StreamValue(Value):
         blocks = self._blocks
         gone = 0
         whole = 0
-        while whole < len(blocks) and self._length - gone > max_length:
-            count = blocks[whole].count
+        while whole < blocks.size() and self._length - gone > max_length:
+            count = blocks.at(whole).count
             if limit > 0 and gone + count > limit:
                 break
             if self._length - gone - count < max_length:
                 if not approximate:
-                    gone += blocks[whole].trim(MAX_ID, self._length - gone - max_length)
+                    gone += blocks.at(whole).trim(MAX_ID, self._length - gone - max_length)
                 break
             gone += count
             whole += 1
@@ -311,13 +329,13 @@ class StreamValue(Value):
         blocks = self._blocks
         gone = 0
         whole = 0
-        while whole < len(blocks):
-            count = blocks[whole].count
+        while whole < blocks.size():
+            count = blocks.at(whole).count
             if limit > 0 and gone + count > limit:
                 break
-            if blocks[whole].last_id >= min_id:
+            if blocks.at(whole).last_id >= min_id:
                 if not approximate:
-                    gone += blocks[whole].trim(min_id, count)
+                    gone += blocks.at(whole).trim(min_id, count)
                 break
             gone += count
             whole += 1
@@ -333,8 +351,8 @@ class StreamValue(Value):
         last_gone = 0
         place = 0
         stop = False
-        while place < len(self._blocks) and not stop:
-            block = self._blocks[place]
+        while place < self._blocks.size() and not stop:
+            block = self._blocks.at(place)
             if (by_length and self._length <= border) or (limit > 0 and gone + block.count > limit):
                 break
             for entry_id, offset in block.living():
@@ -350,7 +368,7 @@ class StreamValue(Value):
                 gone += 1
                 last_gone = entry_id
             if block.count == 0:
-                self._remove_blocks(place, place + 1)
+                self._remove_block(place)
             else:
                 place += 1
         if gone > 0:
@@ -373,8 +391,10 @@ class StreamValue(Value):
         return was_pending
 
     def _drop_first(self, blocks: int, entries: int) -> None:
-        if blocks > 0:
-            self._remove_blocks(0, blocks)
+        if blocks > self._blocks.size() // 8:
+            self._tree_nodes = 0  # counting the rest again is cheaper
+        for _ in range(blocks):
+            self._remove_block(0)
         if entries > 0:
             self._length -= entries
             self.find_first()
@@ -382,8 +402,8 @@ class StreamValue(Value):
     def find_first(self) -> None:
         """Update `first_id`."""
         self.first_id = 0
-        for block in self._blocks:
-            living = block.first_living()
+        for place in range(self._blocks.size()):
+            living = self._blocks.at(place).first_living()
             if living >= 0:
                 self.first_id = living
                 return
@@ -437,14 +457,36 @@ class StreamValue(Value):
     # Blocks, for persistence, digests and XINFO.
 
     def block_count(self) -> int:
-        return len(self._blocks)
+        return self._blocks.size()
 
     def block(self, place: int) -> StreamBlock:
-        return self._blocks[place]
+        return self._blocks.at(place)
 
     def tree_nodes(self) -> int:
         """The number of nodes that Redis's radix tree of the blocks would have."""
-        return radix_tree_nodes(self._master_ids)
+        if self._tree_nodes == 0:
+            self._tree_nodes = radix_tree_nodes([block.master_id for block in self._blocks.all()])
+        return self._tree_nodes
+
+    def _nodes_for(self, master_id: int) -> int:
+        """The nodes that a further block would add to that tree."""
+        if self._blocks.size() == 0:
+            return 1
+        place = self._place_after(master_id)
+        fork = max(self._shared_bytes(place - 1, master_id), self._shared_bytes(place, master_id))
+        leaf = 2 if fork + 1 < ID_BYTES else 1
+        # The blocks that share these bytes form a subtree, which begins at the byte `top` and forks at `bottom`.
+        rest = MAX_ID >> 8 * fork
+        first, end = self._place_after((master_id & ~rest) - 1), self._place_after(master_id | rest)
+        top = max(self._shared_bytes(first - 1, master_id), self._shared_bytes(end, master_id)) + 1
+        bottom = self._shared_bytes(first, self._blocks.at(end - 1).master_id)
+        return leaf if bottom == fork else leaf + int(top < fork) + int(fork + 1 < bottom)
+
+    def _shared_bytes(self, place: int, entry_id: int) -> int:
+        """The length of the prefix that an ID shares with that of a block; -1 if there is no such block."""
+        if not 0 <= place < self._blocks.size():
+            return -1
+        return ID_BYTES - ((self._blocks.at(place).master_id ^ entry_id).bit_length() + 7) // 8
 
     def load_block(self, master_id: int, fields: list[bytes], entries: list[StreamEntry]) -> None:
         """Append a node read from a file; the caller sets the counters and IDs of the stream itself."""
@@ -468,16 +510,16 @@ class StreamValue(Value):
         self._length += block.count
 
     def _check(self) -> None:
-        assert self._master_ids == [block.master_id for block in self._blocks] == sorted(self._master_ids)
+        assert self._tree_nodes in (0, radix_tree_nodes([block.master_id for block in self._blocks.all()]))
         length = 0
         previous = -1
-        for block in self._blocks:
+        for block in self._blocks.all():
             block._check()
             assert previous < block.master_id
             previous = block.last_id
             length += block.count
         assert length == self._length
-        assert self._full_bytes == sum([block.memory() for block in self._blocks[:-1]])
+        assert self._full_bytes == sum([block.memory() for block in self._blocks.all()[:-1]])
         found = self.range(0, MAX_ID, 1)
         assert self.first_id == (found[0].id if found else 0)
         assert self.last_id >= self.last_living_id()

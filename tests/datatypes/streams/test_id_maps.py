@@ -68,3 +68,15 @@ def test_c_loads_pending_entries_up_to_one_that_is_cut_off_or_invalid(native) ->
     assert first.range(0, MAX_ID, 9) == [(5 << 64 | 7,)]
     with pytest.raises(ValueError, match="outside"):
         rows.load_pending(data, len(data) + 1, 1)
+
+
+def test_both_versions_find_the_idle_and_released_entries(native) -> None:
+    for kind in (native, IdMapInPython):
+        rows, owned = kind(4), kind(0)
+        for key in range(600):
+            rows.put(key, (int(key != 7), key % 200, 1, 0))
+            owned.put(key - key % 2, ())
+        assert [row[0] for row in rows.range(1, 400, 9, rows, 1)] == [1, 7, 200, 201, 400]
+        assert owned.range(0, MAX_ID, 2, rows, 1) == [(0,), (200,)]
+    with pytest.raises(ValueError, match="group"):
+        native(0).range(0, 1, 1, native(0), 0)

@@ -421,3 +421,16 @@ def test_trimmed_entries_count_as_read_before_the_first_entry() -> None:
     stream = stream_of(10)
     stream.trim_to_length(3, False, 0)
     assert stream.entries_read_at(make_id(2, 0)) == 7
+
+
+def test_the_number_of_tree_nodes_follows_each_change() -> None:
+    random, limits = Random(1), EncodingLimits()
+    limits.stream_node_max_entries = 1
+    stream, ids = StreamValue(limits), []
+    for _ in range(800):
+        if ids and random.random() < 0.5:
+            stream.delete(ids.pop(random.randrange(len(ids))))
+        else:
+            ids.append(stream.last_id + (1 << random.choice([0, 0, 7, 8, 16, 64, 71, 112, 120])))
+            stream.add(ids[-1], [b"f", b"v"])
+        assert stream.tree_nodes() == radix_tree_nodes(ids)
