@@ -16,13 +16,14 @@ typedef struct {
     int64_t first, size;
     /* Samples before `lowest` count as missing. */
     int64_t lowest, count;
-    PyObject *chunks, *starts;
+    PyObject *chunks;
+    Array starts;
 } Samples;
 
 static inline Samples
 plain_samples(const int64_t *times, const double *values, int64_t count)
 {
-    return (Samples){times, values, 0, count, 0, count, NULL, NULL};
+    return (Samples){times, values, 0, count, 0, count, NULL, {NULL, 0, 8}};
 }
 
 static int
@@ -30,9 +31,9 @@ open_samples(PyObject *blocks, Samples *samples)
 {
     *samples = plain_samples(NULL, NULL, 0);
     return get_field(blocks, &chunks_field, &PyList_Type, &samples->chunks)
-           && get_field(blocks, &starts_field, &PyList_Type, &samples->starts)
+           && get_array(blocks, &starts_field, 8, &samples->starts)
            && get_integer(blocks, &count_field, &samples->count)
-           && demand(PyList_GET_SIZE(samples->starts) == PyList_GET_SIZE(samples->chunks)
+           && demand(samples->starts.count == PyList_GET_SIZE(samples->chunks)
                          && (samples->count > 0) == (PyList_GET_SIZE(samples->chunks) > 0),
                      "the lists of chunks have wrong lengths");
 }
@@ -74,8 +75,8 @@ static PyObject *
 read_chunk(const Samples *samples, Py_ssize_t index, ChunkHead *head, int64_t *start)
 {
     PyObject *chunk = PyList_GET_ITEM(samples->chunks, index);
-    return chunk_head(chunk, head) && demand(head->count > 0, "a chunk is empty")
-                   && to_integer(PyList_GET_ITEM(samples->starts, index), start) ? chunk : NULL;
+    *start = ((const int64_t *)samples->starts.items)[index];
+    return chunk_head(chunk, head) && demand(head->count > 0, "a chunk is empty") ? chunk : NULL;
 }
 
 /* Go to the segment of a place.  If the chunks are invalid, it sets an exception and the sample reads as zeros: callers
@@ -91,10 +92,10 @@ enter_segment(Samples *samples, int64_t place)
     ChunkHead head;
     PyObject *chunk;
     int64_t start;
-    Py_ssize_t index = 0, end = samples->starts == NULL || PyErr_Occurred() ? 0 : PyList_GET_SIZE(samples->starts);
+    Py_ssize_t index = 0, end = PyErr_Occurred() ? 0 : samples->starts.count;
     while (end - index > 1) {
         Py_ssize_t middle = (index + end) / 2;
-        if (PyLong_AsLongLong(PyList_GET_ITEM(samples->starts, middle)) <= place)
+        if (((const int64_t *)samples->starts.items)[middle] <= place)
             index = middle;
         else
             end = middle;

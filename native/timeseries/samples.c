@@ -249,9 +249,23 @@ chunk_load(PyObject *module, PyObject *args)
     return chunk;
 }
 
+/* shift_starts(starts, first, added) */
+static PyObject *
+shift_starts(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Array starts;
+    int64_t first, added;
+    if (!demand(nargs == 3, "shift_starts(starts, first, added)") || !to_integer(args[1], &first)
+        || !to_integer(args[2], &added) || !to_array(args[0], 8, &starts) || !demand(first >= 0, "there is no such chunk"))
+        return NULL;
+    for (int64_t at = first, end = added == 0 ? 0 : starts.count; at < end; at++)
+        ((uint64_t *)starts.items)[at] += (uint64_t)added;
+    Py_RETURN_NONE;
+}
+
 static PyMethodDef methods[] = {
     FAST_FUNCTION(chunk_append), FAST_FUNCTION(chunk_extend), FAST_FUNCTION(chunk_cut), FAST_FUNCTION(chunk_samples),
-    {"chunk_load", chunk_load, METH_VARARGS, NULL},
+    FAST_FUNCTION(shift_starts), {"chunk_load", chunk_load, METH_VARARGS, NULL},
     {NULL, NULL, 0, NULL},
 };
 

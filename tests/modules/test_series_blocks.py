@@ -148,3 +148,11 @@ def test_c_finds_samples_at_the_borders_of_segments_and_chunks(tmp_path: Path):
         bucket = blocks, b"twa", begin_ms, begin_ms + 1025
         assert blocks.find(begin_ms) == min((begin_ms + 1) // 2, 3000)
         assert ranges.aggregate_bucket(*bucket) == aggregate_bucket_in_python(*bucket)
+
+
+def test_both_versions_shift_the_starts_of_later_chunks(native):
+    for shift in (native.shift_starts, gorilla.shift_starts_in_python):
+        starts = array("q", [0, 5, 9])
+        for first, added in ((1, 2), (2, -1), (3, 7), (0, 0)):
+            shift(starts, first, added)
+        assert list(starts) == [0, 7, 10]

@@ -19,10 +19,11 @@ from miniredis.modules.timeseries.gorilla import (
     chunk_samples,
     new_chunk,
     saved_fields,
+    shift_starts,
 )
 
-#: What a chunk takes besides its bytes: their object, its start, and its items in two lists.
-CHUNK_OVERHEAD: Final = 128
+#: What a chunk takes besides its bytes: their object, its start, and its item in the list.
+CHUNK_OVERHEAD: Final = 96
 
 
 def _mark_ms(chunk: bytearray, segment: int) -> int:
@@ -42,7 +43,7 @@ class SampleBlocks:
     def __init__(self) -> None:
         self.chunks: list[bytearray] = []
         #: The place of each chunk's first sample.
-        self.starts: list[int] = []
+        self.starts: array[int] = array("q")
         self.count = 0
         #: The last sample; 0 without one.
         self.last_ms = 0
@@ -189,7 +190,7 @@ class SampleBlocks:
     def _rewrite(self, begin: int, end: int, times: array[int], values: array[float], size: int) -> None:
         """Replace the samples from `begin` to before `end`, where a chunk ends."""
         first, later = self._chunk_of(min(begin, end - 1)), self._chunk_of(end - 1) + 1
-        start = self.starts[first]
+        start, added = self.starts[first], len(times) - (end - begin)
         chunk = bytearray(self.chunks[first])
         chunk_cut(chunk, begin - start)
         done = chunk_extend(chunk, times, values, 0, len(times))
@@ -205,19 +206,21 @@ class SampleBlocks:
             chunk_cut(chunk, half)
             count = half
         chunks = ([bytearray(chunk)] if count > 0 else []) + _packed(times, values, done, size)
-        starts: list[int] = []
-        for each in chunks:
-            starts.append(start)
-            start += saved_fields(each).samples
+        starts: array[int] = array("q", [start] if chunks else [])
+        for each in chunks[:-1]:
+            starts.append(starts[-1] + saved_fields(each).samples)
+        has_last = later == len(self.chunks)
         # The chunk before these becomes the last if they all go.
         self._closed_bytes -= self._bytes_between(max(first - 1, 0), later)
         self.chunks[first:later] = chunks
         self._closed_bytes += self._bytes_between(max(first - 1, 0), first + len(chunks))
-        self.starts[first:] = starts + [each + start - end for each in self.starts[later:]]
-        self.count += start - end
+        shift_starts(self.starts, later, added)
+        self.starts[first:later] = starts
+        self.count += added
         if not chunks and 0 < first == len(self.chunks):
             self.chunks[-1] = bytearray(self.chunks[-1])  # a copy may share it
-        self._note_last()
+        if has_last:
+            self._note_last()
 
     def _note_last(self) -> None:
         self.last_ms, self.last_value = 0, 0.0

@@ -247,6 +247,15 @@ def chunk_load_in_python(data: bytes, count: int, time_ms: int, value: int) -> b
     return bytearray(_assembled(count, max(len(data) + -len(data) % 8, 8), state, b"".join(marks), data))
 
 
+def shift_starts_in_python(starts: array[int], first: int, added: int) -> None:
+    """Add a number to the places at which the chunks from `first` on begin."""
+    if added != 0:
+        starts[first:] = array("q", [start + added for start in starts[first:]])
+
+
+shift_starts: Final[Callable[[array[int], int, int], None]] = from_native(
+    "samples", "shift_starts", shift_starts_in_python
+)
 chunk_append: Final[Callable[[bytearray, int, float], bool]] = from_native(
     "samples", "chunk_append", chunk_append_in_python
 )
