@@ -59,7 +59,12 @@ def _answer_each(
 )
 def json_strlen(ctx: Context, argv: list[bytes]) -> object:
     path = path_of(argv[2] if len(argv) > 2 else b".")
-    return _answer_each(ctx, argv[1], path, STRING, lambda node: len(str(node).encode()))
+    return _answer_each(ctx, argv[1], path, STRING, _byte_length)
+
+
+def _byte_length(node: Json) -> object:
+    assert isinstance(node, str)
+    return len(node) if node.isascii() else len(node.encode())
 
 
 def _names(node: Json) -> object:

@@ -2,7 +2,7 @@
 
 That takes a fraction of the memory of Python's objects, and a client that reads or writes whole documents causes no
 conversion.  A node is found by scanning the text, which is cheap in a document with few values.  Doubles in arrays do
-not count, since an embedding is seldom converted.
+not count, since an embedding is seldom converted; a command that does convert it makes the document provisional.
 
 A document with more values or text is packed *provisionally*.  It counts the work that paths cause, and becomes a tree
 of objects once that work would have paid for a few conversions (the ski rental problem).  So a document that is seldom

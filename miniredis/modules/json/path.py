@@ -77,23 +77,28 @@ class Path:
             places += [match.keys() for match in matches]
         return [match.node for match in matches]
 
-    def find_in(self, document: JsonValue) -> list[Json]:
+    def find_in(self, document: JsonValue, for_command: bool = False) -> list[Json]:
         """As `find`; of a packed document it parses only the part in which the nodes can be."""
         if document.packed and self._plan is not None:
             start, end = document.locate(self.head)
             if not end:
                 return []
+            if for_command:
+                document.before_reading(start, end)
             part = document.node_between(start, end)
             nodes = [part] if self.is_definite else select(self._plan[len(self.head) :], part, FREE_OPERATIONS, None)
             if nodes is not None:
                 return nodes
+        if for_command:
+            document.before_reading(0, len(document.packed))
         return self.find(document.root)
 
     def values(self, document: JsonValue) -> list[Json]:
         """The values at the path, or the results of the expression."""
         computed = self._parsed_path().projection if self._plan is None else None
         if computed is None:
-            return self.find_in(document)
+            return self.find_in(document, for_command=True)
+        document.before_reading(0, len(document.packed))
         root = document.root
         return computed(Walk(root), root) or []
 

@@ -68,7 +68,7 @@ def outermost(places: list[Keys]) -> list[Keys]:
     """The nodes to delete, in their order: neither the root, nor those inside another one."""
     if len(places) == 1 and places[0]:
         return places
-    unique = {tuple(keys) for keys in places}
+    unique = dict.fromkeys(map(tuple, places))  # keeps the order of the document, which is nearly sorted
     outer = [list(keys) for keys in unique if keys and not any(keys[:end] in unique for end in range(len(keys)))]
     return sorted(outer, key=cmp_to_key(_compared))
 

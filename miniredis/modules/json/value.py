@@ -13,6 +13,7 @@ from miniredis.modules.items import ItemReader, ItemWriter, parts_of
 from miniredis.modules.json.old_format import OLD_ENCODING, old_document_text
 from miniredis.modules.json.packing import (
     MAX_PACKED_BYTES,
+    MAX_PACKED_VALUES,
     MAX_PROVISIONAL_BYTES,
     Keys,
     array_end,
@@ -104,6 +105,14 @@ class JsonValue(SteppedValue):
         if self.is_provisional:
             self._add_work(CONVERSION_WORK * (end - start))
         return decode(self.packed[start:end], DEEPEST_STORED)
+
+    def before_reading(self, start: int, end: int) -> None:
+        """Call this before a command converts a node: one with an embedding makes the document provisional.
+
+        An index does not, since it reads the embedding only after a change.
+        """
+        if not self.is_provisional and CONVERSION_WORK * (end - start) > FREE_WORK:
+            self.is_provisional = self.packed.count(b",", start, end) >= MAX_PACKED_VALUES
 
     def _add_work(self, work: i64) -> None:
         if work > FREE_WORK:
