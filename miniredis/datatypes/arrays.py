@@ -6,7 +6,7 @@ few is a dict.  A sorted set of the existing slices lets a range skip gaps: its 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from miniredis.datatypes.guards import GuardedBlock
@@ -18,6 +18,7 @@ SLICE_BITS: Final = 12
 SLICE_SIZE: Final = 1 << SLICE_BITS
 #: A slice becomes a list at this many elements, and a dict again at half of them.
 DENSE_COUNT: Final = SLICE_SIZE // 8
+FIRST_RUN: Final = 16
 MAX_INDEX: Final = (1 << 64) - 2
 #: The number of slices that one directory of a Redis array can hold.
 DIRECTORY_SLICES: Final = 2048
@@ -151,6 +152,7 @@ class ArrayValue(Value):
         self._slices: dict[int, Slice] = {}
         self._removed_slices: int = 0  # since that dict was made, which keeps their room
         self._order: SortedNumbers = SortedNumbers()
+        self._directories: int = 0  # that Redis would need for the slices
 
     def type_name(self) -> bytes:
         return b"array"
@@ -176,6 +178,7 @@ class ArrayValue(Value):
         twin.cursor, twin._count, twin._bytes = self.cursor, self._count, self._bytes
         twin._slices = {number: each.copy() for number, each in self._slices.items()}
         twin._order = self._order.copy()
+        twin._directories = self._directories
         return twin
 
     def get(self, index: int) -> bytes | None:
@@ -190,6 +193,7 @@ class ArrayValue(Value):
         if found is None:
             found = Slice()
             self._slices[number] = found
+            self._directories += int(self._lacks_directory(number))
             self._order.add(number)
         stored = found.stored_bytes()
         before = found.put(index & (SLICE_SIZE - 1), element)
@@ -216,6 +220,7 @@ class ArrayValue(Value):
             self._bytes -= found.stored_bytes()
             del self._slices[number]
             self._order.remove(number)
+            self._directories -= int(self._lacks_directory(number))
             self._removed_slices += 1
             if self._removed_slices > len(self._slices):
                 self._slices = dict(self._slices.items())
@@ -252,6 +257,25 @@ class ArrayValue(Value):
             found.reverse()
         return found
 
+    def runs(self, start: int, end: int) -> Iterator[list[tuple[int, bytes]]]:
+        """As `items_of`, for all slices; the first lists are short, since the caller may need only a few elements."""
+        width = FIRST_RUN
+        for number in self.slices_between(start, end):
+            base, found = number << SLICE_BITS, self._slices[number]
+            low, high = max(min(start, end), base), min(max(start, end), base + found.highest())
+            while low <= high:
+                span = high - low if found.count <= width else min(high - low, width - 1)
+                if start <= end:
+                    yield self.items_of(number, low, low + span)
+                    low += span + 1
+                else:
+                    yield self.items_of(number, high, high - span)
+                    high -= span + 1
+                width = min(4 * width, SLICE_SIZE)
+
+    def slice_total(self) -> int:
+        return len(self._slices)
+
     def slice_counts(self) -> tuple[int, int, int]:
         """The number of dense slices, of elements in them, and of sparse slices."""
         dense = elements = 0
@@ -269,8 +293,11 @@ class ArrayValue(Value):
         highest = self._order.highest()
         if highest < DIRECTORY_SLICES:
             return 1 << highest.bit_length(), 0
-        directories = len({number // DIRECTORY_SLICES for number in self._slices})
-        return max(4, 1 << (directories - 1).bit_length()), directories
+        return max(4, 1 << (self._directories - 1).bit_length()), self._directories
+
+    def _lacks_directory(self, number: int) -> bool:
+        first = number - number % DIRECTORY_SLICES
+        return not self._order.has_any(first, first + DIRECTORY_SLICES - 1)
 
     # -- the ring of ARRING
 

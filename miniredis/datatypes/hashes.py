@@ -23,9 +23,11 @@ from miniredis.datatypes.item_packs import (
     EXPIRING,
     EXPIRING_CONVERTED,
     ITEM_LIMIT,
+    ORDERED_PACK_LIMIT,
     elements_of,
     entry_count,
     entry_width,
+    is_ordered,
     is_overfull,
     items_delete,
     items_earliest,
@@ -189,7 +191,7 @@ class HashValue(Collection):
         if longest > limits.hash_max_listpack_value:
             self._convert()
         table = self._table
-        if table is None and longest <= ITEM_LIMIT:
+        if table is None and (longest <= ITEM_LIMIT or (longest <= ORDERED_PACK_LIMIT and is_ordered(self._pack))):
             before = self._pack
             pack = self._pack = items_put(before, field, value)
             is_new = pack_count(pack) > pack_count(before)

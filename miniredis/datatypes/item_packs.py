@@ -29,6 +29,9 @@ ITEM_LIMIT: Final = PACK_LIMIT // 2
 #: The most entries of a pack where Redis has a hash table, and where it too searches a listpack.
 CONVERTED_ENTRY_LIMIT: Final = 128
 ENTRY_LIMIT: Final = 128 if native_module("item_packs") is None else 512
+#: Programs rely on the order of the fields while Redis has a listpack, so such a hash stays a pack for longer.
+ORDERED_PACK_LIMIT: Final = 1 << 18
+ORDERED_ENTRY_LIMIT: Final = 128 if native_module("item_packs") is None else 2048
 
 
 def entry_width(pack: bytes) -> i64:
@@ -42,11 +45,18 @@ def entry_count(pack: bytes) -> i64:
     return count // entry_width(pack)
 
 
+def is_ordered(pack: bytes) -> bool:
+    """Whether this is a hash that Redis would store as a listpack."""
+    return pack[0] == HASH_LISTPACK or pack[0] == EXPIRING
+
+
 def is_overfull(pack: bytes) -> bool:
     """Whether the entries should move to a `Table`."""
     count = entry_count(pack)
-    if count <= CONVERTED_ENTRY_LIMIT:
-        return len(pack) > PACK_LIMIT
+    if count <= CONVERTED_ENTRY_LIMIT and len(pack) <= PACK_LIMIT:
+        return False
+    if is_ordered(pack):
+        return len(pack) > ORDERED_PACK_LIMIT or count > ORDERED_ENTRY_LIMIT
     return len(pack) > PACK_LIMIT or count > ENTRY_LIMIT or pack[0] & CONVERTED != 0 or pack[0] == EXPIRING_CONVERTED
 
 

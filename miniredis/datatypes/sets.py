@@ -41,7 +41,7 @@ from miniredis.datatypes.item_packs import (
 )
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.list_packs import pack_count, pack_get, pack_reply
-from miniredis.datatypes.table import Table
+from miniredis.datatypes.table import STEP_KEYS, Table
 from miniredis.datatypes.value import Collection
 from miniredis.resp.numbers import parse_int64
 
@@ -289,25 +289,27 @@ def smallest_first(sets: list[SetValue]) -> list[SetValue]:
     return sorted(sets, key=SetValue.size)
 
 
-def intersection(sets: list[SetValue], limit: int = 0) -> list[bytes]:
-    """Members that are in all sets; at most `limit` of them if it is not 0.  O(smallest * number of sets)."""
+def intersection(sets: list[SetValue]) -> list[bytes]:
+    """Members that are in all sets.  O(smallest * number of sets)."""
     ordered = smallest_first(sets)
-    others = ordered[1:]
-    found: list[bytes] = []
-    if limit == 0 or ordered[0].size() <= ENTRY_LIMIT:
-        found = ordered[0].compare(others[0], wanted=True) if others else ordered[0].members()
-        for other in others[1:]:
-            found = other.choose(found, wanted=True)
-        return found[:limit] if limit > 0 else found
-    for member in ordered[0].members():
-        for other in others:
-            if not other.contains(member):
-                break
-        else:
-            found.append(member)
-            if len(found) == limit:
-                break
+    found = ordered[0].compare(ordered[1], wanted=True) if len(sets) > 1 else ordered[0].members()
+    for other in ordered[2:]:
+        found = other.choose(found, wanted=True)
     return found
+
+
+def count_chosen(first: SetValue, others: list[SetValue], wanted: bool, limit: int) -> int:
+    """Count up to `limit` members of `first` that all others have, or if `wanted` is false, that none of them has."""
+    count = cursor = 0
+    step = min(limit, STEP_KEYS)
+    while True:
+        cursor, found = first.scan(cursor, step)
+        for other in others:
+            found = other.choose(found, wanted)
+        count += len(found)
+        if cursor == 0 or count >= limit:
+            return min(count, limit)
+        step = min(2 * step, STEP_KEYS)
 
 
 def union(sets: list[SetValue]) -> list[bytes]:

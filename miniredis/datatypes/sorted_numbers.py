@@ -48,6 +48,10 @@ class SortedNumbers:
             del self._blocks[place]
             del self._lasts[place]
 
+    def has_any(self, low: int, high: int) -> bool:
+        place = bisect_left(self._lasts, low)
+        return place < len(self._blocks) and self._blocks[place][bisect_left(self._blocks[place], low)] <= high
+
     def between(self, start: int, end: int) -> Iterator[int]:
         """The numbers from `start` to `end`, descending if `start` is higher; the set must not change meanwhile."""
         low, high = min(start, end), max(start, end)

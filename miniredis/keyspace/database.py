@@ -198,8 +198,14 @@ class Database:
         return self.expire_policy != EXPIRE_DELETE and self.table.contains(key)
 
     def random_key(self, random: Random) -> bytes | None:
-        """A random key that has not expired; None if 100 draws find none."""
-        for _ in range(100):
+        """A random key that has not expired, or None.
+
+        The search ends because it deletes the expired keys that it draws, or because a key has no expiry.  If neither
+        holds, as it can on a replica, it gives up after 100 draws.
+        """
+        draws = 0
+        while draws < 100 or self.expire_policy == EXPIRE_DELETE or self.table.expiring() < self.table.size():
+            draws += 1
             key = self.table.random_key(random)
             if key is None:
                 return None

@@ -16,6 +16,10 @@ from miniredis.keyspace.effects import NOTIFY_EXPIRED, NOTIFY_GENERIC, NOTIFY_HA
 ALL_DUE: Final = 1 << 62
 #: A command about named items deletes at most this many other expired ones; active expiry deletes the rest.
 DELETED_IN_PASSING: Final = 256
+#: The same for a command that counts or scans the items.  A count includes the expired items that remain, as in Redis.
+DELETED_FOR_COUNT: Final = 1024
+#: What such a command passes as the items that it names.
+NO_ITEMS: Final[list[bytes]] = []
 
 
 @dataclass(frozen=True)
@@ -46,6 +50,8 @@ def settle_fields(database: Database, key: bytes, value: Value, named: list[byte
     if policy == EXPIRE_DELETE:
         if named is None:
             delete_due_fields(database, key, value, ALL_DUE)
+        elif named is NO_ITEMS:
+            delete_due_fields(database, key, value, DELETED_FOR_COUNT)
         elif delete_due_fields(database, key, value, DELETED_IN_PASSING) == DELETED_IN_PASSING:
             _delete_named(database, key, cast(Collection, value), named)
         return value.size() > 0
@@ -54,6 +60,14 @@ def settle_fields(database: Database, key: bytes, value: Value, named: list[byte
         return value.size() > 0
     value.show_hidden()
     return True
+
+
+def without_due(database: Database, value: Collection, items: list[bytes]) -> list[bytes]:
+    """Those of these stored items that have not expired."""
+    now_ms = database.clock.now_ms
+    if not 0 <= value.next_expiry_ms() <= now_ms or database.expire_policy == EXPIRE_IGNORE:
+        return items
+    return [item for item in items if not 0 <= value.expiry_of(item) <= now_ms]
 
 
 def delete_due_fields(database: Database, key: bytes, value: Value, limit: int) -> int:

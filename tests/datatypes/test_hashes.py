@@ -394,3 +394,17 @@ def test_a_large_hash_lends_a_view_only_of_a_long_value() -> None:
     assert value.lend(short) is short
     lent = value.lend(long)
     assert isinstance(lent, memoryview) and lent.obj is value.get(b"long") and lent == long
+
+
+@pytest.mark.parametrize("expires", [False, True])
+def test_a_hash_keeps_the_order_of_its_fields_while_it_is_called_a_listpack(expires: bool) -> None:
+    limits = EncodingLimits()
+    limits.hash_max_listpack_value = 100_000
+    value, fields = HashValue(limits), [b"%d" % number for number in range(20)]
+    for field in fields:
+        value.set(field, b"x" * (ITEM_LIMIT + 1))
+        if expires:
+            value.set_expiry(field, 7)
+    assert value.encoding().startswith(b"listpack") and value.fields() == fields
+    value.set(b"0", b"x" * 100_001)
+    assert value.large_table() is not None and sorted(value.fields()) == sorted(fields)

@@ -10,7 +10,7 @@ from budget import examples
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import IS_FLAT
-from miniredis.datatypes.sets import SetValue, difference, intersection, union
+from miniredis.datatypes.sets import SetValue, count_chosen, difference, intersection, union
 
 
 def set_of(members: list[bytes], limits: EncodingLimits | None = None) -> SetValue:
@@ -268,9 +268,8 @@ def test_intersection_union_and_difference_agree_with_python(models: list[set[by
     found = intersection(sets)
     assert len(found) == len(set(found))
     assert set(found) == set.intersection(*models)
-    limited = intersection(sets, limit)
-    assert len(limited) == (min(limit, len(found)) if limit else len(found))
-    assert set(limited) <= set(found)
+    assert count_chosen(sets[0], sets[1:], True, limit + 1) == min(limit + 1, len(found))
+    assert count_chosen(sets[0], sets[1:], False, limit + 1) == min(limit + 1, len(set.difference(*models)))
     found = union(sets)
     assert len(found) == len(set(found))
     assert set(found) == set.union(*models)
@@ -414,6 +413,5 @@ def test_a_set_with_expiries_has_no_flat_form_that_would_lose_them() -> None:
 @pytest.mark.parametrize("limit", [1, 7, 100, 101])
 def test_an_intersection_of_large_sets_stops_at_its_limit(limit: int) -> None:
     members = numbers(1700, b"m")
-    found = intersection([set_of(members[:900]), set_of(members[:1000]), set_of(members[800:])], limit)
-    assert len(found) == len(set(found)) == min(limit, 100)
-    assert set(found) <= set(members[800:900])
+    others = [set_of(members[:1000]), set_of(members[800:])]
+    assert count_chosen(set_of(members[:900]), others, True, limit) == min(limit, 100)

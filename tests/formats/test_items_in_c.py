@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from budget import examples
 from miniredis.datatypes.hashes import HashValue
-from miniredis.datatypes.item_packs import ITEM_LIMIT
+from miniredis.datatypes.item_packs import ORDERED_PACK_LIMIT
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.stream_blocks import StreamBlock
 from miniredis.datatypes.streams.streams import StreamValue
@@ -118,8 +118,8 @@ def test_an_incomplete_stream_node_is_refused(native: ModuleType) -> None:
 def test_values_are_saved_equally_with_and_without_c(native: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
     limits = EncodingLimits()
     small, large, stream = HashValue(limits), HashValue(limits), StreamValue(limits)
-    limits.hash_max_listpack_value = 2 * ITEM_LIMIT
-    small.set(b"field", b"12" * ITEM_LIMIT)  # a listpack for Redis, but too long for a pack
+    limits.hash_max_listpack_value = 2 * ORDERED_PACK_LIMIT
+    small.set(b"field", b"12" * ORDERED_PACK_LIMIT)  # a listpack for Redis, but too long for a pack
     for number in range(1000):
         large.set(b"field %d" % number, b"%d" % number)
         stream.add(number + 1 << 64, [b"field", b"%d" % number])

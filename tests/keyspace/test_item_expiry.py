@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from miniredis.keyspace.field_expiry import DELETED_IN_PASSING
+from miniredis.keyspace.field_expiry import DELETED_FOR_COUNT, DELETED_IN_PASSING
 from miniredis.keyspace.volatile_keys import VolatileKeys
 from miniredis.testing.memory import MemoryServer
 
@@ -108,3 +108,21 @@ def test_a_condition_sees_the_expiry_that_a_repeated_field_has_just_got():
     _, run = prepared()
     run("HSET h a 1")
     assert run("HEXPIRE h 100 NX FIELDS 2 a a") == b"*2\r\n:1\r\n:0\r\n"
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize(
+    ("add", "item", "count"), [("HSET", "m{} 1", "HLEN"), ("SADD", "m{}", "SCARD"), ("ZADD", "1 m{}", "ZCARD")]
+)
+def test_counting_and_scanning_delete_only_some_expired_items(add, item, count):
+    server, numbers = MemoryServer(), range(2 * DELETED_FOR_COUNT + 5)
+    client = server.connect()
+    client.call(*" ".join([add, "k", *map(item.format, numbers)]).encode().split())
+    expire = f"{add[0]}PEXPIRE k 1 {'FIELDS' if add == 'HSET' else 'MEMBERS'} {len(numbers) - 1}"
+    client.call(*expire.encode().split(), *[b"m%d" % number for number in numbers[1:]])
+    server.engine.active_expiry.enabled = False
+    server.advance(1)
+    assert client.call(count.encode(), b"k") == b":%d\r\n" % (DELETED_FOR_COUNT + 5)
+    assert client.call(f"{add[0]}SCAN".encode(), b"k", b"0", b"COUNT", b"9999").count(b"m") == 1
+    assert server.engine.keyspace.databases[0].table.peek(b"k").size() == 5
+    assert client.call(count.encode(), b"k") == b":1\r\n"

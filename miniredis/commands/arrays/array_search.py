@@ -148,8 +148,8 @@ def argrep(ctx: Context, argv: list[bytes]) -> object:
     if value is None:
         return found
     start, end = _placed(first, value), _placed(last, value)
-    for number in value.slices_between(start, end):
-        for index, element in value.items_of(number, start, end):
+    for run in value.runs(start, end):
+        for index, element in run:
             if search.holds(element):
                 found.append([index, element] if search.with_values else index)
                 if len(found) == search.limit:

@@ -141,8 +141,8 @@ def arscan(ctx: Context, argv: list[bytes]) -> object:
     value = read_array(ctx, argv[1])
     found: list[object] = []
     if value is not None:
-        for number in value.slices_between(start, end):
-            for index, element in value.items_of(number, start, end):
+        for run in value.runs(start, end):
+            for index, element in run:
                 if len(found) == limit:
                     return found
                 found.append([index, element])
@@ -420,18 +420,18 @@ def arinfo(ctx: Context, argv: list[bytes]) -> object:
     value = read_array(ctx, argv[1])
     if value is None:
         raise error(b"no such key")
-    dense, elements, sparse = value.slice_counts()
     places, directories = value.directory_sizes()
     fields: list[object] = [
         b"count", value.size(),
         b"len", value.length(),
         b"next-insert-index", 0 if value.cursor == MAX_INDEX else value.next_cursor(),
-        b"slices", dense + sparse,
+        b"slices", value.slice_total(),
         b"directory-size", places,
         b"super-dir-entries", directories,
         b"slice-size", SLICE_SIZE,
     ]  # fmt: skip
     if len(argv) == 3:
+        dense, elements, sparse = value.slice_counts()
         fields += [
             b"dense-slices", dense,
             b"sparse-slices", sparse,

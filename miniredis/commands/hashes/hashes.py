@@ -15,6 +15,7 @@ from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
 from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.datatypes.hashes import HashValue
 from miniredis.keyspace.effects import NOTIFY_HASH
+from miniredis.keyspace.field_expiry import NO_ITEMS, without_due
 from miniredis.resp.errors import (
     ReplyError,
     hash_value_not_a_float,
@@ -220,7 +221,7 @@ def hvals(ctx: Context, argv: list[bytes]) -> object:
     reply="int",
 )
 def hlen(ctx: Context, argv: list[bytes]) -> object:
-    value = read_hash(ctx, argv[1])
+    value = read_hash(ctx, argv[1], NO_ITEMS)
     return 0 if value is None else value.size()
 
 
@@ -424,13 +425,13 @@ def hrandfield(ctx: Context, argv: list[bytes]) -> object:
 )
 def hscan(ctx: Context, argv: list[bytes]) -> object:
     cursor = parse_cursor(argv[2])
-    value = read_hash(ctx, argv[1])
+    value = read_hash(ctx, argv[1], NO_ITEMS)
     if value is None:
         return scan_reply(0, [])
     options = ScanOptions(argv, 3, b"NOVALUES")
     cursor, fields = value.scan(cursor, options.count)
     found: list[object] = []
-    for field in options.matching(fields):
+    for field in options.matching(without_due(ctx.db, value, fields)):
         found.append(field)
         if not options.no_values:
             found.append(value.get(field))

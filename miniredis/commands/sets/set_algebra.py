@@ -12,7 +12,7 @@ from miniredis.commands.key_specs import READ_KEYS
 from miniredis.commands.sets.set_lookup import read_set
 from miniredis.commands.sets.sets import new_set
 from miniredis.datatypes.field_expiry import NO_EXPIRY
-from miniredis.datatypes.sets import SetValue, difference, intersection, union, union_size
+from miniredis.datatypes.sets import SetValue, count_chosen, difference, intersection, smallest_first, union, union_size
 from miniredis.datatypes.strings.hyperloglog import add as add_to_sketch
 from miniredis.datatypes.strings.hyperloglog import estimate, new_sparse, registers
 from miniredis.datatypes.value import Collection
@@ -57,15 +57,9 @@ def _sets_at(ctx: Context, keys: list[bytes]) -> list[SetValue | None]:
     return [read_set(ctx, key) for key in keys]
 
 
-def _intersection(ctx: Context, keys: list[bytes], limit: int = 0) -> list[bytes]:
-    present: list[SetValue] = []
-    is_empty = False
-    for each in _sets_at(ctx, keys):
-        if each is None:
-            is_empty = True
-        else:
-            present.append(each)
-    return [] if is_empty else intersection(present, limit)
+def _intersection(ctx: Context, keys: list[bytes]) -> list[bytes]:
+    sets = [each for each in _sets_at(ctx, keys) if each is not None]
+    return intersection(sets) if len(sets) == len(keys) else []
 
 
 def _union(ctx: Context, keys: list[bytes]) -> list[bytes]:
@@ -153,7 +147,10 @@ def sinterstore(ctx: Context, argv: list[bytes]) -> object:
 )
 def sintercard(ctx: Context, argv: list[bytes]) -> object:
     counted = _Counted(argv, may_approximate=False)
-    return len(_intersection(ctx, counted.keys, counted.limit))
+    if counted.limit == 0:
+        return len(_intersection(ctx, counted.keys))
+    sets = smallest_first([each for each in _sets_at(ctx, counted.keys) if each is not None])
+    return count_chosen(sets[0], sets[1:], wanted=True, limit=counted.limit) if len(sets) == len(counted.keys) else 0
 
 
 @group.command(
@@ -169,6 +166,8 @@ def sintercard(ctx: Context, argv: list[bytes]) -> object:
 def sunioncard(ctx: Context, argv: list[bytes]) -> object:
     counted = _Counted(argv, may_approximate=True)
     sets = [each for each in _sets_at(ctx, counted.keys) if each is not None]
+    if any(0 < counted.limit <= each.size() for each in sets):
+        return counted.limit
     if not counted.approximate or len(sets) < 2:
         count = 0 if not sets else sets[0].size() if len(sets) == 1 else union_size(sets, counted.limit)
     else:
@@ -192,8 +191,11 @@ def sunioncard(ctx: Context, argv: list[bytes]) -> object:
 )
 def sdiffcard(ctx: Context, argv: list[bytes]) -> object:
     counted = _Counted(argv, may_approximate=False)
-    count = len(_difference(ctx, counted.keys))
-    return min(count, counted.limit) if counted.limit else count
+    if counted.limit == 0:
+        return len(_difference(ctx, counted.keys))
+    sets = _sets_at(ctx, counted.keys)
+    first, others = sets[0], [each for each in sets[1:] if each is not None]
+    return 0 if first is None else count_chosen(first, others, wanted=False, limit=counted.limit)
 
 
 @group.command(

@@ -15,6 +15,7 @@ from miniredis.commands.sets.set_lookup import read_set, shrink_set, store_set, 
 from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.datatypes.sets import SetValue
 from miniredis.keyspace.effects import NOTIFY_SET
+from miniredis.keyspace.field_expiry import NO_ITEMS, without_due
 from miniredis.resp.errors import must_be_positive, out_of_range_between, syntax_error
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import EMPTY_ARRAY, EncodedItems, SetReply
@@ -95,10 +96,10 @@ def smove(ctx: Context, argv: list[bytes]) -> object:
     source, destination, member = argv[1], argv[2], argv[3]
     if not isinstance(ctx.db.peek(source), SetValue):
         ctx.db.lookup_write(destination)  # a use of both keys, whatever the reply
-    giving = write_set(ctx, source)
+    giving = write_set(ctx, source, argv)
     if giving is None:
         return 0
-    taking = write_set(ctx, destination)
+    taking = giving if source == destination else write_set(ctx, destination, argv)
     if giving is taking:
         return 1 if giving.contains(member) else 0
     when_ms = giving.expiry_of(member)
@@ -161,7 +162,7 @@ def smismember(ctx: Context, argv: list[bytes]) -> object:
     reply="int",
 )
 def scard(ctx: Context, argv: list[bytes]) -> object:
-    value = read_set(ctx, argv[1])
+    value = read_set(ctx, argv[1], NO_ITEMS)
     return 0 if value is None else value.size()
 
 
@@ -298,9 +299,9 @@ def srandmember(ctx: Context, argv: list[bytes]) -> object:
 )
 def sscan(ctx: Context, argv: list[bytes]) -> object:
     cursor = parse_cursor(argv[2])
-    value = read_set(ctx, argv[1])
+    value = read_set(ctx, argv[1], NO_ITEMS)
     if value is None:
         return scan_reply(0, [])
     options = ScanOptions(argv, 3)
     cursor, members = value.scan(cursor, options.count)
-    return scan_reply(cursor, cast("list[object]", options.matching(members)))
+    return scan_reply(cursor, cast("list[object]", options.matching(without_due(ctx.db, value, members))))

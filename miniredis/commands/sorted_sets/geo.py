@@ -101,7 +101,7 @@ def geodist(ctx: Context, argv: list[bytes]) -> object:
         unit_m = parse_unit(argv[4])
     elif len(argv) > 5:
         raise syntax_error()
-    value = read_sorted_set(ctx, argv[1])
+    value = read_sorted_set(ctx, argv[1], argv)
     if value is None:
         return None
     first = value.score(argv[2])
@@ -124,7 +124,7 @@ def geodist(ctx: Context, argv: list[bytes]) -> object:
     reply="texts?",
 )
 def geohash(ctx: Context, argv: list[bytes]) -> object:
-    value = read_sorted_set(ctx, argv[1])
+    value = read_sorted_set(ctx, argv[1], argv)
     found: list[object] = []
     for index in range(2, len(argv)):
         score = None if value is None else value.score(argv[index])
@@ -143,7 +143,7 @@ def geohash(ctx: Context, argv: list[bytes]) -> object:
     reply="positions",
 )
 def geopos(ctx: Context, argv: list[bytes]) -> object:
-    value = read_sorted_set(ctx, argv[1])
+    value = read_sorted_set(ctx, argv[1], argv)
     found: list[object] = []
     for index in range(2, len(argv)):
         score = None if value is None else value.score(argv[index])

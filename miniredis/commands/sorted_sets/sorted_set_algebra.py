@@ -19,6 +19,7 @@ from miniredis.commands.sorted_sets.sorted_sets import scored_reply
 from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.sorted_sets.sorting import sort_pairs
+from miniredis.datatypes.table import STEP_KEYS
 from miniredis.resp.errors import error, syntax_error, wrong_type
 from miniredis.resp.numbers import parse_double
 
@@ -80,6 +81,13 @@ class Input:
         if self._scored is not None:
             return self._scored.members(0, self._scored.size())
         return [] if self._plain is None else self._plain.members()
+
+    def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
+        """About `count` members from `cursor` on, and the next cursor; 0 at the end."""
+        if self._scored is not None:
+            end = min(cursor + count, self.size())
+            return (end if end < self.size() else 0), self._scored.members(cursor, end)
+        return (0, []) if self._plain is None else self._plain.scan(cursor, count)
 
     def scores(self) -> list[float]:
         """The weighted scores, in the order of `members`."""
@@ -324,16 +332,18 @@ def zinterstore(ctx: Context, argv: list[bytes]) -> object:
 def zintercard(ctx: Context, argv: list[bytes]) -> object:
     combination = Combination(ctx, argv, 1, Operation.INTERSECTION, storing=False, counting=True)
     first, *others = by_size(combination.inputs)
-    count = 0
-    for member in first.members():
-        for other in others:
-            if not other.contains(member):
-                break
-        else:
-            count += 1
-            if count == combination.limit:
-                break
-    return count
+    count = cursor = 0
+    step = min(combination.limit or STEP_KEYS, STEP_KEYS)
+    while True:
+        cursor, members = first.scan(cursor, step)
+        for member in members:
+            if all(other.contains(member) for other in others):
+                count += 1
+                if count == combination.limit:
+                    return count
+        if cursor == 0:
+            return count
+        step = min(2 * step, STEP_KEYS)
 
 
 @group.command(

@@ -18,7 +18,7 @@ from miniredis.commands.random_replies import drawn_items, drawn_pairs, is_endle
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
 from miniredis.datatypes.sorted_sets.sorted_sets import ADDED, CHANGED, SortedSet
 from miniredis.keyspace.effects import NOTIFY_ZSET
-from miniredis.keyspace.field_expiry import settle_fields
+from miniredis.keyspace.field_expiry import NO_ITEMS, settle_fields, without_due
 from miniredis.resp.errors import error, out_of_range, syntax_error, wrong_number_of_arguments, wrong_type
 from miniredis.resp.numbers import format_double, parse_double
 from miniredis.resp.replies import NULL_ARRAY
@@ -301,7 +301,7 @@ def members_removed(ctx: Context, key: bytes, value: SortedSet, count: int, even
     reply="int",
 )
 def zcard(ctx: Context, argv: list[bytes]) -> object:
-    value = read_sorted_set(ctx, argv[1])
+    value = read_sorted_set(ctx, argv[1], NO_ITEMS)
     return 0 if value is None else value.size()
 
 
@@ -442,18 +442,18 @@ def random_pairs(ctx: Context, value: SortedSet, count: int) -> list[object]:
 )
 def zscan(ctx: Context, argv: list[bytes]) -> object:
     cursor = parse_cursor(argv[2])
-    value = read_sorted_set(ctx, argv[1])
+    value = read_sorted_set(ctx, argv[1], NO_ITEMS)
     if value is None:
         return scan_reply(0, [])
     options = ScanOptions(argv, 3, b"NOSCORES")
-    if value.tree is None and options.pattern is None and not options.no_values:
+    if value.tree is None and options.pattern is None and not options.no_values and not value.has_expiries():
         pairs = value.pairs(0, value.size())  # a listpack is not split, and each look-up would search it
         for at in range(1, len(pairs), 2):
             pairs[at] = format_double(cast(float, pairs[at]))
         return scan_reply(0, pairs)
     next_cursor, members = value.scan(cursor, options.count)
     found: list[object] = []
-    for member in options.matching(members):
+    for member in options.matching(without_due(ctx.db, value, members)):
         found.append(member)
         if not options.no_values:
             score = value.score(member)

@@ -291,3 +291,10 @@ def test_object_freq_works_only_with_an_lfu_policy(client: CommandClient, server
     server.engine.keyspace.track_access(True)
     assert client.run("OBJECT IDLETIME k").startswith(b"-ERR An LFU maxmemory policy is selected")
     assert client.run("OBJECT FREQ k") == b":5\r\n"
+
+
+def test_randomkey_finds_the_only_living_key(client: CommandClient, clock: ServerClock) -> None:
+    client.run("MSETEX 2000 " + " ".join(f"k{number} 1" for number in range(2000)) + " PX 1")
+    client.run("SET a 1 EX 100")
+    clock.advance(1)
+    assert client.run("RANDOMKEY") == b"$1\r\na\r\n"
