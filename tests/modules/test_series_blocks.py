@@ -156,3 +156,17 @@ def test_both_versions_shift_the_starts_of_later_chunks(native):
         for first, added in ((1, 2), (2, -1), (3, 7), (0, 0)):
             shift(starts, first, added)
         assert list(starts) == [0, 7, 10]
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("late", [range(100, 180), range(180, 100, -1)])
+def test_a_backfill_stops_encoding_the_later_samples(late):
+    series, times = Series(), [1, 2, *range(1000, 1260)]
+    for time_ms in [*times, *late[:40]]:
+        series.put(time_ms, time_ms % 3.0, b"block")
+    rest = series.blocks.chunks[-1]
+    for time_ms in late[40:]:
+        series.put(time_ms, time_ms % 3.0, b"block")
+    assert len(series.blocks.chunks) == 2 and series.blocks.chunks[-1] is rest
+    found = zip(*series.blocks.between(0, series.blocks.count), strict=True)
+    assert list(found) == [(time_ms, time_ms % 3) for time_ms in sorted([*times, *late])]

@@ -24,6 +24,10 @@ from miniredis.modules.timeseries.gorilla import (
 
 #: What a chunk takes besides its bytes: their object, its start, and its item in the list.
 CHUNK_OVERHEAD: Final = 96
+#: After this many late samples side by side, the rest of their chunk becomes a chunk of its own, which further samples
+#: of that backfill do not encode again.  One that runs backwards fills that rest itself, so it waits for more samples.
+BACKFILL_RUN: Final = 32
+BACKWARDS_REST: Final = 256
 
 
 def _mark_ms(chunk: bytearray, segment: int) -> int:
@@ -53,6 +57,9 @@ class SampleBlocks:
         #: No sample from this place on is before this time.
         self._known_place = 0
         self._known_ms = 0
+        #: The place of the last late sample, and how many before it were its neighbours.
+        self._late_place = 0
+        self._late_run = 0
 
     def assign(self, times: array[int], values: array[float], size: int) -> None:
         """Fill blocks that are still empty."""
@@ -176,7 +183,12 @@ class SampleBlocks:
         times, values = self.between(place, end)
         times.insert(0, time_ms)
         values.insert(0, value)
-        self._rewrite(place, end, times, values, size)
+        step, self._late_place = place - self._late_place, place
+        self._late_run = self._late_run + 1 if 0 <= step <= 1 else 0
+        splits = self._late_run >= BACKFILL_RUN and end - place >= (1 if step == 1 else BACKWARDS_REST)
+        if splits:
+            self._late_run = 0
+        self._rewrite(place, end, times, values, size, splits)
         if place <= self._known_place:
             self._known_place += 1
 
@@ -187,15 +199,17 @@ class SampleBlocks:
         self._rewrite(begin, chunk_end, times, values, size)
         self._known_place = self._known_ms = 0
 
-    def _rewrite(self, begin: int, end: int, times: array[int], values: array[float], size: int) -> None:
-        """Replace the samples from `begin` to before `end`, where a chunk ends."""
+    def _rewrite(
+        self, begin: int, end: int, times: array[int], values: array[float], size: int, splits: bool = False
+    ) -> None:
+        """Replace the samples from `begin` to before `end`, where a chunk ends; `splits`: also after the first."""
         first, later = self._chunk_of(min(begin, end - 1)), self._chunk_of(end - 1) + 1
         start, added = self.starts[first], len(times) - (end - begin)
         chunk = bytearray(self.chunks[first])
         chunk_cut(chunk, begin - start)
-        done = chunk_extend(chunk, times, values, 0, len(times))
+        done = chunk_extend(chunk, times, values, 0, 1 if splits else len(times))
         count = begin - start + done
-        if done < len(times) and later < len(self.chunks) and count > 1:
+        if done < len(times) and later < len(self.chunks) and count > 1 and not splits:
             # Split it in halves: else each further late sample would push one out into a chunk of its own.
             half = count // 2
             if half < begin - start:
