@@ -166,6 +166,7 @@ computing:
 
 ## nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients and systems
 nightly:
+	@sh tests/debian_packages.sh valgrind
 	@$(MAKE) -j 2 $(TEST_VENV)/system build/compiled/installed
 	@status=0; $(MAKE) -k unit windows types-macos || status=1; \
 	$(MAKE) -k extended compiled processes alone simulations NIGHTLY=1 || status=1; exit $$status

@@ -33,6 +33,7 @@ MARKERS = {
     "medium": "takes a quarter of a second or more: like `slow`, except with --medium-is-quick",
     "medium_after_first": "the first case of its parameters is quick, and the others are `medium`",
     "nightly": "a large size, fresh seeds or a rarer client: runs in `make nightly`, or with `-m nightly`",
+    "only_compiled": "measures the compiled build, so it does not run on plain Python",
     "slow": "takes seconds, or repeats a quick test with many more seeds",
 }
 #: Bytes in, bytes out.  Of the extended tests only these count for coverage: tracing more than doubles the time.
@@ -162,7 +163,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
     tier, without = config.getoption("--tier"), config.getoption("--without-tier")
-    unwanted = {"interpreted"} if is_compiled() else set()
+    unwanted = {"interpreted"} if is_compiled() else {"only_compiled"}
     if "nightly" not in config.getoption("-m"):
         unwanted.add("nightly")
     kept, left_out = [], []
