@@ -261,7 +261,11 @@ FORMS = {
     "list": Form("RPUSH k <{x}>", ANY + LIST, WHOLE + LIST_LINEAR, (2000, 50), "quicklist"),
     "compressed list": Form("CONFIG SET list-compress-depth 1; RPUSH k <{x}>", LIST, WHOLE + LIST_LINEAR, (2500, 50)),
     "list of 4 kB items": Form("RPUSH k <{x}>", ANY + LIST, WHOLE + LIST_LINEAR, (100, 5), item="m%04095d"),
-    "list of plain nodes": Form("DEBUG QUICKLIST-PACKED-THRESHOLD 1; RPUSH k <{x}>", LIST, WHOLE + LIST_LINEAR),
+    "list of plain nodes": Form(
+        "CONFIG SET list-max-listpack-size 1; DEBUG QUICKLIST-PACKED-THRESHOLD 1; RPUSH k <{x}>",
+        LIST,
+        WHOLE + LIST_LINEAR,
+    ),
     "packed hash": pack(FIELDS, WHOLE + HASH + HASH_DRAWS + HASH_LINEAR, "listpack"),
     "packed expiring hash": pack(EXPIRING_FIELDS, WHOLE + HASH + HASH_DRAWS + HASH_TIMES + HASH_LINEAR, "listpackex"),
     "hash": Form(TABLES + FIELDS, ANY + HASH + HASH_DRAWS + HASH_TIMES, WHOLE + HASH_LINEAR, TABLE_SIZES, "hashtable"),

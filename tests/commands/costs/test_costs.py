@@ -76,8 +76,8 @@ def test_instructions_grow_no_faster_than_in_redis(meter, form, count):
 #: A form, its smaller size, and rows whose growth shows without callgrind at ten times that size.
 CHEAP = [
     ("edited string", 2000, "STRLEN k | BITPOS k 1 | BITCOUNT k 0 9 | BITFIELD_RO k GET u8 0 | SET k v IFEQ w"),
-    ("set", 600, "SINTERCARD 2 k j LIMIT 1 | SDIFFCARD 2 k s LIMIT 1 | SUNIONCARD 2 k j APPROX LIMIT 1"),
-    ("sorted set", 600, "ZINTERCARD 2 k j LIMIT 1"),
+    ("set", 1500, "SINTERCARD 2 k j LIMIT 1 | SDIFFCARD 2 k s LIMIT 1 | SUNIONCARD 2 k j APPROX LIMIT 1"),
+    ("sorted set", 1500, "ZINTERCARD 2 k j LIMIT 1"),
     ("list of plain nodes", 200, "LPUSH k v; LREM k 1 v; LINDEX k -4; LINDEX k 3"),
     ("stream of small nodes", 50, "XADD k * f v; XINFO STREAM k | XPENDING k g IDLE 1 - + 1"),
     ("stream", 50, "XREAD MAXSIZE 1 STREAMS k 0"),
