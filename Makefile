@@ -45,6 +45,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial waiting computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
+.PHONY: latest-compiled arm64 image
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
 run: $(RUN_VENV)/installed
@@ -168,7 +169,7 @@ computing:
 nightly:
 	@sh tests/debian_packages.sh valgrind
 	@$(MAKE) -j 2 $(TEST_VENV)/system build/compiled/installed
-	@status=0; $(MAKE) -k unit windows types-macos || status=1; \
+	@status=0; $(MAKE) -k unit windows types-macos latest-compiled arm64 image || status=1; \
 	$(MAKE) -k extended compiled processes alone simulations NIGHTLY=1 || status=1; exit $$status
 
 # These only compute: at the lowest priority they use the time in which the other tests wait.
@@ -292,6 +293,25 @@ latest-python:
 	@build/latest-python/bin/python tests/requirements.py quick > build/latest-python/wanted.txt
 	@$(call pip,build/latest-python/bin/python,install -r build/latest-python/wanted.txt)
 	@build/latest-python/bin/python $(TRIED) $(ARGS)
+
+LATEST := build/latest-compiled/bin/python
+
+## latest-compiled: the tests of `make compiled` on the newest Python, whose structs the C code copies
+latest-compiled: $(TEST_VENV)/complete
+	@test -x $(LATEST) || $(PYTHON) tests/latest_python.py build/latest-compiled
+	@$(LATEST) tests/requirements.py quick > build/latest-compiled/wanted.txt
+	@MINIREDIS_COMPILE=1 $(call pip,$(LATEST),install . zstandard -r build/latest-compiled/wanted.txt)
+	@$(LATEST) -P -m pytest --no-skips -q -p no:cacheprovider --tier compiled --compiled $(PARALLEL) $(ARGS)
+
+## arm64: the tests of the containers and vector kernels in C on aarch64, under qemu-user
+arm64: $(CLIENT_METHODS)
+	@sh tests/debian_packages.sh gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user
+	@$(PY) tests/arm64.py $(ARGS)
+
+## image: build the Dockerfile with buildah, and use the server in it
+image: $(TEST_VENV)/installed
+	@sh tests/debian_packages.sh buildah debootstrap redis-tools
+	@sh tests/image.sh $(PY)
 
 ## pins: raise the exact versions of tools, tests and client packages to the newest; run the tests before you commit them
 pins: $(TEST_VENV)/installed
