@@ -19,7 +19,8 @@ def samples(*times):
     return "TS.MADD " + " ".join(f"k {time} {(2000 - time) * (time % 7 - 3)}" for time in range(*times))
 
 
-#: The reference, how the key k gets the state, and questions about a key.
+#: The reference, how the key k gets the state, and questions about a key.  Matches are sorted, since after a reload
+#: their order is that of a hash table with a random seed.
 STATES = {
     "rules": ("series", f"TS.CREATE k; {RULES}; {samples(905, 1500, 50)}", BUCKETS),
     "rules beyond the retention": (
@@ -43,12 +44,12 @@ STATES = {
         "search",
         "FT.CREATE i PREFIX 1 k SCHEMA t TEXT v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2; "
         "HSET k t lamp v abcd",
-        "FT.SEARCH i lamp RETURN 1 t; HSET {key} t desk; FT.SEARCH i desk LIMIT 0 0",
+        "FT.AGGREGATE i lamp LOAD 2 @__key @t SORTBY 1 @__key; HSET {key} t desk; FT.SEARCH i desk LIMIT 0 0",
     ),
     "index of JSON": (
         "search",
         'FT.CREATE i ON JSON PREFIX 1 k SCHEMA $.t AS t TAG; JSON.SET k $ {"t":"lamp"}',
-        "FT.SEARCH i @t:{lamp}; DEL {key}",
+        "FT.AGGREGATE i @t:{lamp} LOAD 2 @__key $ SORTBY 1 @__key; DEL {key}",
     ),
     "groups": (
         "redis8",
