@@ -45,8 +45,7 @@ class Shrinking:
 
     def _is_over_memory(self) -> bool:
         engine = self.engine
-        limit = engine.memory_limit.limit
-        return 0 < limit < engine.memory.counted() and not engine.admission.gates & GATE_LOADING
+        return engine.memory_limit.is_exceeded() and not engine.admission.gates & GATE_LOADING
 
     def _step(self) -> bool:
         """Remove a few keys; returns whether that had an effect."""

@@ -43,7 +43,7 @@ class EngineEnvironment(Environment):
         self._own_session = engine.own_session(ClientConnection())
         for database in engine.keyspace.databases:
             index = database.slots = KeysBySlot()
-            for key, _ in database.table.items():
+            for key in database.table.keys_with_prefix(b""):
                 index.add(key)
         self.view: ClusterView | None = None
         self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))

@@ -125,6 +125,9 @@ class Context:
         """Record that `key` was modified, with the keyspace event `name` of class `kind`."""
         effects = self.effects
         effects.dirty += 1
+        backing = self.db.table.backing
+        if backing is not None:  # a module may have looked the value up in an earlier turn
+            backing.note_change(key)
         if effects.listening:
             effects.changed_event(self.db.index, kind, name, key)
 

@@ -330,6 +330,13 @@ APPEND_ONLY: Final = DirectiveGroup(
             "own",
         ),
         Directive(
+            "aof-checkpoints",
+            _YES_NO,
+            "no",
+            "Shorten the append-only file by writing only the changed keys, and start without reading the values.",
+            "own",
+        ),
+        Directive(
             "aof-history-seconds",
             _LONG_COUNT,
             "0",

@@ -72,6 +72,20 @@ MEMORY: Final = DirectiveGroup(
         ),
         Directive("maxmemory", Memory(0, LONG_MAX), "0", "Most memory for the data; 0 for no limit."),
         Directive(
+            "hot-memory",
+            Memory(0, LONG_MAX),
+            "0",
+            "Most memory for values; the least used stay only in the append-only file. 0 for no limit.",
+            "own",
+        ),
+        Directive(
+            "maxdisk",
+            Memory(0, LONG_MAX),
+            "0",
+            "Most bytes of data in the append-only file, kept by maxmemory-policy; 0 for no limit.",
+            "own",
+        ),
+        Directive(
             "maxmemory-policy",
             Choice(
                 [

@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final, cast
 
+from miniredis.datatypes.records import COLD_FORM, ColdValue
 from miniredis.datatypes.value import Value
 
 #: A longer flat form, or a longer string, is not stored in the record: each command would copy it.
@@ -56,6 +57,7 @@ class FlatForms:
         #: By form, and by RDB type code.  Tables refer to these lists.
         self.openers: list[Opener | None] = [None] * FORMS
         self.loaders: list[FlatLoader | None] = [None] * FORMS
+        self.openers[COLD_FORM] = ColdValue
         #: How to measure the types of users' modules.  These are never flat: their `flat` may mean something else.
         self.measures: dict[type, Callable[[Value], int]] = {}
 

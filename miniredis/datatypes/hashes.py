@@ -77,6 +77,10 @@ class HashValue(Collection):
         form = self._pack[0]
         return b"listpack" if form == HASH_LISTPACK else b"listpackex" if form == EXPIRING else b"hashtable"
 
+    def restore_encoding(self, encoding: bytes) -> None:
+        if encoding == b"listpackex":
+            self.make_room_for_expiries()
+
     def size(self) -> int:
         """The number of fields, without hidden ones."""
         expiry = self._expiry

@@ -14,6 +14,8 @@ from itertools import islice
 from random import Random
 from typing import Any, Final, cast
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.native import from_native, native_module
 from miniredis.resp.bytework import encode_bulk
 
@@ -46,6 +48,21 @@ _STRING_BYTES: Final = 33
 KEY_OVERHEAD: Final = 18 if IS_FLAT else _KEY_BYTES
 EXPIRY_OVERHEAD: Final = 8 if IS_FLAT else _EXPIRY_BYTES
 
+#: The first byte and the size of the address of a value on disk (keyspace/segments/segment.py), which is a flat form.
+COLD_FORM: Final = 127
+ADDRESS_BYTES: Final = 22
+_COLD_BYTES: Final = 110
+
+
+@mypyc_attr(acyclic=True)
+class ColdValue:
+    """What the container returns for a value on disk."""
+
+    __slots__ = ("address",)
+
+    def __init__(self, address: bytes) -> None:
+        self.address = address
+
 
 class RecordsInPython:
     """Maps byte strings to values other than None.  Each key may have an expiry and a stamp; -1 stands for none.
@@ -63,6 +80,8 @@ class RecordsInPython:
         self._heap: list[tuple[int, bytes]] = []  # the expiries, and outdated ones
         self._stamps: dict[bytes, int] = {}
         self._bytes = 0
+        self._cold_bytes = 0
+        self._cold_keys = 0
         self._counted: dict[bytes, int] = {}  # of the values that are objects
         self._open: dict[bytes, object] = {}  # those of them that may have changed since
 
@@ -81,7 +100,7 @@ class RecordsInPython:
     def get(self, key: bytes) -> object:
         """The value, or None.  The caller may change it as long as it keeps it."""
         value = self.peek(key)
-        if value is not None and self._stored_form is not None and type(value) is not bytes:
+        if value is not None and self._stored_form is not None and type(value) not in (bytes, ColdValue):
             self._open[key] = value
         return value
 
@@ -146,6 +165,10 @@ class RecordsInPython:
     def _forget(self, key: bytes, value: object) -> None:
         if type(value) is bytes:
             self._bytes -= len(value) + _STRING_BYTES if value else 0
+        elif type(value) is ColdValue:
+            self._bytes -= _COLD_BYTES
+            self._cold_bytes -= len(key) + _KEY_BYTES + _COLD_BYTES
+            self._cold_keys -= 1
         else:
             self._open.pop(key, None)
             self._bytes -= self._counted.pop(key, 0)
@@ -285,9 +308,9 @@ class RecordsInPython:
         return found
 
     def unusual(self, begin: int, end: int) -> list[object]:
-        """The values in a range that are not `bytes`.  C omits standard flat forms, which every RDB version holds."""
+        """The values in a range but `bytes` and cold ones.  C omits standard flat forms too: any version holds them."""
         values = self.between(begin, end, None, with_values=True)[1::2]
-        return [value for value in values if type(value) is not bytes]
+        return [value for value in values if type(value) not in (bytes, ColdValue)]
 
     def write(
         self, begin: int, end: int, skipped: RecordsInPython | None, version: int, compress: bool,
@@ -311,6 +334,37 @@ class RecordsInPython:
         version stops at once.  A hash whose fields expire is added to `volatile_keys` too, with the first of the times.
         """
         return position, 0
+
+    # -- values on disk
+
+    def address(self, key: bytes) -> bytes | None:
+        """The address of a value on disk; None for any other key."""
+        value = self.peek(key)
+        return value.address if isinstance(value, ColdValue) else None
+
+    def make_cold(self, key: bytes, address: bytes) -> None:
+        """Replace the value of an existing key by an address."""
+        block = self._blocks[self._place(key)]
+        self._forget(key, block[key])
+        block[key] = ColdValue(address)
+        self._bytes += _COLD_BYTES
+        self._cold_bytes += len(key) + _KEY_BYTES + _COLD_BYTES
+        self._cold_keys += 1
+
+    def cold_memory(self) -> int:
+        """The part of `memory` for keys with an address.  This version estimates their expiries and stamps."""
+        labels = len(self._expiries) * _EXPIRY_BYTES + len(self._stamps) * _STAMP_BYTES
+        return self._cold_bytes + labels * self._cold_keys // max(self._size, 1)
+
+    def load_cold(
+        self, data: bytes, position: int, record: int, last: int, prefix: bytes, stamp_flag: int
+    ) -> tuple[int, int, bytes]:
+        """Store the entries of a key list from a position on, as the records from `record` to before `last`.
+
+        Returns the next position and record, and the addresses that were replaced, joined.  C stops at a long key and
+        at any flag but those of expiries and stamps.  This version stops at once.
+        """
+        return position, record, b""
 
     # -- random keys
 
@@ -411,3 +465,5 @@ records_discard: Final[Callable[[object, bytes], bool]] = Records.discard
 records_expiry: Final[Callable[[object, bytes], int]] = Records.expiry
 records_set_expiry: Final[Callable[[object, bytes, int], bool]] = Records.set_expiry
 records_memory: Final[Callable[[object], int]] = Records.memory
+records_address: Final[Callable[[object, bytes], bytes | None]] = Records.address
+records_cold_memory: Final[Callable[[object], int]] = Records.cold_memory

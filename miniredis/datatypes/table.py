@@ -5,7 +5,7 @@ hash, and the keys are in that order.  A cursor is therefore simply the next pos
 exists from its first call to its last.  A key may have an expiry, and a *stamp* that tells of its use.
 
 The container is in records.py.  This class adds the guards of snapshots, and passes a large table that is deleted to
-`discarded`, which frees it in steps.
+`discarded`, which frees it in steps.  With a *backing* values may be on disk, and lookups read them.
 
 get, set, pop, contains, random_key, memory: O(1), amortized.  scan: O(count).  earliest, due: O(log n) for each key.
 """
@@ -23,9 +23,13 @@ from miniredis.datatypes.guards import TableGuard
 from miniredis.datatypes.records import (
     DUE,
     END,
+    IS_DUE,
     POSITION_MASK,
+    ColdValue,
     Records,
     StampRules,
+    records_address,
+    records_cold_memory,
     records_contains,
     records_discard,
     records_expiry,
@@ -37,6 +41,7 @@ from miniredis.datatypes.records import (
     records_set_expiry,
     records_use,
 )
+from miniredis.resp.errors import ReplyError
 
 #: The bytes of an empty table.
 TABLE_BYTES: Final = 400
@@ -60,6 +65,42 @@ class Forms(Protocol):
     def stored_form(self, value: object, may_flatten: bool) -> object: ...
 
 
+class UnreadableValue(ReplyError):
+    """A value on disk cannot be read; the message names its key and its file."""
+
+
+class Backing:
+    """Keeps the values of a database's table on disk; see keyspace/segments/backing.py."""
+
+    def __init__(self) -> None:
+        #: Set when the database has dropped the table.
+        self.is_abandoned = False
+        #: Keys on disk that the `key_index` of the database has not seen yet.
+        self.unindexed: set[bytes] = set()
+
+    def read(self, key: bytes, address: bytes) -> object:
+        """The value at an address; the key stays cold."""
+        raise NotImplementedError
+
+    def stand_in(self, address: bytes) -> object:
+        """A `Value` that has only the type of the one at this address."""
+        raise NotImplementedError
+
+    def hand_out(self, table: Table, key: bytes, value: object, is_use: bool) -> object:
+        """The value for a caller that may change it; `value` is what the table has."""
+        raise NotImplementedError
+
+    def note_write(self, key: bytes, address: bytes | None) -> None:
+        """A key was stored or removed; it had this address if it was cold."""
+
+    def note_change(self, key: bytes) -> None:
+        """A key in memory has changed."""
+
+    def unloaded_memory(self, table: Table) -> int:
+        """What the cold values count for maxmemory."""
+        return 0
+
+
 class Table:
     """Maps byte strings to values other than None.  With `forms`, small values are stored flat and all are measured.
 
@@ -72,6 +113,8 @@ class Table:
         self._size: i64 = 0
         #: Set while a snapshot needs the old entries: each method that changes one, or returns a value, tells them.
         self.guards: list[TableGuard] | None = None
+        #: With it, each method that returns the value of a given key may raise UnreadableValue.
+        self.backing: Backing | None = None
 
     def _new_records(self) -> object:
         forms = self._forms
@@ -102,17 +145,35 @@ class Table:
     def get(self, key: bytes) -> object:
         """The value, or None."""
         value = records_get(self._records, key)
+        if self.backing is not None and value is not None:
+            value = self.backing.hand_out(self, key, value, is_use=False)
         if self.guards is not None:
             self._before_use(key, value)
         return value
 
     def peek(self, key: bytes) -> object:
-        """As `get`, for a caller that certainly does not change the value."""
+        """As `get`, for a caller that certainly does not change the value.  A cold key stays cold."""
+        value = records_peek(self._records, key)
+        if self.backing is not None and isinstance(value, ColdValue):
+            return self.backing.read(key, value.address)
+        return value
+
+    def peek_readable(self, key: bytes) -> object:
+        """As `peek`, but None for a damaged value: for work in the background, which must go on."""
+        try:
+            return self.peek(key)
+        except UnreadableValue:
+            return None
+
+    def resident(self, key: bytes) -> object:
+        """As `peek`, but a ColdValue for a value on disk."""
         return records_peek(self._records, key)
 
     def use(self, key: bytes, now_ms: object, stamps: bool) -> object:
         """As `get`, but DUE if the key expires by `now_ms`.  If not, and if `stamps`, that time becomes its stamp."""
         value = records_use(self._records, key, now_ms, stamps)
+        if self.backing is not None and value is not None and value is not DUE:
+            value = self.backing.hand_out(self, key, value, stamps)
         if self.guards is not None:
             self._before_use(key, value)
         return value
@@ -132,28 +193,72 @@ class Table:
         """Like `store`, with an expiry and a stamp as in `RecordsInPython.put`; only IS_DUE if due by `now_ms`."""
         if self.guards is not None:
             self._before_change(key)
-        outcome: i64 = records_put(self._records, key, value, expiry_ms, now_ms, stamp)
+        outcome: i64
+        if self.backing is None:
+            outcome = records_put(self._records, key, value, expiry_ms, now_ms, stamp)
+        else:
+            address = self.address(key)
+            outcome = records_put(self._records, key, value, expiry_ms, now_ms, stamp)
+            if outcome != IS_DUE:
+                self.backing.note_write(key, address)
         if outcome >= 0:
             self._size += 1
         return outcome
 
     def pop(self, key: bytes) -> object:
-        """Remove a key and return its value, or None."""
+        """Remove a key and return its value as `resident` does, or None."""
         if self.guards is not None:
             self._before_change(key)
         value = records_pop(self._records, key)
         if value is not None:
             self._size -= 1
+            if self.backing is not None:
+                self.backing.note_write(key, value.address if isinstance(value, ColdValue) else None)
         return value
 
     def discard(self, key: bytes) -> bool:
         """Remove a key; True if it existed."""
+        if self.backing is not None:
+            return self.pop(key) is not None
         if self.guards is not None:
             self._before_change(key)
         if not records_discard(self._records, key):
             return False
         self._size -= 1
         return True
+
+    # -- values on disk
+
+    def note_change(self, key: bytes) -> None:
+        """Code that changes a value in place must call this, unless it counts the change in `effects.dirty`."""
+        if self.backing is not None:
+            self.backing.note_change(key)
+
+    def address(self, key: bytes) -> bytes | None:
+        """The address of a value on disk; None for any other key."""
+        return records_address(self._records, key)
+
+    def make_cold(self, key: bytes, address: bytes) -> None:
+        """For the backing; this and `make_resident` are no changes."""
+        self._records.make_cold(key, address)
+
+    def make_resident(self, key: bytes, value: object) -> None:
+        records_put(self._records, key, value, None, None, None)
+
+    def cold_memory(self) -> int:
+        """The part of `contents_memory` for cold keys."""
+        return records_cold_memory(self._records)
+
+    def load_cold(
+        self, data: bytes, position: int, record: int, last: int, prefix: bytes, stamp_flag: int
+    ) -> tuple[int, int, bytes]:
+        """Load entries of a key list, as `RecordsInPython.load_cold` describes."""
+        try:
+            return cast(
+                "tuple[int, int, bytes]", self._records.load_cold(data, position, record, last, prefix, stamp_flag)
+            )
+        finally:
+            self._size = len(self._records)
 
     # -- expiries and stamps
 
@@ -164,6 +269,10 @@ class Table:
         """Set or remove the expiry of a key, if it exists; True if it had one."""
         if self.guards is not None:
             self._before_change(key)
+        if self.backing is not None and self.expiry(key) != at_ms:
+            if self.address(key) is not None:
+                self.get(key)  # only a key in memory can count as changed
+            self.backing.note_change(key)
         return records_set_expiry(self._records, key, at_ms)
 
     def expiring(self) -> int:
@@ -197,6 +306,10 @@ class Table:
     def find_unexpired(self, words: list[bytes], first: int, now_ms: object) -> list[object] | None:
         """As `find`, but None if one of the keys expires by `now_ms`."""
         found: list[object] | None = self._records.find(words, first, now_ms)
+        if self.backing is not None and found is not None:
+            for at, value in enumerate(found):
+                if value is not None and not isinstance(value, bytes):
+                    found[at] = self.get(words[first + at])  # loading one key may have moved another
         if self.guards is not None and found is not None:
             for at, value in enumerate(found):
                 self._before_use(words[first + at], value)
@@ -220,7 +333,7 @@ class Table:
         self._records.expect(count)
 
     def set_all(self, keys: list[bytes], values: list[object]) -> None:
-        """Store a value for each key; faster than `set` for each."""
+        """Store a value for each key; faster than `set` for each.  Not with a backing, like `clear`."""
         if self.guards is not None:
             for key in keys:
                 self._before_change(key)
@@ -256,6 +369,10 @@ class Table:
     def memory_of(self, key: bytes) -> int:
         """The part of one key in `contents_memory`."""
         self.contents_memory()
+        return self.last_memory_of(key)
+
+    def last_memory_of(self, key: bytes) -> int:
+        """The same as of the last call of `contents_memory`."""
         return cast(int, self._records.memory_of(key))
 
     def keys(self) -> list[bytes]:
@@ -281,7 +398,7 @@ class Table:
         return cast(int, self._records.advance(begin, count))
 
     def between(self, begin: int, end: int, skipped: Table | None, with_values: bool) -> list[object]:
-        """The keys from one position to before another, but those of `skipped`; maybe each with what `peek` returns."""
+        """The keys from one position to before another, but those of `skipped`; maybe each with its `resident`."""
         other = None if skipped is None else skipped._records
         return cast("list[object]", self._records.between(begin, end, other, with_values))
 
@@ -293,8 +410,9 @@ class Table:
             found = self.between(position, end, None, with_values=True)
             for at in range(0, len(found), 2):
                 key = cast(bytes, found[at])
-                self._before_use(key, found[at + 1])
-                yield key, found[at + 1]
+                value = self.peek(key) if isinstance(found[at + 1], ColdValue) else found[at + 1]
+                self._before_use(key, value)
+                yield key, value
             position = end
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
@@ -326,7 +444,7 @@ class Table:
         volatile_keys: Table | None,
     ) -> tuple[int, int]:
         """Load keys of an RDB file, as `RecordsInPython.load` describes."""
-        if self.guards is not None or self._forms is None:
+        if self.guards is not None or self.backing is not None or self._forms is None:
             return position, 0
         other = None if volatile_keys is None or volatile_keys.guards is not None else volatile_keys._records
         try:

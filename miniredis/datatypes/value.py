@@ -28,6 +28,9 @@ class Value:
         """The reply of OBJECT ENCODING, according to the thresholds of the configuration."""
         raise AssertionError("a value type has an encoding")
 
+    def restore_encoding(self, encoding: bytes) -> None:
+        """Take the encoding that the value had before it was saved, where no threshold leads to it."""
+
     def size(self) -> int:
         """The number of elements; the key is deleted when it reaches 0."""
         raise AssertionError("a value type has a size")

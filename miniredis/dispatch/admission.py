@@ -29,6 +29,7 @@ from miniredis.dispatch.gates import (
     GATE_ACL,
     GATE_BUSY,
     GATE_CLUSTER,
+    GATE_DISK,
     GATE_HELD_KEYS,
     GATE_IMPORT,
     GATE_INTERCEPTED,
@@ -39,7 +40,6 @@ from miniredis.dispatch.gates import (
     GATE_MULTI,
     GATE_NO_AUTH,
     GATE_NO_TOUCH,
-    GATE_ON_DEMAND,
     GATE_PAUSED,
     GATE_PRIMARY_LINK,
     GATE_REPLICA,
@@ -75,6 +75,7 @@ class Admission:
         self.rules: dict[int, Rule] = {}
         self.acl_rule = Rule()
         self.memory_rule = Rule()
+        self.disk_rule = Rule()
         #: The rule of GATE_CLUSTER again, for access without a dict look-up.
         self.slot_rule = Rule()
         #: For each slot OURS if this node owns and serves all of it: commands with one such key skip the slot rule.
@@ -104,6 +105,8 @@ class Admission:
             self.acl_rule.apply(session, command, argv)
         if gates & GATE_NO_TOUCH:
             self._keyspace.clock.is_no_touch = True
+        if gates & GATE_DISK:
+            self.disk_rule.apply(session, command, argv)
         if gates & GATE_CLUSTER and not gates & GATE_PRIMARY_LINK:
             return self.rules[GATE_CLUSTER].apply(session, command, argv)
         return None
@@ -118,6 +121,8 @@ class Admission:
         if gates == GATE_MEMORY and not flags & PROTECTED and not session.is_replica:
             # The usual state of a cache.
             return self.memory_rule.apply(session, command, argv)
+        if gates == GATE_DISK and not flags & PROTECTED and not session.is_replica:
+            return self.disk_rule.apply(session, command, argv)
         if gates & GATE_INTERCEPTED:
             instead = self.rules[GATE_INTERCEPTED].apply(session, command, argv)
             if instead is not None:
@@ -130,12 +135,8 @@ class Admission:
             raise ReplyError(b"ERR Command not allowed inside a transaction")
         if gates & GATE_ACL:
             self.acl_rule.apply(session, command, argv)
-        if gates & GATE_ON_DEMAND:
-            waiting = self.rules[GATE_ON_DEMAND].apply(session, command, argv)
-            if waiting is not None:
-                return waiting
         if gates & GATE_PRIMARY_LINK:
-            return None
+            return self.disk_rule.apply(session, command, argv) if gates & GATE_DISK else None
         if gates & GATE_CLUSTER:
             redirection = self.rules[GATE_CLUSTER].apply(session, command, argv)
             if redirection is not None:
@@ -172,6 +173,10 @@ class Admission:
                 return waiting
         if gates & GATE_HELD_KEYS:
             waiting = self.rules[GATE_HELD_KEYS].apply(session, command, argv)
+            if waiting is not None:
+                return waiting
+        if gates & GATE_DISK:
+            waiting = self.disk_rule.apply(session, command, argv)
             if waiting is not None:
                 return waiting
         if gates & GATE_SNAPSHOT:

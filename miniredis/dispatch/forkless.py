@@ -96,7 +96,8 @@ class ForklessSnapshot:
         return b"".join(chunks)
 
     def can_step(self) -> bool:
-        return self._output_bytes < self._max_output and not self.view.is_done and not self.failure
+        view = self.view
+        return self._output_bytes < self._max_output and not view.is_done and not self.failure and view.is_ready()
 
     def step(self) -> None:
         self.peak_bytes = max(self.peak_bytes, self.extra_bytes())
@@ -105,6 +106,11 @@ class ForklessSnapshot:
         except Exception as defect:
             self.fail(f"{type(defect).__name__}: {defect}")
             return
+        wanted = self.view.wanted
+        if wanted is not None and self._engine.storage.has_readers:
+            self._engine.storage.in_reader(wanted.run, self._snapshots.go_on)
+        elif wanted is not None:
+            wanted.run()
         if chunk:
             self._output.append(chunk)
             self._output_bytes += len(chunk)
@@ -195,6 +201,12 @@ class ForklessSnapshots(Rule):
             self._reads = False
             self._end_slices()
 
+    def go_on(self, problem: OSError | None) -> None:
+        """End the pause between slices, because a thread has read what a snapshot waits for."""
+        if self.running:
+            self._job.cancel()
+            self._job.start(self._run_slice)
+
     def forget_delayed(self) -> None:
         """Leave the waiting writes unanswered, because the server has saved its data for the last time."""
         self._for_room.clear()
@@ -271,7 +283,7 @@ class ForklessSnapshots(Rule):
             return None
         if not flags & (WRITE | MAY_REPLICATE) and command.name != b"exec" and command.name not in SCRIPTS:
             return None
-        keys = _keys_of(session, command, argv)
+        keys = keys_of(session, command, argv)
         is_blind = command.name == b"exec" or command.name in SCRIPTS
         if session is not self._has_turn and self._lacks_room(session, keys, is_blind):
             delayed = self._delay(session, command, argv, keys)
@@ -308,7 +320,7 @@ class ForklessSnapshots(Rule):
         return False
 
 
-def _keys_of(session: Session, command: Command, argv: list[bytes]) -> list[bytes]:
+def keys_of(session: Session, command: Command, argv: list[bytes]) -> list[bytes]:
     if command.name != b"exec":
         return [argv[at] for at in positions(command, argv)]
     return [queued.argv[at] for queued in session.queued for at in positions(queued.command, queued.argv)]
@@ -324,4 +336,4 @@ def forkless_snapshots(engine: Engine) -> ForklessSnapshots:
 
 
 def _nothing() -> None:
-    """Nobody waits for output.  A compiled lambda would refer to its owner."""
+    """The default of `on_output`.  It is no lambda, because a compiled one would keep its snapshot in a cycle."""

@@ -37,4 +37,4 @@ GATE_LOG_REQUESTS: Final = 1 << 25  # COMMANDLOG's threshold is low enough for r
 GATE_INTERCEPTED: Final = 1 << 26  # a test server injects faults into commands
 GATE_SNAPSHOT: Final = 1 << 27  # a snapshot without a fork is running: writes may have to wait for it
 GATE_SYNC: Final = 1 << 28  # min-sync-replicas: output waits for replicas
-GATE_ON_DEMAND: Final = 1 << 29  # some keys are still on disk, and are loaded when a command needs them
+GATE_DISK: Final = 1 << 29  # values may be on disk: commands wait for them, or for a checkpoint

@@ -122,8 +122,17 @@ class StorageHooks:
         self.on_unlogged_change: list[Callable[[], None]] = []
         #: Called after FLUSHALL, before its reply.
         self.on_flush_all: list[Callable[[], None]] = []
+        #: Whether writes should wait until the disk has taken earlier ones.
+        self.is_behind: Callable[[], bool] = bool
+        #: If `has_readers`: runs a function in a thread that reads from the disk, and calls back in a later turn.
+        self.in_reader: Callable[[Callable[[], None], Callable[[OSError | None], None]], None] = _no_reader
+        self.has_readers = False
         #: Added by modules: the kinds of indexes that are saved beside the snapshot.
         self.index_files: list[IndexFile] = []
+
+
+def _no_reader(work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
+    raise AssertionError("this server has no threads")
 
 
 def _nothing_to_keep() -> bool:

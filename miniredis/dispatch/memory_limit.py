@@ -13,6 +13,8 @@ count falls as soon as a key is deleted.  app/defrag.py keeps the process near t
    replicas and indexes get them before the command.
 5. If the policy finds no key, commands with the flag DENYOOM get an OOM error, and the others run.
 
+maxdisk works in the same way: the data's excess over it counts as an excess over the limit of memory.
+
 app/shrinking.py calls `make_room` in the background too, so that a lowered limit applies without any command.
 app/wiring.py passes the directives on.
 """
@@ -38,7 +40,7 @@ from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.keyspace.effects import Effects
 from miniredis.keyspace.eviction import Eviction
 from miniredis.keyspace.keyspace import Keyspace
-from miniredis.resp.errors import out_of_memory
+from miniredis.resp.errors import ReplyError, out_of_memory
 
 #: An excess that remains after so many evictions is left to later calls, so that no client waits long.
 EVICTIONS_AT_ONCE: Final = 8192
@@ -79,6 +81,9 @@ class MemoryLimit(Rule):
         self._session = session
         self.eviction = Eviction(keyspace)
         self.limit: int = 0
+        self._disk_limit: int = 0
+        #: `limit`, or with only maxdisk a number that the memory does not reach.
+        self._bound: int = 0
         #: The count at which eviction last stopped; 0 within the limit, and ANY_BYTES if it has had no chance yet.
         self._ceiling: int = ANY_BYTES
         self._modifications = ModifiedKeys(keyspace)
@@ -88,10 +93,28 @@ class MemoryLimit(Rule):
         if limit != self.limit:
             self._ceiling = ANY_BYTES
         self.limit = limit
-        if limit > 0 or self._clients.memory.limit > 0:
+        self._bound = limit or (ANY_BYTES // 2 if self._disk_limit > 0 else 0)
+        if self._bound > 0 or self._clients.memory.limit > 0:
             self._admission.gates |= GATE_MEMORY
         else:
             self._admission.gates &= ~GATE_MEMORY
+
+    def set_disk_limit(self, limit: int) -> None:
+        if limit != self._disk_limit:
+            self._disk_limit, self._ceiling = limit, ANY_BYTES
+            self.set_limit(self.limit)
+
+    def _counted(self) -> int:
+        counted = self._usage.counted()
+        return max(counted, self._bound + self._usage.disk_bytes() - self._disk_limit) if self._disk_limit else counted
+
+    def is_exceeded(self) -> bool:
+        return 0 < self._bound < self._counted()
+
+    def _refusal(self) -> ReplyError:
+        if 0 < self._disk_limit < self._usage.disk_bytes():
+            return ReplyError(b"OOM command not allowed when the data > 'maxdisk'.")
+        return out_of_memory()
 
     def note_modifications(self, wanted: bool) -> None:
         """Record modification times if the eviction policy needs them."""
@@ -111,15 +134,15 @@ class MemoryLimit(Rule):
         if self.make_room():
             return None
         if command.flags & DENYOOM:
-            raise out_of_memory()
+            raise self._refusal()
         if command.name == b"exec" and any(each.command.flags & DENYOOM for each in session.queued):
-            raise out_of_memory()
+            raise self._refusal()
         return None
 
     def make_room(self) -> bool:
         """Evict keys as the policy allows; return whether commands that need memory may run."""
         counters = self._stats.counters
-        if 0 < self.limit < self._usage.counted():
+        if self.is_exceeded():
             if self._admission.gates & GATE_BUSY:
                 return True  # a script is running, and its keys must not vanish
             ceiling, self._ceiling = self._ceiling, ANY_BYTES
@@ -154,11 +177,11 @@ class MemoryLimit(Rule):
                 return False
             if unfreed > 0 and ceiling == 0:  # writes could discard large values faster than the background frees them
                 DISCARDED.free((DISCARDED.pending - unfreed) // ENTRIES_A_STEP)
-            counted = self._usage.counted()
+            counted = self._counted()
             if ceiling == 0 or counted <= ceiling:
                 left -= 1
-            if counted <= self.limit or left == 0:
-                self._ceiling = 0 if counted <= self.limit else counted
+            if counted <= self._bound or left == 0:
+                self._ceiling = 0 if counted <= self._bound else counted
                 return True
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
@@ -96,6 +97,8 @@ class LogReplay:
         # The next commands would change another database, or the next rewrite would lose a library of functions.
         if command.name == b"select" or reply.message == no_lua().message:
             raise FormatError(f"{shown} fails reading the append only file: {reason}")
+        if isinstance(reply, UnreadableValue) and self._engine.config.flag("aof-checksum"):
+            raise FormatError(f"{shown} fails: {reason}. With aof-checksum no, such commands are left out")
         self.failures += 1
         if reply.message != internal_error().message:  # the engine has counted that
             self._engine.stats.counters.unexpected_errors += 1

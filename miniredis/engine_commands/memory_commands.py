@@ -41,7 +41,7 @@ def memory_usage(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
     if not ctx.db.exists(key):
         return None
-    value_memory(ctx.db.table.peek(key))  # the table hides a module's defect
+    value_memory(ctx.db.table.get(key))  # the table hides a module's defect
     return ctx.db.table.memory_of(key)
 
 

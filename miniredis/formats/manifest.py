@@ -6,6 +6,8 @@ in ascending sequence, and history files (h) that will be deleted.  Lines that s
 The first line may be `#CRC64:<16 hex digits>:<bytes>`, the checksum of the rest.  It detects a missing line or a
 changed letter, which could turn an increment into history and load wrong data.  A line `#SIZE:<bytes>` after the line
 of a file that is complete says how many bytes were written to it.  redis-server ignores both.
+
+The first increments may be *segments* (persistence/checkpoints/checkpoints.py), which differ only by their names.
 """
 
 from __future__ import annotations
@@ -20,7 +22,14 @@ from miniredis.resp.quoting import quote, split_arguments
 BASE: Final = b"b"
 INCREMENT: Final = b"i"
 HISTORY: Final = b"h"
+SEGMENT_SUFFIX: Final = b".seg.aof"
+SWAPS_SUFFIX: Final = b".swap.aof"
+#: Follows the name of a segment.
+KEY_LIST_SUFFIX: Final = ".keys"
+#: The other increments follow this sequence once there are segments, so that merges can add further ones before them.
+LAST_SEGMENT_SEQUENCE: Final = 1_000_000_000
 MAX_LINE: Final = 1024
+_USUAL_LINE: Final = re.compile(rb"file ([\w.-]{1,255}) seq ([1-9][0-9]{0,17}) type ([bhi])")
 NOTHING_YET: Final = b"# no files yet\n"
 _CHECKSUM: Final = re.compile(rb"#CRC64:([0-9a-f]{16}):([0-9]{1,18})\n")
 _SIZE: Final = re.compile(rb"#SIZE:([0-9]{1,18})")
@@ -49,6 +58,7 @@ class Manifest:
 
     def __init__(self) -> None:
         self.base: ManifestEntry | None = None
+        self.segments: list[ManifestEntry] = []
         self.increments: list[ManifestEntry] = []
         self.history: list[ManifestEntry] = []
         self.is_verified: bool = False  # the file had a checksum, which matches
@@ -57,26 +67,27 @@ class Manifest:
         """A copy that shares the entries, because they do not change after they were read or saved."""
         other = Manifest()
         other.base = self.base
+        other.segments = self.segments.copy()
         other.increments = self.increments.copy()
         other.history = self.history.copy()
         return other
 
     def files(self) -> list[ManifestEntry]:
         """The files to load, in order."""
-        found = self.increments.copy()
+        found = self.segments + self.increments
         if self.base is not None:
             found.insert(0, self.base)
         return found
 
     def is_empty(self) -> bool:
         """Whether there is no file to load."""
-        return self.base is None and not self.increments
+        return self.base is None and not self.segments and not self.increments
 
     def next_base_sequence(self) -> int:
         return self.base.sequence + 1 if self.base is not None else 1
 
     def next_increment_sequence(self) -> int:
-        return self.increments[len(self.increments) - 1].sequence + 1 if self.increments else 1
+        return 1 + (self.increments[-1].sequence if self.increments else LAST_SEGMENT_SEQUENCE if self.segments else 0)
 
     def format(self, checksum: bool = False) -> bytes:
         """The text of the manifest; never empty, because an empty file is invalid."""
@@ -85,7 +96,7 @@ class Manifest:
             _put(self.base, lines, checksum)
         for entry in self.history:
             lines.append(entry.format())
-        for entry in self.increments:
+        for entry in self.segments + self.increments:
             _put(entry, lines, checksum)
         if not lines:
             lines.append(NOTHING_YET)
@@ -104,6 +115,8 @@ def guess_manifest(prefix: bytes, names: list[bytes]) -> Manifest | None:
     pattern = re.compile(re.escape(prefix) + rb"\.([1-9][0-9]{0,17})\.(base\.rdb|base\.aof|incr\.aof)")
     manifest = Manifest()
     for name in names:
+        if segment := re.fullmatch(re.escape(prefix) + rb"\.([1-9][0-9]{0,8})-[0-9a-f]{8}\.(seg|swap)\.aof", name):
+            manifest.segments.append(ManifestEntry(name, int(segment[1]), INCREMENT))
         found = pattern.fullmatch(name)
         if found is None:
             continue
@@ -113,6 +126,9 @@ def guess_manifest(prefix: bytes, names: list[bytes]) -> Manifest | None:
             manifest.base = ManifestEntry(name, int(found[1]), BASE)
         else:
             return None
+    manifest.segments.sort(key=lambda entry: (entry.name.endswith(SWAPS_SUFFIX), entry.sequence))
+    if len(manifest.segments) > 1:  # merges add segments before the swaps
+        manifest.segments[-1].sequence = max(manifest.segments[-1].sequence, manifest.segments[-2].sequence + 1)
     return manifest if manifest.base is not None and len(manifest.increments) <= 1 else None
 
 
@@ -163,11 +179,14 @@ def parse_manifest(text: bytes, verify: bool = True) -> Manifest:
             if entry.sequence <= highest:
                 raise FormatError(f"line {number}: Found a non-monotonic sequence number")
             highest = entry.sequence
-            manifest.increments.append(entry)
+            is_segment = not manifest.increments and entry.name.endswith((SEGMENT_SUFFIX, SWAPS_SUFFIX))
+            (manifest.segments if is_segment else manifest.increments).append(entry)
     return manifest
 
 
 def _parse_line(line: bytes, number: int) -> ManifestEntry:
+    if usual := _USUAL_LINE.fullmatch(line):
+        return ManifestEntry(usual[1], int(usual[2]), usual[3])
     if len(line) >= MAX_LINE:
         raise FormatError(f"line {number}: The AOF manifest file contains too long line")
     words = split_arguments(line.strip(b" \t\r\n"))

@@ -13,7 +13,7 @@ from mypy_extensions import i64
 
 from miniredis.datatypes.flat_forms import FlatForms
 from miniredis.datatypes.key_index import KeyIndex
-from miniredis.datatypes.records import ADDED, DUE, IS_DUE, REPLACED_OBJECT
+from miniredis.datatypes.records import ADDED, DUE, IS_DUE, REPLACED_OBJECT, ColdValue
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection, Value
 from miniredis.keyspace.clock import KeyspaceClock, Statistics
@@ -79,8 +79,6 @@ class Database:
         self.average_ttl_ms: int = 0
         #: Counts how often all contents were replaced.
         self.generation: int = 0
-        #: Keys that a server which loads on demand has not read yet.
-        self.unloaded_keys: int = 0
         self._now_ms: int = -1
         self._now_object: object = -1  # the same number; compiled code would allocate one for each call
 
@@ -151,7 +149,7 @@ class Database:
             second = requests[1]
             last = requests[len(requests) - 1]
             if len(first) > 2 and len(second) > 2 and len(last) > 1 and first[1] == second[1] == last[1]:
-                value = self.table.peek(first[1])
+                value = self.table.resident(first[1])
                 if value is None and len(first) > 3:
                     self.table.fetch(requests, 3)  # probably a script or a function: this word is its first key
                 elif not isinstance(value, bytes) and isinstance(value, Value):
@@ -160,8 +158,8 @@ class Database:
         self.table.fetch(requests, 1)
 
     def examine(self, key: bytes) -> object:
-        """The value for a command that inspects the key: counts a hit or a miss, records no access."""
-        value = self.peek(key)
+        """As `glance`, for a command that inspects the key: counts a hit or a miss, records no access."""
+        value = self.glance(key)
         if value is None:
             self.statistics.misses += 1
             self.effects.notify(self.index, NOTIFY_KEY_MISS, b"keymiss", key)
@@ -175,6 +173,32 @@ class Database:
         if value is DUE:
             return None if self._expire_if_due(key) else self.table.get(key)
         return value
+
+    def glance(self, key: bytes) -> object:
+        """As `peek`, for a caller that needs only the type: a value on disk is not read, and has a stand-in."""
+        if self.table.backing is None:
+            return self.peek(key)
+        return None if self._expire_if_due(key) else self._typed(key)
+
+    def _typed(self, key: bytes) -> object:
+        value, backing = self.table.resident(key), self.table.backing
+        return backing.stand_in(value.address) if backing is not None and isinstance(value, ColdValue) else value
+
+    def complete_key_index(self) -> KeyIndex | None:
+        """`key_index`, after it has seen the values that the start has left on disk."""
+        backing = self.table.backing
+        while backing is not None and backing.unindexed:
+            key = backing.unindexed.pop()
+            value = self.table.peek_readable(key)
+            if isinstance(value, Value):
+                self._index(key, value)
+        return self.key_index
+
+    def _index(self, key: bytes, value: Value) -> None:
+        if self.key_index is None:
+            self.key_index = value.new_key_index()
+        if self.key_index is not None:
+            self.key_index.stored(key, value)
 
     def exists(self, key: bytes) -> bool:
         return self.table.contains(key) and not self._expire_if_due(key)
@@ -234,10 +258,7 @@ class Database:
             if value.has_expiries():
                 has_hidden = isinstance(value, Collection) and value.size() < value.stored_size()
                 self.volatile_keys.schedule(key, 0 if has_hidden else value.next_expiry_ms())
-            if self.key_index is None:
-                self.key_index = value.new_key_index()
-            if self.key_index is not None:
-                self.key_index.stored(key, value)
+            self._index(key, value)
         elif outcome == REPLACED_OBJECT and self.key_index is not None:
             self.key_index.removed(key)
         if outcome == ADDED:
@@ -276,7 +297,7 @@ class Database:
 
     def notify_overwriting(self, key: bytes, value: object) -> None:
         """Report that `value` will overwrite another one; call only while `notifies_overwriting`."""
-        self.notify_overwritten(key, self.table.get(key), value)
+        self.notify_overwritten(key, self._typed(key), value)
 
     def notify_overwritten(self, key: bytes, old: object, value: object) -> None:
         """Report that `value` has taken the place of `old`, unless that is None."""
@@ -292,7 +313,7 @@ class Database:
                 return False
         elif (value := self.table.pop(key)) is None:
             return False
-        elif not isinstance(value, bytes) and isinstance(value, Value) and value.is_document():
+        elif _is_document(value) or isinstance(value, ColdValue):
             self.effects.note_dropped(self.index, key)
         if self.volatile_keys.size() > 0:
             self.volatile_keys.remove(key)
@@ -320,6 +341,8 @@ class Database:
         """Delete all keys."""
         self.generation += 1
         guards = self.table.guards
+        if self.table.backing is not None:
+            self.table.backing.is_abandoned = True
         self.table = Table(self._forms)
         self.table.guards = guards  # MOVE may bring a value that a snapshot has not written yet
         self.volatile_keys = VolatileKeys()
@@ -357,7 +380,7 @@ class Database:
 
     def _drop(self, key: bytes, kind: int, event: bytes) -> None:
         effects = self.effects
-        value = self.table.peek(key) if effects.keeps_removed else None
+        value = self.table.peek_readable(key) if effects.keeps_removed else None
         self.remove(key)
         effects.note_removal(self.index, kind, event, key, b"DEL")
         if value is not None and isinstance(value, (bytes, bytearray)):
@@ -380,7 +403,11 @@ class Database:
 
     def memory(self) -> int:
         """The bytes of all keys and values: O(1), once the values that commands have used are measured."""
-        return 0 if self.table.size() == 0 else self.table.contents_memory() + self.side_memory()
+        table = self.table
+        if table.size() == 0:
+            return 0
+        total = table.contents_memory() + self.side_memory()
+        return total if table.backing is None else total + table.backing.unloaded_memory(table)
 
     def side_memory(self) -> int:
         """The part of `memory` for the lists of certain keys."""

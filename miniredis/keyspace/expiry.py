@@ -11,7 +11,8 @@ from collections.abc import Callable
 from random import Random
 from typing import Final, cast
 
-from miniredis.datatypes.records import BY_EXPIRY
+from miniredis.datatypes.records import BY_EXPIRY, ColdValue
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.datatypes.value import Value
 from miniredis.keyspace.database import EXPIRE_DELETE, Database
 from miniredis.keyspace.field_expiry import delete_due_fields
@@ -31,7 +32,10 @@ FIELDS_AT_ONCE: Final = 80
 
 def _expire_fields(database: Database, key: bytes, time_is_left: Callable[[], bool]) -> bool:
     """Delete the expired items of a key and note when the next one is due; False if the time ran out first."""
-    value = database.table.get(key)
+    try:
+        value = database.table.get(key)
+    except UnreadableValue:
+        value = None
     if isinstance(value, Value) and value.has_expiries():
         while delete_due_fields(database, key, value, FIELDS_AT_ONCE) == FIELDS_AT_ONCE:
             if not time_is_left():
@@ -123,7 +127,9 @@ class ActiveExpiry:
         self._field_cursors[database.index] = cursor
         stale = 0
         for key in keys:
-            value = database.table.peek(key)
+            value = database.table.resident(key)
+            if isinstance(value, ColdValue):
+                continue
             if not isinstance(value, Value) or not value.has_expiries():
                 database.volatile_keys.remove(key)
             elif value.next_expiry_ms() <= database.clock.now_ms:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from random import Random
 
 from mypy_extensions import i64
@@ -40,6 +41,8 @@ class Keyspace:
         self.is_frozen: bool = False
         #: Set on a replica that accepts writes: a write must not land in a hidden key.
         self.is_writable_replica: bool = False
+        #: Gets a keyspace before each step of loading a snapshot into it, and may move its values to disk.
+        self.while_loading: Callable[[Keyspace], None] | None = None
         self._expire_policy: int = EXPIRE_DELETE
         self._uses: int = -1
         self._unused_since_ms: int = 0

@@ -18,6 +18,7 @@ class ReplacementData:
         self._keyspace: Keyspace = keyspace
         new = Keyspace(len(keyspace.databases), keyspace.random, keyspace.values)
         new.clock = keyspace.clock
+        new.while_loading = keyspace.while_loading
         for index, database in enumerate(new.databases):
             like = keyspace.databases[index]
             database.clock = keyspace.clock

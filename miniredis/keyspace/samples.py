@@ -7,16 +7,22 @@ other while the changes are too few to move an estimate.
 from __future__ import annotations
 
 from enum import Enum, auto
-from typing import Final
+from typing import Final, cast
 
+from miniredis.datatypes.records import ColdValue
 from miniredis.datatypes.value import Value
 from miniredis.keyspace.database import Database
+from miniredis.keyspace.segments.key_list import weight_at
+from miniredis.keyspace.segments.segment import LOCATION
 
 #: One for each bit length of a size.
 SIZE_CLASSES: Final = 64
 REUSED_MS: Final = 1000
 #: An incomplete sample is taken again after one change for every so many keys.
 KEYS_A_CHANGE: Final = 100
+#: A sample reads so many values from disk, of at most this size, and leaves out the other cold ones.
+COLD_KEYS: Final = 16
+COLD_BYTES: Final = 1 << 16
 
 
 class Purpose(Enum):
@@ -43,8 +49,17 @@ class Sample:
         self._changes: int = _changes(database)
         self._generation: int = database.generation
         self._database_keys: int = database.size()
+        reads = 0
         for at in range(1, len(found), 2):
-            self._count(found[at], purpose)
+            value = found[at]
+            if isinstance(value, ColdValue):
+                reads += 1
+                is_cheap = reads <= COLD_KEYS and weight_at(value.address, LOCATION) <= COLD_BYTES
+                value = database.table.peek_readable(cast(bytes, found[at - 1])) if is_cheap else None
+            if value is None:
+                self.keys -= 1
+            else:
+                self._count(value, purpose)
 
     def _count(self, value: object, purpose: Purpose) -> None:
         if isinstance(value, Value):

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Final, cast
 
 from miniredis.datatypes.expiring_sets import ExpiringSet
-from miniredis.datatypes.records import END
+from miniredis.datatypes.records import END, ColdValue
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.formats import rdb_file
 from miniredis.formats.codecs.set_codec import TYPE_EXPIRY
@@ -20,6 +20,7 @@ from miniredis.formats.rdb_versions import FIELD_EXPIRY_RDB_VERSION, RDB_VERSION
 from miniredis.formats.registry import WITHOUT_LIMIT, module_type_name
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.segments.reading import StoredKeys, StoredValue, stored_keys, stored_version
 
 CHUNK: Final = 1 << 16
 SLICE: Final = 4096
@@ -41,10 +42,10 @@ def snapshot_version(keyspace: Keyspace) -> int:
     needed = RDB_VERSION
     for database in keyspace.databases:
         for key, _ in database.volatile_keys.table.items():
-            value = database.table.peek(key)
+            value = database.table.resident(key)
             if isinstance(value, ExpiringSet):
                 return rdb_version_of(TYPE_EXPIRY)
-            if not isinstance(value, SortedSet):  # every version holds the extension of a sorted set
+            if not isinstance(value, (SortedSet, ColdValue)):  # every version holds the extension of a sorted set
                 needed = FIELD_EXPIRY_RDB_VERSION
     return needed
 
@@ -54,7 +55,7 @@ def version_that_holds(keyspace: Keyspace, wanted: int) -> int:
 
     Checks all values that may need a newer version if there are types that only the newest servers have.
     """
-    needed = snapshot_version(keyspace)
+    needed = max([snapshot_version(keyspace), *map(stored_version, keyspace.databases)])
     values = keyspace.values
     if values.has_newer_types():
         for database in keyspace.databases:
@@ -92,9 +93,9 @@ class SnapshotWriter:
         self._left_out: list[object] = []  # keys that `Table.write` has left out, with their values, reversed
         self._ended: bool = False
         self.keys: int = 0
-        #: Keys that are not in memory, already encoded in this version, each piece with its database.
-        self.unloaded: Iterator[tuple[int, bytes]] | None = None
-        self._selected: int = -1
+        #: The keys of this database that are copied from its segments.
+        self._stored: StoredKeys | None = None
+        self._pieces: Iterator[object] | None = None
 
     def begin(self, aux: list[tuple[bytes, bytes]], functions: list[bytes]) -> None:
         """Write the header: aux fields, functions and data of modules."""
@@ -123,26 +124,30 @@ class SnapshotWriter:
         while self._writer.size() < CHUNK:
             if self._left_out:
                 self._write_left_out(databases[self._database])
+            elif self._stored is not None and self._pieces is not None:
+                self._write_stored(self._stored, next(self._pieces, None))
             elif self._database < len(databases):
                 self._write_keys(databases[self._database])
-            elif self.unloaded is not None:
-                self._write_unloaded(next(self.unloaded, None))
             else:
                 self._ended = True
                 self._write_module_data(is_before_keys=False)
                 return self._writer.finish()
         return self._writer.take()
 
-    def _write_unloaded(self, piece: tuple[int, bytes] | None) -> None:
+    def close(self) -> None:
+        """Call this if the steps have not reached the end."""
+        if self._stored is not None:
+            self._stored.close()
+
+    def _write_stored(self, stored: StoredKeys, piece: object) -> None:
         if piece is None:
-            self.unloaded = None
-            return
-        index, records = piece
-        if index != self._selected:
-            self._selected = index
-            database = self._keyspace.databases[index]
-            self._writer.database(index, database.size() + database.unloaded_keys, database.table.expiring())
-        self._writer.records(records)
+            self._pieces = None
+        elif isinstance(piece, bytes):
+            self._writer.records(piece)
+            self.keys += stored.keys
+        elif isinstance(piece, StoredValue):
+            self._writer.entry(piece.key, piece.value, piece.expiry_ms)
+            self.keys += 1
 
     def _write_keys(self, database: Database) -> None:
         """Write the next keys of a database; those that need their codec are put into `_left_out`."""
@@ -154,6 +159,15 @@ class SnapshotWriter:
             return
         if self._position == 0:
             writer.database(database.index, table.size(), table.expiring())
+            self._stored = stored_keys(database)
+            self._pieces = None if self._stored is None else self._stored.pieces(self.version)
+        if self._stored is not None:
+            changed = self._stored.backing.changed
+            begin, self._position = self._position, changed.advance(self._position, STEP_KEYS)
+            for key in cast("list[bytes]", changed.between(begin, self._position, None, with_values=False)):
+                if table.contains(key):
+                    self._left_out += (table.peek(key), key)
+            return
         begin, self._position = self._position, table.advance(self._position, STEP_KEYS)
         rules = None if database.access is None else database.access.rules()
         records, keys = table.write(
@@ -205,6 +219,9 @@ class SnapshotLoader:
     def run(self, most: int = SLICE) -> int:
         """Load up to about `most` keys or elements; return NEED_INPUT, MORE_TO_DO or LOADED."""
         reader = self.reader
+        if self._keyspace.while_loading is not None:
+            self._keyspace.while_loading(self._keyspace)
+            most = min(most, STEP_KEYS)  # compressed values may take far more memory than their input
         while most > 0:
             most -= 1
             event = reader.next_event(SLICE)

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from miniredis.datatypes.frozen import FrozenTable, HeldBytes
+from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.formats.aof import checksum_record, encode_command, timestamp_line
 from miniredis.formats.crc64 import crc64
@@ -22,20 +23,23 @@ from miniredis.formats.rdb_versions import (
     rdb_version_of,
 )
 from miniredis.formats.registry import CommandSink, LargeValue, ValueRegistry
+from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.segments.reading import StoredKeys, stored_keys, stored_version
 from miniredis.keyspace.snapshot import KEPT_KEY, fitting_version, version_that_holds
 from miniredis.keyspace.usage import KeyUsage
 
 
-@dataclass
 class SavedKey:
     """A key with what is saved beside its value; -1 stands for none."""
 
-    key: bytes
-    expiry_ms: int
-    idle_s: int
-    frequency: int
-    is_kept: bool
+    def __init__(self, table: Table, key: bytes, expiry_ms: int) -> None:
+        self.table = table
+        self.key = key
+        self.expiry_ms = expiry_ms
+        self.idle_s: int = -1
+        self.frequency: int = -1
+        self.is_kept = False
 
 
 class Form:
@@ -47,6 +51,25 @@ class Form:
         self.compress: bool = compress
         #: Whether `inspect` must see the values before `head` is written.
         self.inspects: bool = False
+        #: The version of an RDB file, else 0.  It may rise until the head is written: what was encoded in a lower
+        #: version is valid in the higher one.
+        self.version: int = 0
+
+    def parts_of(self, database: Database) -> tuple[Table | None, StoredKeys | None]:
+        """The keys to write from memory, which the view may change, or None for all; and those to read from disk."""
+        stored = stored_keys(database)
+        return None if stored is None else stored.backing.changed.copy(), stored
+
+    def is_ready(self) -> bool:
+        """Whether the view should take its next step."""
+        return True
+
+    def written(self, sink: RdbSink) -> int:
+        """A count that grows with the bytes of each key that is written to this sink."""
+        return sink.size
+
+    def write_missing(self, table: Table, key: bytes) -> None:
+        """One of the keys of `parts_of` does not exist."""
 
     def inspect(self, value: object) -> None:
         """Note a value that the file will contain."""
@@ -108,9 +131,8 @@ class RdbForm(Form):
     ) -> None:  # fmt: skip
         super().__init__(keyspace, compress)
         self._wanted: int = version
-        self._needed: int = RDB_VERSION
-        #: It may rise until the head is written.  What was encoded in a lower version is valid in the higher one.
-        self.version: int = fitting_version(version, self._needed)
+        self._needed: int = max([stored_version(each) for each in keyspace.databases])
+        self.version = fitting_version(version, self._needed)
         self.inspects = True
         if version >= VALKEY_RDB_VERSION and any(each.volatile_keys.size() > 0 for each in keyspace.databases):
             # The exception: Valkey's format for fields with an expiry is valid in no version of Redis.

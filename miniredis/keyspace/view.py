@@ -5,6 +5,8 @@ The view walks through each table in the order of positions.  Guards on the tabl
 that key, its record is encoded first and kept until it does.  A large value is frozen instead, and written next; see
 formats/large_values.py.  The view follows the tables, not the databases, so FLUSHDB and SWAPDB do not concern it.
 
+If a database has segments, the walk visits only its changed keys.  The others are in files that never change.
+
 Dragonfly's snapshots and Valkey's forkless save also save an entry before its first change.  Both have a version number
 in each bucket or key for that; here the position of the walk and the kept records tell what was saved, so keys need no
 room for it.  And both make the writers of a large value wait until it is saved, which here only some types need.
@@ -18,7 +20,7 @@ from typing import Final, cast
 
 from miniredis.datatypes.frozen import ABSENT, END, FrozenTable, HeldBytes, add_guard, remove_guard
 from miniredis.datatypes.guards import TableGuard
-from miniredis.datatypes.records import IS_FLAT
+from miniredis.datatypes.records import IS_FLAT, ColdValue
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.formats.long_strings import STEP_BYTES
@@ -26,6 +28,8 @@ from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.registry import LargeValue
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.segments.reading import StoredKeys, StoredValue
+from miniredis.keyspace.segments.segment import DiskRead
 from miniredis.keyspace.snapshot_forms import Form, SavedKey
 from miniredis.keyspace.usage import KeyUsage
 
@@ -57,11 +61,17 @@ class _Entry:
 class _DatabaseView(TableGuard):
     """The tables that one database had."""
 
-    def __init__(self, view: KeyspaceView, database: Database) -> None:
+    def __init__(self, view: KeyspaceView, database: Database, form: Form) -> None:
         self.view: KeyspaceView = view
         self.index: int = database.index
         self.keys: FrozenTable = FrozenTable(database.table, view.held)
         remove_guard(database.table, self.keys)  # it keeps records, not values
+        chosen, stored = form.parts_of(database)
+        #: The keys that the walk has yet to visit; None if it visits all.
+        self.chosen: Table | None = chosen
+        self.stored: StoredKeys | None = stored
+        if chosen is not None:
+            self.keys.position = 0 if chosen.size() > 0 else END
         self.expiries: int = database.table.expiring()
         self.kept: Table = database.kept
         self.access: KeyUsage | None = database.access
@@ -69,9 +79,19 @@ class _DatabaseView(TableGuard):
         for table in (database.table, self.kept):
             add_guard(table, self)
 
+    def is_unread(self, key: bytes) -> bool:
+        return self.keys.is_unread(key) if self.chosen is None else self.chosen.contains(key)
+
+    def take_out(self, key: bytes, record: bytes) -> None:
+        """Let the walk write this record, which may be empty, in place of a key."""
+        if self.chosen is not None:
+            self.chosen.discard(key)
+        if record or self.chosen is None:
+            self.keys.keep(key, record or ABSENT)
+
     def before_change(self, table: object, key: bytes) -> None:
         keys = self.keys
-        if (table is keys.table or table is self.kept) and keys.is_unread(key):
+        if (table is keys.table or table is self.kept) and self.is_unread(key):
             self.view.keep(self, key, keys.table.peek(key))
 
     def before_use(self, table: object, key: bytes, value: object) -> None:
@@ -79,18 +99,24 @@ class _DatabaseView(TableGuard):
             self.view.before_use(self, table, key, value)
 
     def saved_key(self, key: bytes) -> SavedKey:
+        saved = SavedKey(self.keys.table, key, self.keys.table.expiry(key))
         access = self.access
-        idle_s = access.idle_ms(key) // 1000 if access is not None and not access.counts else -1
-        frequency = access.frequency(key) if access is not None and access.counts else -1
-        is_kept = self.kept.size() > 0 and self.kept.contains(key)
-        return SavedKey(key, self.keys.table.expiry(key), idle_s, frequency, is_kept)
+        if access is not None and access.counts:
+            saved.frequency = access.frequency(key)
+        elif access is not None:
+            saved.idle_s = access.idle_ms(key) // 1000
+        saved.is_kept = self.kept.size() > 0 and self.kept.contains(key)
+        return saved
 
     def end_walk(self) -> None:
         """Drop the tables.  That of the keys keeps this guard, since MOVE may bring a value that is not written yet."""
         remove_guard(self.kept, self)
         self.keys.close()
         self.kept = self.keys.table
-        self.access = None
+        self.access = self.chosen = None
+        if self.stored is not None:
+            self.stored.close()
+            self.stored = None
 
 
 class KeyspaceView:
@@ -113,7 +139,7 @@ class KeyspaceView:
         self._defect: Exception | None = None
         self.keys: int = 0
         self.total_keys: int = keyspace.total_keys()
-        self._databases: list[_DatabaseView] = [_DatabaseView(self, each) for each in keyspace.databases]
+        self._databases: list[_DatabaseView] = [_DatabaseView(self, each, form) for each in keyspace.databases]
         self._selected: _DatabaseView | None = None
         self._sink: RdbSink = RdbSink(form.compress)
         self._scratch: RdbSink = RdbSink(form.compress)
@@ -124,13 +150,15 @@ class KeyspaceView:
         #: The identities of all values in steps; they may have been freed.
         self._unfinished: set[int] = set()
         self._framed: list[bytes] = []
+        #: What the next step will read from disk; a thread can do that before.
+        self.wanted: DiskRead | None = None
         self._is_inspecting: bool = form.inspects
         self._steps: Iterator[None] | None = self._write_all()
 
     # -- before changes
 
     def before_use(self, database: _DatabaseView, table: object, key: bytes, value: object) -> None:
-        is_unread = table is database.keys.table and database.keys.is_unread(key)
+        is_unread = table is database.keys.table and database.is_unread(key)
         if not is_unread and id(value) not in self._pinned:
             return
         if self._is_reading() and not (isinstance(value, Value) and value.changes_on_read()):
@@ -144,7 +172,8 @@ class KeyspaceView:
     def keep(self, database: _DatabaseView, key: bytes, value: object) -> None:
         """Take an unread key out of the walk, with its present value or None."""
         if value is None:
-            database.keys.keep(key, ABSENT)
+            self._form.write_missing(database.keys.table, key)
+            database.take_out(key, b"")
             return
         try:
             self._form.inspect(value)
@@ -154,9 +183,9 @@ class KeyspaceView:
             self._fail(defect)
             return
         if entry.large is None:
-            database.keys.keep(key, self._scratch.take())
+            database.take_out(key, self._scratch.take())
             return
-        database.keys.keep(key, ABSENT)
+        database.take_out(key, b"")
         self._hold(entry, entry.sink.size + min(entry.large.size_bytes, self._max_counted))
         self._enqueue(entry)
 
@@ -233,15 +262,15 @@ class KeyspaceView:
 
     def would_hold(self, table: Table, key: bytes) -> bool:
         """Whether a write of this key may add to the old data."""
-        return self._unread_in(table, key) is not None or id(table.peek(key)) in self._unfinished
+        return self._unread_in(table, key) is not None or id(table.resident(key)) in self._unfinished
 
     def needs_value(self, table: Table, key: bytes) -> bool:
         """Whether the value of this key is live and large, so that a change would take all its steps at once.
 
         If so, it is written next.
         """
-        value = table.peek(key)
-        if value is None or isinstance(value, bytes):
+        value = table.resident(key)
+        if value is None or isinstance(value, (bytes, ColdValue)):
             return False
         database = self._unread_in(table, key)
         if database is not None:
@@ -262,10 +291,14 @@ class KeyspaceView:
     def _unread_in(self, table: Table, key: bytes) -> _DatabaseView | None:
         for guard in table.guards or []:
             if isinstance(guard, _DatabaseView) and guard.view is self and guard.keys.table is table:
-                return guard if guard.keys.is_unread(key) else None
+                return guard if guard.is_unread(key) else None
         return None
 
     # -- the walk
+
+    def is_ready(self) -> bool:
+        """Whether the next step would not wait for the disk."""
+        return (self.wanted is None or self.wanted.is_done) and self._form.is_ready()
 
     def step(self) -> bytes:
         """The next bytes of the file, possibly none.  Raises whatever keeps a value from being encoded."""
@@ -273,8 +306,9 @@ class KeyspaceView:
             raise self._defect
         assert self._steps is not None
         size = 0
+        self.wanted = None
         for _ in self._steps:
-            if self._sink.size == size or self._sink.size >= STEP_BYTES or self._framed:
+            if self._sink.size == size or self._sink.size >= STEP_BYTES or self._framed or self.wanted is not None:
                 break
             size = self._sink.size
         self._frame()
@@ -302,16 +336,45 @@ class KeyspaceView:
                 yield
                 while self._queue:
                     yield from self._write_entry(self._queue.popleft())
+            while self._queue:
+                yield from self._write_entry(self._queue.popleft())
+            if database.stored is not None:
+                yield from self._write_stored(database, database.stored)
             database.end_walk()
         yield from self._form.tail(self._sink)
         self.is_done = True
 
+    def _write_stored(self, database: _DatabaseView, stored: StoredKeys) -> Iterator[None]:
+        for piece in stored.pieces(self._form.version):
+            self._select(database)
+            if isinstance(piece, DiskRead):
+                self.wanted = piece
+            elif isinstance(piece, StoredValue):
+                saved = SavedKey(database.keys.table, piece.key, piece.expiry_ms)
+                saved.is_kept = database.kept.contains(piece.key)
+                self._form.write(saved, piece.value, self._sink)
+                self.keys += 1
+            else:
+                self._sink.write_bytes(cast(bytes, piece))
+                self.keys += stored.keys
+            yield
+            while self._queue:
+                yield from self._write_entry(self._queue.popleft())
+
     def _inspect(self, database: _DatabaseView) -> Iterator[None]:
         """Show the form all values that may need a newer format; `keep` shows those that change meanwhile."""
         position = database.keys.position
+        table, chosen = database.keys.table, database.chosen
         while position < END:
-            end = database.keys.table.advance(position, INSPECTED_KEYS)
-            for value in database.keys.table.unusual(position, end):
+            if chosen is None:
+                end = table.advance(position, INSPECTED_KEYS)
+                values = table.unusual(position, end)
+            else:
+                end = chosen.advance(position, MIN_STEP_KEYS)
+                values = [
+                    table.peek(cast(bytes, key)) for key in chosen.between(position, end, None, with_values=False)
+                ]
+            for value in values:
                 self._form.inspect(value)
             position = end
             yield
@@ -327,17 +390,21 @@ class KeyspaceView:
         """Write about `count` more keys, or queue them; return whether that was little work."""
         self._select(database)
         sink = self._sink
-        before = sink.size
+        form = self._form
+        before = form.written(sink)
         others: list[object] = []
-        end = database.keys.end_of(count)
-        self.keys += self._form.write_keys(database.keys, end, database.access, sink, others)
+        if database.chosen is None:
+            end = database.keys.end_of(count)
+            self.keys += form.write_keys(database.keys, end, database.access, sink, others)
+        else:
+            end = self._take_chosen(database, database.chosen, min(count, 4 * MIN_STEP_KEYS), others)
         for record in database.keys.take_old(end)[1::2]:
             sink.write_bytes(cast(bytes, record))
             self.keys += 1
         has_room = True
         for at in range(0, len(others), 2):
             key, value = cast(bytes, others[at]), others[at + 1]
-            has_room = has_room and sink.size - before < STEP_BYTES
+            has_room = has_room and form.written(sink) - before < STEP_BYTES
             entry = _Entry(database, database.saved_key(key), value, self._scratch)
             if has_room and not self._begin(entry):
                 sink.write_bytes(entry.sink.take())
@@ -345,7 +412,20 @@ class KeyspaceView:
             else:
                 has_room = False
                 self._enqueue(entry)
-        return has_room and sink.size - before < STEP_BYTES // 2
+        return has_room and form.written(sink) - before < STEP_BYTES // 2
+
+    def _take_chosen(self, database: _DatabaseView, chosen: Table, count: int, found: list[object]) -> int:
+        """Append the next keys, each followed by its value, and return the position after them."""
+        keys = database.keys
+        end = min(chosen.advance(keys.position, count), keys.old.advance(keys.position, count))
+        for key in cast("list[bytes]", chosen.between(keys.position, end, None, with_values=False)):
+            chosen.discard(key)
+            value = keys.table.peek(key)
+            if value is None:
+                self._form.write_missing(keys.table, key)
+            else:
+                found += (key, value)
+        return end
 
     def _write_entry(self, entry: _Entry) -> Iterator[None]:
         self._current = entry

@@ -9,6 +9,7 @@ compiled ones could not: mypyc turns a branch for another platform into an error
 from miniredis.operating_system.features import REACTORS, Feature, has, system_name
 from miniredis.operating_system.files import (
     HAS_BACKSLASH_PATHS,
+    allocate,
     boot_id,
     copy_permissions,
     descriptor_bound,
@@ -18,8 +19,10 @@ from miniredis.operating_system.files import (
     open_file,
     open_temporary,
     read_at,
+    read_cached,
     remove_file,
     replace_file,
+    spare_descriptors,
     sync_data,
     sync_file,
     sync_folder,
@@ -105,6 +108,9 @@ __all__ = [
     "open_file",
     "open_temporary",
     "read_at",
+    "read_cached",
+    "allocate",
+    "spare_descriptors",
     "remove_file",
     "replace_file",
     "sync_data",

@@ -14,6 +14,7 @@ import os
 import stat
 import sys
 from contextlib import suppress
+from threading import Lock
 from typing import Final
 
 if sys.platform == "win32":
@@ -44,16 +45,45 @@ def open_temporary(path: str) -> int:
     return descriptor
 
 
+_seeking: Final = Lock()
+
+
 def read_at(descriptor: int, size: int, offset: int) -> bytes:
-    """Read without moving the position of the descriptor, which only one thread may use."""
+    """Read without moving the position of the descriptor.  Threads may share one for this function alone."""
     if sys.platform == "win32":
-        position = os.lseek(descriptor, 0, os.SEEK_CUR)
-        os.lseek(descriptor, offset, os.SEEK_SET)
-        try:
-            return os.read(descriptor, size)
-        finally:
-            os.lseek(descriptor, position, os.SEEK_SET)
+        with _seeking:
+            position = os.lseek(descriptor, 0, os.SEEK_CUR)
+            os.lseek(descriptor, offset, os.SEEK_SET)
+            try:
+                return os.read(descriptor, size)
+            finally:
+                os.lseek(descriptor, position, os.SEEK_SET)
     return os.pread(descriptor, size, offset)
+
+
+def read_cached(descriptor: int, size: int, offset: int) -> bytes | None:
+    """As `read_at` if the system has these bytes in memory; None if not, or if it cannot tell.  Raises nothing."""
+    if sys.platform == "linux" and hasattr(os, "RWF_NOWAIT"):
+        buffer = bytearray(size)
+        try:
+            return bytes(buffer) if os.preadv(descriptor, [buffer], offset, os.RWF_NOWAIT) == size else None
+        except (OSError, NotImplementedError):
+            return None
+    return None
+
+
+def allocate(descriptor: int, size: int) -> None:
+    """Set the size of a file and reserve its blocks.  On macOS nothing is reserved."""
+    if sys.platform == "linux":
+        os.posix_fallocate(descriptor, 0, size)
+    os.ftruncate(descriptor, size)
+
+
+def spare_descriptors() -> int:
+    """How many files a server may keep open beside its connections."""
+    if sys.platform == "win32":
+        return win32.MAX_DESCRIPTORS // 4
+    return max(os.sysconf("SC_OPEN_MAX") // 4, 0)
 
 
 def write_text(descriptor: int, text: bytes) -> int:

@@ -5,8 +5,9 @@ appendonlydir/
   appendonly.aof.1.base.rdb      all keys at one moment (.aof: as commands)
   appendonly.aof.1.incr.aof      later writes; the last such file is the one being written
   appendonly.aof.snapshot        identifies the RDB file whose data the log has; see start_files.py
-  appendonly.aof.keymap          where the keys of the base are; see on_demand/loader.py
   appendonly.aof.lock            names the server that writes these files; see log_lock.py
+
+With checkpoints also *.seg.aof, *.seg.aof.keys, *.swap.aof, .uses and .reserve; see checkpoints/checkpoints.py.
 """
 
 from __future__ import annotations
@@ -19,7 +20,19 @@ from typing import Final
 
 from miniredis.config.config import Config
 from miniredis.formats.errors import FormatError
-from miniredis.formats.manifest import BASE, HISTORY, INCREMENT, Manifest, ManifestEntry, guess_manifest, parse_manifest
+from miniredis.formats.manifest import (
+    BASE,
+    HISTORY,
+    INCREMENT,
+    KEY_LIST_SUFFIX,
+    LAST_SEGMENT_SEQUENCE,
+    SEGMENT_SUFFIX,
+    SWAPS_SUFFIX,
+    Manifest,
+    ManifestEntry,
+    guess_manifest,
+    parse_manifest,
+)
 from miniredis.persistence import remedies
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import LoadedFile, LoadError, inaccessible
@@ -27,7 +40,11 @@ from miniredis.persistence.log_lock import LOCK_SUFFIX, LogInUse, LogLock, is_lo
 from miniredis.persistence.log_state import LogOnDisk, fingerprint
 
 SNAPSHOT_SUFFIX: Final = ".snapshot"
+USES_SUFFIX: Final = ".uses"
+RESERVE_SUFFIX: Final = ".reserve"
+#: Release 0.4 wrote this file, which only saved time.
 KEY_MAP_SUFFIX: Final = ".keymap"
+_DISPOSABLE: Final = (KEY_LIST_SUFFIX, RESERVE_SUFFIX, KEY_MAP_SUFFIX)
 
 
 class FilesInUse(LoadError):
@@ -49,6 +66,8 @@ class AofFiles:
         self._known_state: bytes = b""
         #: None if no other server can use the directory, as in simulations.
         self.lock: LogLock | None = None
+        #: The names of the segments that this server reads, whether or not the manifest lists them.
+        self.segments_in_use: set[bytes] = set()
 
     # -- other servers
 
@@ -85,7 +104,9 @@ class AofFiles:
         return [os.path.join(self.folder(), name) for name in self._names() if name.endswith(suffix) and name != own]
 
     def has_files(self) -> bool:
-        return any(not name.endswith((LOCK_SUFFIX, SNAPSHOT_SUFFIX, KEY_MAP_SUFFIX)) for name in self._names())
+        return any(
+            not name.endswith((LOCK_SUFFIX, SNAPSHOT_SUFFIX, USES_SUFFIX, *_DISPOSABLE)) for name in self._names()
+        )
 
     def set_aside(self) -> str:
         """Move the files of this log to a new directory, and return its name.  Raises OSError."""
@@ -226,9 +247,6 @@ class AofFiles:
     def manifest_path(self) -> str:
         return self.path(self.prefix() + b".manifest")
 
-    def key_map_path(self) -> str:
-        return self.path(self.prefix()) + KEY_MAP_SUFFIX
-
     def next_base(self, is_rdb: bool) -> ManifestEntry:
         """A new entry for a base; names are never used twice."""
         form = b"rdb" if is_rdb else b"aof"
@@ -238,8 +256,8 @@ class AofFiles:
         self._base_sequence = sequence
         return ManifestEntry(name, sequence, BASE)
 
-    def next_increment(self) -> ManifestEntry:
-        sequence = self.manifest.next_increment_sequence()
+    def next_increment(self, follows_segments: bool = False) -> ManifestEntry:
+        sequence = max(self.manifest.next_increment_sequence(), LAST_SEGMENT_SEQUENCE + 1 if follows_segments else 1)
         while not self._is_free(name := b"%b.%d.incr.aof" % (self.prefix(), sequence)):
             sequence += 1
         return ManifestEntry(name, sequence, INCREMENT)
@@ -300,13 +318,19 @@ class AofFiles:
             LoadedFile(self.path(entry.name), os.fsdecode(entry.name), is_log=True, may_be_torn=place >= last)
             for place, entry in enumerate(entries)
         ]
-        for file in files:
+        for file, entry in zip(files, entries, strict=True):
+            file.sequence = entry.sequence
+            file.may_be_torn = file.may_be_torn and not file.is_segment()
             file.is_shared = is_shared
             file.manifest = self.manifest_path()
         return files
 
     def _check_file(self, entry: ManifestEntry, is_last: bool) -> None:
-        path, manifest = self.path(entry.name), self.manifest_path()
+        path = self.path(entry.name)
+        with suppress(OSError):
+            if self.disk.size(path) >= entry.size:
+                return
+        manifest = self.manifest_path()
         remedy = remedies.without_log(manifest) if entry is self.manifest.files()[0] else remedies.cut(manifest)
         if not self.disk.exists(path):
             problem = f"{manifest}: the file {os.fsdecode(entry.name)} is in the manifest but not on the disk"
@@ -358,12 +382,18 @@ class AofFiles:
         increments.append(entry)
         return manifest
 
-    def with_base(self, base: ManifestEntry, first_increment: int) -> Manifest:
+    def with_base(
+        self, base: ManifestEntry, first_increment: int, segments: list[ManifestEntry] | None = None
+    ) -> Manifest:
         """The manifest after a rewrite: a new base and the increments from `first_increment` on; others are history."""
         manifest = self.manifest.copy()
         if manifest.base is not None:
             manifest.history.append(ManifestEntry(manifest.base.name, manifest.base.sequence, HISTORY))
         manifest.base = base
+        # Those in use are deleted when no snapshot needs them.
+        unused = [entry for entry in manifest.segments if entry.name not in self.segments_in_use]
+        manifest.history += [ManifestEntry(entry.name, entry.sequence, HISTORY) for entry in unused]
+        manifest.segments = segments or []
         kept: list[ManifestEntry] = []
         for entry in manifest.increments:
             if entry.sequence >= first_increment:
@@ -382,6 +412,7 @@ class AofFiles:
         manifest = self.manifest.copy()
         manifest.history = []
         paths = [self.path(entry.name) for entry in self.manifest.history]
+        paths += [path + KEY_LIST_SUFFIX for path in paths if path.endswith(SEGMENT_SUFFIX.decode())]
         write = self.writing(manifest)
 
         def work() -> None:
@@ -395,10 +426,13 @@ class AofFiles:
     def delete_strays(self) -> list[str]:
         """Delete files that an interrupted rewrite left behind, and return their names."""
         strays = self._strays()
-        has_data = [name for name in strays if not _is_temporary(name)]
+        segments = (SEGMENT_SUFFIX.decode(), SWAPS_SUFFIX.decode())
+        has_data = [
+            name for name in strays if not (_is_temporary(name) or name.endswith(segments) or self._is_empty(name))
+        ]
         # A rewrite enters its increment before it writes a base.
         is_rewrite = len(self.manifest.increments) > 1 and all(".base." in name for name in has_data)
-        is_interrupted = is_rewrite and not self.may_lack_lines()
+        is_interrupted = (is_rewrite or not has_data) and not self.may_lack_lines()
         found = [name for name in strays if is_interrupted or _is_temporary(name) or self._is_empty(name)]
         for name in found:
             with suppress(OSError):
@@ -435,10 +469,13 @@ class AofFiles:
         process = str(os.getpid()) if is_shared else "[0-9]+"
         pattern = re.compile(
             rf"{prefix}\.[0-9]+\.(base\.rdb|base\.aof|incr\.aof)"
+            rf"|{prefix}\.[0-9]+-[0-9a-f]{{8}}\.(seg\.aof(\.keys)?|swap\.aof)|{prefix}\.(keymap|reserve)"
             rf"|temp-rewriteaof-bg-{process}(-[0-9]+)?\.aof|{prefix}\.manifest\.tmp"
         )
         known = {os.fsdecode(entry.name) for entry in (*self.manifest.files(), *self.manifest.history)}
-        return sorted(name for name in self._names() if pattern.fullmatch(name) and name not in known)
+        known.update(map(os.fsdecode, self.segments_in_use))
+        unknown = [name for name in self._names() if name.removesuffix(KEY_LIST_SUFFIX) not in known]
+        return sorted(filter(pattern.fullmatch, unknown))
 
     def _names(self) -> list[str]:
         try:
@@ -448,4 +485,4 @@ class AofFiles:
 
 
 def _is_temporary(name: str) -> bool:
-    return name.startswith("temp-") or name.endswith(".tmp")
+    return name.startswith("temp-") or name.endswith((".tmp", *_DISPOSABLE))

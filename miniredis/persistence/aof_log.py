@@ -56,6 +56,8 @@ class AofLog(LogBuffer):
         self.on_trouble: Callable[[], None] = _nothing
         #: Called when an error makes `always` impossible: the server must stop.
         self.on_fatal: Callable[[str], None] = _ignore
+        #: Gets the error of a write, and returns whether it has made room for another attempt.
+        self.make_room: Callable[[OSError], bool] | None = None
         #: Whether syncs are postponed while a child writes (no-appendfsync-on-rewrite).
         self.spares_disk: Callable[[], bool] = _never
         self.unix_s: Callable[[], int] = _zero
@@ -270,7 +272,7 @@ class AofLog(LogBuffer):
         written = 0
         try:
             while written < len(text):
-                written += self.disk.write(self.descriptor, text[written:] if written else text)
+                written += self._write_some(text[written:] if written else text)
         except OSError as problem:
             if self._take_back(text, written):
                 if not data:
@@ -285,6 +287,14 @@ class AofLog(LogBuffer):
         self._note_written(text, covers)
         self._write_succeeded()
         return True
+
+    def _write_some(self, text: bytes) -> int:
+        try:
+            return self.disk.write(self.descriptor, text)
+        except OSError as problem:
+            if self.make_room is None or not self.make_room(problem):
+                raise
+        return 0
 
     def _note_written(self, text: bytes, covers: bool) -> None:
         """Count `text` as written; it is in the file, or the next write starts with its rest."""

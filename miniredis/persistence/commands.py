@@ -104,8 +104,12 @@ def lastsave(ctx: Context, argv: list[bytes]) -> object:
 )
 def bgrewriteaof(ctx: Context, argv: list[bytes]) -> object:
     persistence = persistence_of(ctx)
-    if persistence.is_rewriting():
+    if persistence.shows_rewrite():
         raise error(b"Background append only file rewriting already in progress")
+    if persistence.log is not None and (persistence.checkpoints.is_on() or persistence.is_rewriting()):
+        persistence.is_rewrite_scheduled = persistence.wants_compaction = True
+        persistence.checkpoints.wake()
+        return Status(b"Background append only file rewriting " + (b"started" if ctx.may_block else b"scheduled"))
     if persistence.has_child() or not ctx.may_block:
         persistence.is_rewrite_scheduled = True
         return Status(b"Background append only file rewriting scheduled")

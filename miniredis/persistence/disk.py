@@ -34,6 +34,27 @@ class Disk:
     def read(self, descriptor: int, size: int) -> bytes:
         return os.read(descriptor, size)
 
+    def read_at(self, descriptor: int, offset: int, size: int) -> bytes:
+        """Several threads may share the descriptor."""
+        return operating_system.read_at(descriptor, size, offset)
+
+    def read_cached(self, descriptor: int, offset: int, size: int) -> bytes | None:
+        """As `read_at`, or None if that might wait for the disk.  Raises nothing."""
+        return operating_system.read_cached(descriptor, size, offset)
+
+    def allocate(self, path: str, size: int) -> None:
+        """Let a file take this much room, without writing it."""
+        descriptor = self.open_append(path)
+        try:
+            operating_system.allocate(descriptor, size)
+        finally:
+            self.close(descriptor)
+
+    def free_bytes(self, path: str) -> int:
+        from shutil import disk_usage  # seldom needed, and slow to import
+
+        return disk_usage(path).free
+
     def write(self, descriptor: int, data: bytes) -> int:
         """Write to a file and return the number of bytes written."""
         return os.write(descriptor, data)
@@ -159,7 +180,7 @@ class Disk:
     def read_part(self, path: str, offset: int, size: int) -> bytes:
         descriptor = self.open_read(path)
         try:
-            return operating_system.read_at(descriptor, size, offset)
+            return self.read_at(descriptor, offset, size)
         finally:
             self.close(descriptor)
 

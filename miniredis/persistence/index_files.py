@@ -1,6 +1,6 @@
 """Writes and reads the files of indexes.  Each kind (`IndexFile`) has one: the name of the snapshot plus a suffix.
 
-    the kind's magic, its pieces, SHA-256 of all that
+It is a side file (formats/side_files.py) with the kind's magic and pieces.
 
 Such a file only saves time.  It belongs to no particular snapshot: its kind compares it with the keys at the start.  So
 it needs no fork, and a failure to write it is only logged.
@@ -15,16 +15,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from hashlib import sha256
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.hooks import IndexFile
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.side_files import content_end, footer
 from miniredis.persistence.file_step import FileStep
 from miniredis.persistence.forkless_writer import PIECE_BYTES, SnapshotFile
 from miniredis.persistence.writers import Writers, new_label
 
-CHECKSUM_BYTES: Final = 32
 #: Fewer changes are indexed again in a moment, and are no reason to write a file.
 MIN_CHANGES: Final = 256
 #: A file is due if one in so many of its items has changed: while writes go on, and when they have paused.
@@ -57,17 +57,17 @@ class _Writing:
         self.file = file
         self.began_ns = began_ns
         self.pieces = kind.pieces()
-        self._checksum = sha256()
+        self._crc = 0
         self._head = kind.magic
 
     def write(self, piece: bytes) -> None:
         data, self._head = self._head + piece, b""
-        self._checksum.update(data)
+        self._crc = crc64(data, self._crc)
         self.file.write(data)
 
     def complete(self, piece: bytes) -> None:
         self.write(piece)
-        self.file.write(self._checksum.digest())
+        self.file.write(footer(self._crc))
         self.file.complete()
 
 
@@ -106,12 +106,12 @@ class IndexFiles:
         except OSError as problem:
             self._engine.log("notice", f"Indexes are built again, without {path}: {problem.strerror}")
             return None
-        content = memoryview(data)[:-CHECKSUM_BYTES]
-        if not data.startswith(kind.magic) or sha256(content).digest() != data[-CHECKSUM_BYTES:]:
+        end = content_end(kind.magic, data)
+        if end < 0:
             self._engine.log("notice", f"Indexes are built again, without {path}: it is damaged, or of another version")
             return None
         self._state(kind).identity = identity
-        return content[len(kind.magic) :]
+        return memoryview(data)[len(kind.magic) : end]
 
     def save(self) -> None:
         """Write each file now, unless it is current.  Raises nothing."""

@@ -69,7 +69,7 @@ def persistence_fields(persistence: Persistence) -> Fields:
         ("rdb_last_load_keys_expired", loaded.expired if loaded is not None else 0),
         ("rdb_last_load_keys_loaded", loaded.keys if loaded is not None else 0),
         ("aof_enabled", int(log is not None)),
-        ("aof_rewrite_in_progress", int(persistence.is_rewriting())),
+        ("aof_rewrite_in_progress", int(persistence.shows_rewrite())),
         ("aof_rewrite_scheduled", int(persistence.is_rewrite_scheduled)),
         ("aof_last_rewrite_time_sec", persistence.rewrite_duration_s),
         ("aof_current_rewrite_time_sec", now_s - rewrite_s if rewrite_s >= 0 else -1),
@@ -94,6 +94,8 @@ def persistence_fields(persistence: Persistence) -> Fields:
             ("aof_pending_bio_fsync", int(log.is_syncing())),
             ("aof_delayed_fsync", log.delayed_syncs),
         ]
+    if persistence.checkpoints.is_wanted() or persistence.checkpoints.store.backings:
+        fields += checkpoint_fields(persistence)
     if loading is not None:
         total = max(loading.total_bytes, 1)
         fields += [
@@ -105,3 +107,30 @@ def persistence_fields(persistence: Persistence) -> Fields:
             ("loading_eta_seconds", loading.eta_s()),
         ]
     return fields
+
+
+def checkpoint_fields(persistence: Persistence) -> Fields:
+    checkpoints = persistence.checkpoints
+    store, files = checkpoints.store, checkpoints.segments
+    store.measure()
+    return [
+        ("aof_checkpoints", checkpoints.checkpoints),
+        ("aof_checkpoint_in_progress", int(persistence.is_rewriting())),
+        ("aof_merges", checkpoints.merges),
+        ("aof_segments", len(store.segments)),
+        ("hot_memory", store.limit),
+        ("hot_bytes", store.hot_bytes()),
+        ("hot_changed_bytes", store.unsaved),
+        ("hot_hits", max(store.lookups - store.misses, 0)),
+        ("cold_bytes", sum(backing.cold_weight for _, backing in store.current())),
+        ("cold_hits", store.misses),
+        ("cold_errors", store.failures),
+        ("maxdisk", persistence.engine.config.int("maxdisk")),
+        ("disk_data_bytes", store.data_bytes()),
+        ("disk_read_bytes", files.time.bytes),
+        ("disk_read_usec", files.time.nanoseconds // 1000),
+        ("disk_written_bytes", files.written_bytes),
+        ("disk_delayed_reads", checkpoints.gate.fetches),
+        ("disk_delayed_writes", checkpoints.gate.delayed_writes),
+        ("disk_full", int(checkpoints.reserve.is_spent)),
+    ]

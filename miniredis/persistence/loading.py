@@ -8,6 +8,7 @@ power failure a file can have its new size without the data.
 from __future__ import annotations
 
 import errno
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
@@ -19,6 +20,7 @@ from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import FirstReleaseScan, is_first_release_base
+from miniredis.formats.manifest import SEGMENT_SUFFIX, SWAPS_SUFFIX
 from miniredis.keyspace.snapshot import LOADED, NEED_INPUT, SnapshotLoader
 from miniredis.persistence import remedies
 from miniredis.persistence.disk import Disk
@@ -60,6 +62,11 @@ class LoadedFile:
     #: The number of bytes at the end without a checksum, and their CRC64; -1 if it must be computed.
     uncovered: int = 0
     uncovered_crc: int = 0
+    sequence: int = 0
+
+    def is_segment(self) -> bool:
+        """Also true for the swaps that follow the segments."""
+        return self.is_log and self.name.endswith((SEGMENT_SUFFIX.decode(), SWAPS_SUFFIX.decode()))
 
 
 class Loading:
@@ -68,7 +75,11 @@ class Loading:
     def __init__(self, engine: Engine, disk: Disk, files: list[LoadedFile]) -> None:
         self.engine: Engine = engine
         self.disk: Disk = disk
-        self.files: list[LoadedFile] = files
+        #: The base of segments has no keys, and follows them here: modules expect the keys before their own data.
+        self.files: list[LoadedFile] = sorted(files, key=lambda file: not file.is_segment())
+        #: If set, it gives the steps that load a segment without its values.
+        self.load_segment: Callable[[LoadedFile], Iterator[object]] | None = None
+        self._segment: Iterator[object] | None = None
         self.total_bytes: int = sum([disk.size(file.path) for file in files])
         self.loaded_bytes: int = 0
         self.began_ms: int = engine.time.wall_ms()
@@ -110,18 +121,6 @@ class Loading:
         """The number of keys and commands read so far."""
         return self.keys + self._replay.commands
 
-    def skip_base(self, head: SnapshotLoader, size: int, keys: int) -> None:
-        """Begin after the base, whose keys are loaded on demand; `head` has read what precedes them.
-
-        Raises FormatError.
-        """
-        self.files[0].size = self.loaded_bytes = size
-        self.keys = self._keys_before = keys
-        self.aux.update(head.aux)
-        self.functions.load(head.functions)
-        self.is_unmarked_first_release = is_first_release_base(head.aux, head.reader.version)
-        self._place = 1
-
     def step(self) -> bool:
         """Load for a few milliseconds; True when everything is loaded."""
         if self._place >= len(self.files):
@@ -136,7 +135,9 @@ class Loading:
 
     def _step_file(self, file: LoadedFile) -> None:
         try:
-            if self._descriptor < 0:
+            if self.load_segment is not None and file.name.endswith(SEGMENT_SUFFIX.decode()):
+                self._step_segment(file, self.load_segment)
+            elif self._descriptor < 0:
                 self._open(file)
             elif self._snapshot is not None:
                 self._step_snapshot(file, self._snapshot)
@@ -158,6 +159,8 @@ class Loading:
         """What helps after a FormatError in this file."""
         if not file.is_log:
             return [remedies.OTHER_WRITER, remedies.without_snapshot(file.path)]
+        if file.is_segment() and self._log is not None and self._log.fault != aof.NO_FAULT:
+            return [remedies.DAMAGED_SEGMENT]
         fault = self._log.fault if self._log is not None else aof.NO_FAULT
         if fault == aof.NO_FAULT:
             return [remedies.OTHER_WRITER, remedies.without_log(file.manifest)]
@@ -260,6 +263,8 @@ class Loading:
 
     def _finish_file(self) -> None:
         self.close()
+        if self.files[self._place].is_segment():
+            self.keys = self._keys_before = self.engine.keyspace.total_keys()
         self._place += 1
         if self._place == len(self.files) and self._replay.failures:
             self.engine.log(
@@ -267,6 +272,16 @@ class Loading:
                 f"== CRITICAL == {self._replay.failures} commands of the append only file failed, so data may be "
                 "missing. Copy the files now: the next rewrite replaces them",
             )
+
+    def _step_segment(self, file: LoadedFile, load: Callable[[LoadedFile], Iterator[object]]) -> None:
+        if self._segment is None:
+            file.size = self.disk.size(file.path)
+            self._segment = load(file)
+        for _ in self._segment:
+            return
+        self._segment = None
+        self.loaded_bytes += file.size
+        self._finish_file()
 
     # -- snapshots
 

@@ -13,6 +13,7 @@ import os
 import re
 from binascii import crc32
 from contextlib import suppress
+from functools import lru_cache
 from typing import Final
 
 from miniredis.formats.crc64 import crc64
@@ -33,6 +34,12 @@ def fingerprint(disk: Disk, path: str, size: int) -> int:
     return crc32(b"%b %d %b" % (os.fsencode(os.path.basename(path)), size, ends))
 
 
+@lru_cache(1)
+def _parsed(text: bytes) -> Manifest:
+    """A server looks at its manifest twice a second, and that may list a thousand segments."""
+    return parse_manifest(text, verify=False)
+
+
 class LogOnDisk:
     """The log that a manifest describes now, from any server.  All methods raise OSError."""
 
@@ -42,7 +49,7 @@ class LogOnDisk:
         self._text: bytes | None = disk.read_file(manifest_path) if disk.exists(manifest_path) else None
         self._manifest: Manifest | None = None
         with suppress(FormatError):
-            self._manifest = Manifest() if self._text is None else parse_manifest(self._text, verify=False)
+            self._manifest = Manifest() if self._text is None else _parsed(self._text)
 
     def state(self) -> bytes:
         """A text that changes with every byte written to the log; empty if there is no log."""
@@ -69,7 +76,7 @@ class LogOnDisk:
         return self._state_at(manifest, entry, int(found[2])) == state
 
     def has_file(self, path: str) -> bool:
-        return self._manifest is not None and path in map(self._path, self._manifest.files())
+        return self._manifest is not None and path in map(self._path, reversed(self._manifest.files()))
 
     def has_in_history(self, path: str) -> bool:
         return self._manifest is not None and path in map(self._path, self._manifest.history)

@@ -26,9 +26,9 @@ from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNOR
 from miniredis.persistence.aof_files import FilesInUse
 from miniredis.persistence.aof_log import DISPLACED, AofLog
 from miniredis.persistence.backups.backup import Backup
+from miniredis.persistence.checkpoints.writer import CheckpointWriter
 from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.loading import LoadedFile, LoadError, Loading, crc_of_tail, inaccessible
-from miniredis.persistence.on_demand.loader import OnDemand
 from miniredis.persistence.rewriting import Rewriting
 from miniredis.persistence.set_aside import SetAside
 from miniredis.persistence.start_files import StartFiles
@@ -45,6 +45,9 @@ SNAPSHOT_REFUSAL: Final = (
 CHECK_EVERY_NS: Final = 500_000_000
 #: Practically no limit: `poll` ends the pause.
 PAUSE_MS: Final = 1 << 40
+#: The segments whose files each of these checks looks at.
+CHECKED_SEGMENTS: Final = 16
+NEEDS_LOG: Final = "hot-memory and maxdisk need appendonly yes"
 
 
 class Persistence(Rewriting):
@@ -52,7 +55,6 @@ class Persistence(Rewriting):
 
     def __init__(self, engine: Engine, disk: Disk, in_thread: InThread) -> None:
         super().__init__(engine, disk, in_thread)
-        self.on_demand: OnDemand = self.snapshots.on_demand
         self.backup: Backup = Backup(self, self.has_child)
         self.snapshots.is_other_child_active = self._has_further_child
         self.snapshots.on_outcome = self._snapshot_ended
@@ -80,6 +82,7 @@ class Persistence(Rewriting):
         engine.storage.keep_copy = self.snapshots.keep_copy
         engine.config.on_change("dir", self._dir_changed)  # first: the others may use the new directory
         engine.config.follow(["appendonly"], self._appendonly_changed)
+        engine.config.follow(["hot-memory", "maxdisk"], self._limits_changed)
         engine.config.follow(["stop-writes-on-bgsave-error", "save"], self._check_snapshots)
         engine.config.follow(["appendfsync"], self._pause_for_first_base)
         engine.storage.on_data_replaced.append(self._data_replaced)
@@ -93,12 +96,22 @@ class Persistence(Rewriting):
         try:
             if self.engine.config.flag("appendonly"):
                 self._claim_files()
+            elif self.checkpoints.has_limits():
+                raise LoadError(NEEDS_LOG)
             files = self._start_files.choose()
+            if self.checkpoints.store.limit:  # the load will write segments into the log's directory
+                self._set_aside_unread()
             loading = Loading(self.engine, self.disk, files)
         except OSError as problem:
             raise inaccessible(problem, self.files.folder()) from None
         loading.functions = self.snapshots.functions
-        self.on_demand.begin(loading, self.files.key_map_path())
+        if (
+            self.checkpoints.is_wanted()
+            and not self._start_files.is_preloaded
+            and any(each.is_segment() for each in files)
+        ):
+            self.checkpoints.open_gate()
+            loading.load_segment = self.checkpoints.segments.load
         for name in self.snapshots.delete_strays():
             self.engine.log("notice", f"Removed {name}, which an interrupted snapshot left")
         if self.engine.config.flag("appendonly") or any(file.is_log for file in files):
@@ -117,7 +130,7 @@ class Persistence(Rewriting):
             engine.keyspace.set_expire_policy(EXPIRE_DELETE)
         engine.effects.clear()
         engine.storage.dirty_at_save = engine.effects.dirty
-        for file in loading.files:
+        for file in loading.files[:1]:
             self.snapshots.note_known(file.path)
         if loading.files and loading.files[0].is_log and not engine.config.flag("appendonly"):
             engine.storage.dirty_at_save -= max(loading.keys, 1)  # no RDB file contains these keys
@@ -139,16 +152,22 @@ class Persistence(Rewriting):
                     self.log.append(0, END_OF_FIRST_RELEASE, None)
             except OSError as problem:
                 raise inaccessible(problem, self.files.folder()) from None
-        self.on_demand.load_later()
+        self.checkpoints.load_uses()
+
+    def _set_aside_unread(self) -> None:
+        start = self._start_files
+        if start.has_unread_log or (start.is_preloaded and self.files.has_files()):
+            self.engine.log("warning", f"The append only files that were there are in {self.files.set_aside()} now")
+            self.disk.make_folder(self.files.folder())
+            start.has_unread_log = False
 
     def _open_log(self, loaded: list[LoadedFile]) -> None:
         files = self.files
         self._claim_files()  # CONFIG SET may have turned the log on during the load
         if self._start_files.is_preloaded:
             loaded = []  # these files are not our log: start a new one with its own base
-            if files.has_files():
-                kept = files.set_aside()
-                self.engine.log("warning", f"The append only files that were there are in {kept} now")
+            if not self.checkpoints.store.segments:
+                self._set_aside_unread()
         if loaded and loaded[0].copy_path:
             base = self._base_from_snapshot(loaded[0].copy_path)
             files.save(files.with_base(base, files.manifest.next_increment_sequence()))
@@ -230,17 +249,6 @@ class Persistence(Rewriting):
             return self.is_log_current() and self._start_files.is_snapshot_current()
         return False
 
-    def has_long_tail(self) -> bool:
-        """Whether a rewrite would let the next start load much less."""
-        return self.log is not None and self.on_demand.wants_rewrite(self._base_size(), self.current_size())
-
-    def write_key_map(self) -> None:
-        """Let the next start load the base on demand.  This blocks, so it is for a server without clients."""
-        self.settle_files()
-        base = self.files.manifest.base
-        if self.log is not None and base is not None and self.check_files():
-            self.on_demand.write_map(self.files.path(base.name), self.files.key_map_path())
-
     def _base_size(self) -> int:
         base = self.files.manifest.base
         if base is None:
@@ -255,6 +263,7 @@ class Persistence(Rewriting):
         log = AofLog(engine.config, self.disk, self.in_thread, lambda: engine.time.monotonic_ns() / 1e9)
         log.on_trouble = self._trouble_changed
         log.on_fatal = self._fatal
+        log.make_room = self.checkpoints.on_write_error
         log.spares_disk = self._spares_disk
         log.unix_s = self.now_s
         log.answers_unwritten = self.answers_unwritten
@@ -322,15 +331,16 @@ class Persistence(Rewriting):
         return self._has_further_child() or self.snapshots.child is not None
 
     def _has_further_child(self) -> bool:
-        """Whether a child other than that of a snapshot is running."""
-        return self.is_rewriting() or self.backup.child is not None
+        """Whether a child other than that of a snapshot is running.  Checkpoints and merges run beside any child."""
+        return (self.is_rewriting() and not self._is_checkpoint) or self.backup.child is not None
+
+    def may_write(self) -> bool:
+        return not self._is_stopped and self.loading is None and not self.engine.admission.gates & GATE_LOADING
 
     def poll(self) -> None:
         """Called ten times per second."""
-        if self._is_stopped:
-            return  # the process is about to exit, and another server may have the files already
-        if self.loading is not None or self.engine.admission.gates & GATE_LOADING:
-            return  # data is being loaded, from a file or a primary, and is incomplete
+        if not self.may_write():
+            return
         self._watch_files()
         if self.log is not None:
             self.log.tick()
@@ -339,8 +349,9 @@ class Persistence(Rewriting):
         self.snapshots.poll()
         self.snapshots.index_files.poll(is_logged=self.log is not None)
         self.backup.poll()
-        may_begin = not self.has_child() and not self.on_demand.is_partial()
-        if may_begin and (self.is_rewrite_scheduled or self._is_rewrite_due()):
+        if self.log is not None and self.checkpoints.is_on():
+            self.advance()
+        elif not (self.has_child() or self.is_rewriting()) and (self.is_rewrite_scheduled or self._is_rewrite_due()):
             self.begin_rewrite()
         self._release_unused_files()
         self._resume_writes()
@@ -355,8 +366,12 @@ class Persistence(Rewriting):
         self._next_check_ns = now_ns + CHECK_EVERY_NS
         if self._needs_new_log():
             self._renew_log()
-        elif self.log is not None:
-            self.check_files()
+        else:
+            self._check_all_files(CHECKED_SEGMENTS)
+
+    def _check_all_files(self, segments: int) -> None:
+        if self.log is not None and self.check_files() and not self.checkpoints.are_in_place(segments):
+            self.log.displace()
 
     def _needs_new_log(self) -> bool:
         return bool(self._loss) and (self.log is None or self.log.is_displaced)
@@ -364,6 +379,9 @@ class Persistence(Rewriting):
     def _renew_log(self) -> None:
         """Begin a new log with the data in memory; the files that are there are kept."""
         if self.log is not None:
+            self.kill_rewrite()
+            if self.checkpoints.load_all():
+                return  # writes stay refused; SAVE can still read the files that are open
             self._turn_off()
         with suppress(OSError, Refused):  # the next check tries again
             self.disk.must_be_folder(self.engine.config.string("dir"))  # a deleted data folder is not created again
@@ -409,7 +427,9 @@ class Persistence(Rewriting):
 
     def _check_snapshots(self) -> None:
         config = self.engine.config
-        refused = not self.snapshots.last_ok and config.flag("stop-writes-on-bgsave-error") and config.save_points()
+        refused = (
+            not self.snapshots.last_ok and config.flag("stop-writes-on-bgsave-error") and self.snapshots.save_points()
+        )
         refuse_writes(self.engine.admission, SNAPSHOTS, SNAPSHOT_REFUSAL if refused else b"", also_ping=True)
 
     def _trouble_changed(self) -> None:
@@ -427,6 +447,11 @@ class Persistence(Rewriting):
 
     # -- changes of the configuration
 
+    def _limits_changed(self) -> None:
+        if self._loaded is not None and self.checkpoints.has_limits() and not self.engine.config.flag("appendonly"):
+            raise Refused(NEEDS_LOG.encode())
+        self.checkpoints.apply_limits()
+
     def _appendonly_changed(self) -> None:
         wanted = self.engine.config.flag("appendonly")
         if self._loss and not wanted and self.log is None:
@@ -437,6 +462,10 @@ class Persistence(Rewriting):
         if wanted:
             self._turn_on()
         else:
+            self._limits_changed()
+            self.kill_rewrite()
+            if reason := self.checkpoints.load_all():
+                raise Refused(os.fsencode(reason))
             self._turn_off()
             self._release_unused_files()
 
@@ -534,23 +563,25 @@ class Persistence(Rewriting):
         config = self.engine.config
         # If the log lacks writes, or was given up, only a snapshot can keep them.
         needs_snapshot = not is_logged or (self._has_given_up_log and self.log is None)
-        wanted = (bool(config.save_points()) or needs_snapshot) if save is None else save
+        wanted = (bool(self.snapshots.save_points()) or needs_snapshot) if save is None else save
         if wanted and not config.sentinel:
             self.engine.log("notice", "Saving the final RDB snapshot before exiting.")
             if not self.snapshots.save():
                 has_all = not needs_snapshot and self.log is not None
                 kept = "the append-only file has all data" if has_all else "the latest writes are lost"
+                if has_all and self.files.folder() in self.snapshots.last_problem:
+                    kept = self.snapshots.last_problem
                 self.stop_failure = f"the snapshot was not written, and {kept}"
                 return False
         elif is_logged and self.log is not None:
             self.snapshots.index_files.save()
         if is_logged:
+            self.checkpoints.save_uses()
             self.close()
         return is_logged
 
     def _is_log_lost(self) -> bool:
-        if self.log is not None:
-            self.check_files()
+        self._check_all_files(len(self.checkpoints.store.segments))
         return self._needs_new_log() and not self.engine.admission.gates & GATE_LOADING
 
     def writer_stop_steps(self) -> list[StopStep]:
@@ -577,7 +608,7 @@ class Persistence(Rewriting):
     def close(self) -> None:
         """Write nothing from now on."""
         self._is_stopped = True
-        self.on_demand.close()
+        self.checkpoints.close()
         self.snapshots.index_files.cancel()
         if self.log is not None:
             self.log.close()
@@ -623,4 +654,8 @@ class Persistence(Rewriting):
 
     def writer(self) -> Writer | None:
         """The running writer of a snapshot, a rewrite or a backup."""
-        return self._child or self.snapshots.child or self.backup.child
+        return (
+            (None if isinstance(self._child, CheckpointWriter) else self._child)
+            or self.snapshots.child
+            or self.backup.child
+        )

@@ -40,6 +40,7 @@ def without_snapshot(path: str) -> str:
     return f"To start without it, or with a backup in its place, move {path} away"
 
 
+DAMAGED_SEGMENT: Final = "With aof-checkpoints yes the server starts, and only the damaged values give errors"
 #: For a file that this server cannot understand.
 OTHER_WRITER: Final = "If the file is whole, it needs the version, modules or databases of the server that wrote it"
 

@@ -3,6 +3,8 @@
     begin_rewrite -> [thread: increment, manifest] -> writer -> poll -> [thread: base, manifest] -> [thread: history]
 
 Steps that wait for the disk run in the thread.  Other code that uses the files must call `settle_files` first.
+
+A checkpoint (checkpoints/checkpoints.py) takes the same steps with another writer.
 """
 
 from __future__ import annotations
@@ -14,10 +16,12 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
-from miniredis.formats.manifest import Manifest, ManifestEntry
+from miniredis.formats.manifest import LAST_SEGMENT_SEQUENCE, SEGMENT_SUFFIX, Manifest, ManifestEntry
 from miniredis.keyspace.snapshot_forms import CommandForm
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.aof_log import DISPLACED, AofLog
+from miniredis.persistence.checkpoints.checkpoints import Checkpoints
+from miniredis.persistence.checkpoints.writer import CheckpointWriter
 from miniredis.persistence.child import Child, Progress
 from miniredis.persistence.command_base import CommandBase
 from miniredis.persistence.disk import Disk, InThread
@@ -41,6 +45,11 @@ class Rewriting:
         self.snapshots: Snapshots = Snapshots(engine, disk, in_thread)
         self.files: AofFiles = AofFiles(engine.config, disk)
         self.history: Keeper = Keeper(engine, self.files, in_thread)
+        self.checkpoints: Checkpoints = Checkpoints(self.snapshots, self.files, self.advance)
+        #: Whether the running or last rewrite is a checkpoint.
+        self._is_checkpoint: bool = False
+        #: Whether BGREWRITEAOF waits for a checkpoint.
+        self.wants_compaction: bool = False
         self.log: AofLog | None = None
         self.is_rewrite_scheduled: bool = False
         self.rewrites: int = 0
@@ -49,7 +58,7 @@ class Rewriting:
         self.rewrite_duration_s: int = -1
         self.size_after_rewrite: int = 0
         self.last_copied_bytes: int = 0
-        self._child: Writer | None = None
+        self._child: Writer | CheckpointWriter | None = None
         self._step: FileStep | None = None  # file operations of a rewrite, before or after its child
         self._older_size: int = 0  # size of the base and all increments except the current one
         self._new_base: ManifestEntry | None = None
@@ -62,7 +71,72 @@ class Rewriting:
         return self.engine.keyspace.now_ms // 1000
 
     def is_rewriting(self) -> bool:
-        return self._child is not None or self._step is not None
+        """Also true during a checkpoint or a merge."""
+        return self._child is not None or self._step is not None or self.checkpoints.is_merging()
+
+    def shows_rewrite(self) -> bool:
+        """Whether clients see a rewrite in progress.  Checkpoints that nobody waits for do not count."""
+        if self.wants_compaction or self.checkpoints.compacts_up_to >= 0:
+            return True
+        return self.is_rewriting() and (not self._is_checkpoint or self.is_writing_first_base())
+
+    def may_write(self) -> bool:
+        """Whether the data is complete, and the files are this server's."""
+        raise NotImplementedError
+
+    def advance(self) -> None:
+        """Take the next step of checkpoints and merges."""
+        checkpoints, log = self.checkpoints, self.log
+        if log is None or not self.may_write() or not checkpoints.is_on():
+            return
+        self._poll_rewrite()
+        checkpoints.review(self.is_rewriting())
+        if self.is_rewriting() or log is not self.log or log.is_displaced:
+            return
+        is_needed = self.is_writing_first_base() or bool(log.sync_errors) or checkpoints.is_due(self._tail_size())
+        is_due = self.is_rewrite_scheduled or (is_needed and self.now_s() >= self._next_try_s)
+        if log.has_base and (not is_due or checkpoints.prefers_merge()) and checkpoints.begin_merge(self._commit):
+            self._is_checkpoint = True
+        elif is_due:
+            self.begin_rewrite()
+
+    def finish_checkpoints(self) -> None:
+        """Write the checkpoint and the merges that a folder should get when it is closed, and block meanwhile."""
+        self.checkpoints.is_closing = True
+        failures = self.rewrite_failures
+        self.advance()
+        while self.is_rewriting() and self._is_checkpoint:
+            self.settle_files()
+            self._poll_rewrite(waits=True)
+            self.settle_files()
+            if self.rewrite_failures <= failures:
+                self.advance()
+
+    def _tail_size(self) -> int:
+        log = self.log
+        return self._size_of(self.files.manifest.increments[:-1]) + (log.size + log.gathered_bytes() if log else 0)
+
+    def _commit(self, segments: list[ManifestEntry], done: Callable[[OSError | None], None]) -> None:
+        """Replace the segments in the manifest by others with the same data."""
+        if not self.check_files():
+            raise OSError(errno.EIO, DISPLACED)
+        manifest = self.files.manifest.copy()
+        manifest.segments = segments
+        write = self.files.writing(manifest)
+        self.checkpoints.segments.before_commit(manifest)
+
+        def work() -> None:
+            self.disk.sync_folder(self.files.folder())
+            write()
+
+        def follow(problem: OSError | None) -> None:
+            if problem is None:
+                self.files.manifest = manifest
+                self._older_size = self._size_of(manifest.files()[:-1])
+                self.checkpoints.committed(manifest)
+            done(problem)
+
+        self._begin_step(work, follow)
 
     def check_files(self) -> bool:
         """Whether no other program has changed the files that the server writes; if one has, displace the log."""
@@ -146,7 +220,8 @@ class Rewriting:
     def begin_rewrite(self) -> bool:
         """Start a child that writes a new base, and a new increment for later writes; True if that succeeded."""
         self.is_rewrite_scheduled = False
-        if self.snapshots.writers.must_refuse():
+        self._is_checkpoint = self.log is not None and self.checkpoints.is_on()
+        if not self._is_checkpoint and self.snapshots.writers.must_refuse():
             self._cannot_rewrite(OSError(errno.ENOMEM, NO_MEMORY))
             return False
         if self.log is not None and not self.check_files():
@@ -169,9 +244,9 @@ class Rewriting:
     def _restart_unsaved_increment(self, log: AofLog, old: ManifestEntry) -> None:
         """Drop what was logged while the first base was waiting or failing: the base will contain these writes."""
         log.write_out()
-        if log.size == 0:
+        if log.size == 0 and (old.sequence > LAST_SEGMENT_SEQUENCE or not self._is_checkpoint):
             return
-        entry = self.files.next_increment()
+        entry = self.files.next_increment(self._is_checkpoint)
         log.switch(self.files.path(entry.name))
         self._unsaved_increment = entry
         with suppress(OSError):
@@ -198,16 +273,21 @@ class Rewriting:
     def _cannot_rewrite(self, problem: Exception) -> None:
         text = (problem.strerror if isinstance(problem, OSError) else None) or str(problem)
         self.engine.log("warning", f"Can't rewrite append only file in background: {text}")
+        self.checkpoints.on_write_error(problem)
+        self.checkpoints.failure = text
         self._rewrite_failed()
 
     def _start_writer(self) -> None:
         try:
-            self._new_base = self.files.next_base(self._base_is_rdb())
+            self._new_base = self.files.next_base(self._base_is_rdb() or self._is_checkpoint)
+            if self._is_checkpoint:
+                self._child = self.checkpoints.begin()
+                return
             self._child = self.snapshots.writers.start(
                 "Background append only file rewriting", self.base_content(), self.files.temporary_path
             )
             self.snapshots.index_files.request()
-        except OSError as problem:
+        except Exception as problem:  # also a defect in a module's code
             self._cannot_rewrite(problem)
 
     def _begin_step(self, work: Callable[[], None], follow: Callable[[OSError | None], None]) -> None:
@@ -216,6 +296,8 @@ class Rewriting:
         def ended(problem: OSError | None) -> None:
             self._step = None
             follow(problem)
+            if self._is_checkpoint:
+                self.checkpoints.wake()
 
         step = FileStep(work, ended)
         self._step = step
@@ -223,6 +305,7 @@ class Rewriting:
 
     def settle_files(self) -> None:
         """Complete all pending operations on the log's files."""
+        self.checkpoints.finish_merge()
         while self._step is not None:
             self._step.complete()
 
@@ -231,7 +314,7 @@ class Rewriting:
 
         The file must exist, and the manifest contain it, before anything is written to it.
         """
-        entry = self.files.next_increment()
+        entry = self.files.next_increment(self._is_checkpoint)
         path = self.files.path(entry.name)
         # The old file may still grow until the new one is in use, so this is its minimum size.
         manifest = self.files.with_increment(entry, log.size)
@@ -284,7 +367,7 @@ class Rewriting:
             self.engine.log("warning", f"The rewritten AOF is not put in place: {DISPLACED}")
             self._drop_base(child)
 
-    def _put_base_in_place(self, child: Writer) -> None:
+    def _put_base_in_place(self, child: Writer | CheckpointWriter) -> None:
         files, disk = self.files, self.disk
         base = self._new_base
         assert base is not None
@@ -300,7 +383,8 @@ class Rewriting:
         except OSError as problem:
             self._base_is_in_place(child, None, problem)
             return
-        manifest = files.with_base(base, first)
+        manifest = files.with_base(base, first, child.entries if isinstance(child, CheckpointWriter) else None)
+        self.checkpoints.segments.before_commit(manifest)
         if unsaved is not None:
             manifest.increments.append(unsaved)
         write = files.writing(manifest)
@@ -312,33 +396,47 @@ class Rewriting:
 
         self._begin_step(work, lambda problem: self._base_is_in_place(child, manifest, problem))
 
-    def _base_is_in_place(self, child: Writer, manifest: Manifest | None, problem: OSError | None) -> None:
+    def _base_is_in_place(
+        self, child: Writer | CheckpointWriter, manifest: Manifest | None, problem: OSError | None
+    ) -> None:
         files = self.files
         if problem is not None or manifest is None:
             reason = problem.strerror if problem is not None else ""
             self.engine.log("warning", f"Error trying to put the rewritten AOF in place: {reason}")
+            self.checkpoints.on_write_error(problem)
             files.note_known()  # the manifest may have been replaced all the same
             self._drop_base(child)
             return
         files.manifest = manifest
         files.note_known()
+        is_awaited = self.is_writing_first_base() or (self.wants_compaction and not self.is_rewrite_scheduled)
         self._unsaved_increment = None
-        self.rewrites += 1
         self.rewrite_ok = True
         self.rewrite_failures = 0
         if self.log is not None:
             self.log.has_base = not self.log.is_displaced
             self._older_size = self._size_of(manifest.files()[:-1])
             self.size_after_rewrite = self.current_size()
-            self.log.forget_sync_errors({files.path(entry.name) for entry in manifest.files()})
+            self.log.forget_sync_errors({files.path(entry.name) for entry in manifest.increments})
         self.note_snapshot()
-        self.engine.log("notice", f"{child.copied_bytes >> 20} MB of memory were copied for the rewrite")
-        self.engine.log("notice", "Background AOF rewrite finished successfully")
+        if self._is_checkpoint:
+            self.checkpoints.checkpoints += 1
+            self.checkpoints.committed(manifest)
+            if is_awaited:
+                self.checkpoints.compacts_up_to = manifest.segments[-1].sequence if manifest.segments else 0
+        if is_awaited or not self._is_checkpoint:
+            self.wants_compaction = False
+            self.rewrites += 1
+            self.engine.log("notice", f"{child.copied_bytes >> 20} MB of memory were copied for the rewrite")
+            self.engine.log("notice", "Background AOF rewrite finished successfully")
         self._delete_history()
 
     def _size_of(self, entries: list[ManifestEntry]) -> int:
         size = 0
         for entry in entries:
+            if entry.size >= 0 and entry.name.endswith(SEGMENT_SUFFIX):
+                size += entry.size
+                continue
             with suppress(OSError):
                 size += self.disk.size(self.files.path(entry.name))
         return size
@@ -357,14 +455,16 @@ class Rewriting:
 
         self._begin_step(self.history.before(work), follow)
 
-    def _drop_base(self, child: Writer) -> None:
+    def _drop_base(self, child: Writer | CheckpointWriter) -> None:
         with suppress(OSError):
             self.disk.unlink(self.files.temporary_path(child.label))
         self._rewrite_failed()
 
     def _rewrite_failed(self) -> None:
-        self.rewrite_ok = False
+        self.rewrite_ok = self.wants_compaction = False
         delay_s = min(RETRY_S << min(self.rewrite_failures, 10), MAX_RETRY_S)
+        if self.checkpoints.has_limits():  # writers, or the room on the disk, depend on the next one
+            delay_s = min(self.rewrite_failures, RETRY_S)
         if self.log is not None and self.log.sync_errors:
             delay_s = 0  # the log cannot be used before there are new files
         self._next_try_s = self.now_s() + delay_s
@@ -372,6 +472,7 @@ class Rewriting:
 
     def kill_rewrite(self) -> None:
         self.settle_files()
+        self.wants_compaction, self.checkpoints.compacts_up_to = False, -1
         child = self._child
         if child is not None:
             self._child = None

@@ -7,7 +7,7 @@ import socket
 import threading
 from collections.abc import Callable
 from functools import partial
-from queue import Queue
+from queue import SimpleQueue
 from typing import Any, Final
 
 from twisted.application.service import Service
@@ -27,6 +27,8 @@ from miniredis.persistence.persistence import Persistence
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 
 PROGRESS_EVERY_NS: Final = 5_000_000_000
+#: The threads that read values from disk.
+READERS: Final = 4
 
 
 class Worker:
@@ -36,19 +38,22 @@ class Worker:
     has seen are hardly ever freed, and each would keep an arena of deleted data.
     """
 
-    def __init__(self, name: str) -> None:
-        self._pool = ThreadPool(0, 1, name)
-        self._queue: Queue[Callable[[], None] | None] = Queue()
+    def __init__(self, name: str, threads: int = 1) -> None:
+        """With several threads there is no order."""
+        self._pool = ThreadPool(0, threads, name)
+        self._queue: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
 
     def run(self, work: Callable[[], None]) -> None:
         if not self._pool.started and not self._pool.joined:
             self._pool.start()
-            self._pool.callInThread(self._serve)
+            for _ in range(self._pool.max):
+                self._pool.callInThread(self._serve)
         self._queue.put(work)
 
     def stop(self) -> None:
         """Wait for the remaining functions, and end the thread.  Later ones do not run."""
-        self._queue.put(None)
+        for _ in range(self._pool.max):
+            self._queue.put(None)
         self._pool.stop()
 
     def _serve(self) -> None:
@@ -70,6 +75,8 @@ class PersistenceService(Service):
         self._worker = Worker("persistence")
         # Another one for snapshots without a fork, so that the syncs of the log do not wait for them.
         self._snapshot_worker = Worker("persistence-snapshots")
+        self._readers = Worker("persistence-readers", READERS)
+        engine.storage.in_reader = partial(self._in_thread, self._readers)
         self._uses_threads = False
         self.persistence = Persistence(engine, disk or Disk(), partial(self._in_thread, self._worker))
         writers = self.persistence.snapshots.writers
@@ -118,7 +125,7 @@ class PersistenceService(Service):
             raise RuntimeError("a server that has closed its files cannot start again: create a new one")
         refuse_writes(self.engine.admission, "stopped", b"")
         self.running = 1
-        self._uses_threads = True
+        self._uses_threads = self.engine.storage.has_readers = True
         self.persistence.on_fatal = self.on_failed
         try:
             loading = self.persistence.plan_load()
@@ -209,8 +216,10 @@ class PersistenceService(Service):
             ("unlocking the append only files", self.persistence.files.release),
         ]
         if self._uses_threads:
-            self._uses_threads = False
-            steps += [("ending a thread", worker.stop) for worker in (self._worker, self._snapshot_worker)]
+            self._uses_threads = self.engine.storage.has_readers = False
+            steps += [
+                ("ending a thread", worker.stop) for worker in (self._worker, self._snapshot_worker, self._readers)
+            ]
         run_stop_steps(self.engine, steps)
 
 

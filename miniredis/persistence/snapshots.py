@@ -23,7 +23,6 @@ from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.functions import StoredFunctions
 from miniredis.persistence.index_files import IndexFiles
 from miniredis.persistence.log_lock import is_locked
-from miniredis.persistence.on_demand.loader import OnDemand
 from miniredis.persistence.writers import Content, Writer, Writers, method_of
 
 #: Number of bytes after which a growing file is synced, so that the last sync is short.
@@ -41,8 +40,6 @@ class Snapshots:
         self.engine: Engine = engine
         self.disk: Disk = disk
         self.writers: Writers = Writers(engine, disk, in_thread)
-        self.on_demand: OnDemand = OnDemand(engine, disk)
-        self.writers.load_rest = self.on_demand.load_rest
         self.index_files: IndexFiles = IndexFiles(engine, self.writers, self.path, self.temporary_path)
         #: The writer of a BGSAVE; as in Redis's messages, one without a fork is called a child too.
         self.child: Writer | None = None
@@ -55,6 +52,8 @@ class Snapshots:
         self.on_outcome: Callable[[], None] = lambda: None
         self.last_save_s: int = engine.keyspace.now_ms // 1000
         self.last_ok: bool = True
+        #: Why `save` has last failed.
+        self.last_problem: str = ""
         self.failures: int = 0  # since the last success
         self.last_try_s: int = 0
         self.last_duration_s: int = -1
@@ -125,9 +124,7 @@ class Snapshots:
         delay_us = config.int("rdb-key-save-delay")
         sync_every = self.sync_every(is_log_base)
         wanted = FORMS[config.text("rdb-format")]
-        unloaded = self.on_demand.unloaded(wanted)
         writer = SnapshotWriter(self.engine.keyspace, config.flag("rdbcompression"), config.flag("rdbchecksum"), wanted)
-        writer.unloaded = unloaded
         writer.begin(self.aux(is_log_base), self.functions.sources())
         disk = self.disk
         try:
@@ -149,6 +146,7 @@ class Snapshots:
             finally:
                 disk.close(descriptor)
         except Exception:
+            writer.close()
             with suppress(OSError):
                 disk.unlink(path)
             raise
@@ -223,6 +221,7 @@ class Snapshots:
             self._expect_copy(self.path())
             self.write_in_place()
         except OSError as problem:
+            self.last_problem = problem.strerror or ""
             self.engine.log("warning", f"Error saving DB on disk: {problem.strerror}")
             return False
         except Exception as defect:  # in a module's code
@@ -240,7 +239,7 @@ class Snapshots:
             self.engine.log("notice", "Background saving was stopped by FLUSHALL")
             self.cancel()
         self.is_scheduled = is_scheduled
-        if not self.engine.config.save_points():
+        if not self.engine.config.save_points() or not (self.save_points() or self.disk.exists(self.path())):
             return
         self._has_offset = False
         try:
@@ -340,7 +339,7 @@ class Snapshots:
                 self._remove_temporary(child)
                 self._note_failure()
             return
-        if self.is_other_child_active() or self.on_demand.is_partial():
+        if self.is_other_child_active():
             return
         if self.is_scheduled or self._is_due():
             self.begin()
@@ -350,11 +349,15 @@ class Snapshots:
         changes = self.changes()
         if changes == 0 or (not self.last_ok and now_s - self.last_try_s <= RETRY_S):
             return False
-        for seconds, least in self.engine.config.save_points():
+        for seconds, least in self.save_points():
             if changes >= least and now_s - self.last_save_s > seconds:
                 self.engine.log("notice", f"{least} changes in {seconds} seconds. Saving...")
                 return True
         return False
+
+    def save_points(self) -> list[tuple[int, int]]:
+        """Data that is larger than memory is saved whole only on request."""
+        return [] if self.engine.config.int("hot-memory") else self.engine.config.save_points()
 
     def changes(self) -> int:
         """The number of changes since the last file was written."""

@@ -58,14 +58,14 @@ class Writers:
         self.in_thread: InThread = in_thread
         #: Whether the process has threads of an application: a child would inherit the locks that they hold.
         self.has_other_threads: Callable[[], bool] = lambda: False
-        #: Loads the keys that are still on disk.  Raises OSError.
-        self.load_rest: Callable[[], None] = lambda: None
 
     def why_forkless(self) -> str:
         """The reason for a snapshot of this moment not to fork; empty if it should."""
         policy = self.engine.config.text("forkless-policy")
         if policy == b"prefer-forkless":
             return "forkless-policy prefers that"
+        if any(database.table.backing is not None for database in self.engine.keyspace.databases):
+            return "values are on disk"
         if not operating_system.can_fork():
             return "this system has none"
         if self.has_other_threads():
@@ -85,7 +85,6 @@ class Writers:
 
         `what` is for the log.  Raises OSError.
         """
-        self.load_rest()
         reason = self.why_forkless()
         if not reason:
             try:

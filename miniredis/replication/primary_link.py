@@ -271,8 +271,9 @@ class PrimaryLink(PrimaryConnection):
             # The data must not change while a script runs, so the stream waits.
             self._schedule(self._apply, BUSY_WAIT_S)
             return
-        if self.engine.admission.gates & GATE_SNAPSHOT and forkless_snapshots(self.engine).is_full():
-            # As the writes of clients, the stream waits for a snapshot that keeps too much old data.
+        is_full = self.engine.admission.gates & GATE_SNAPSHOT and forkless_snapshots(self.engine).is_full()
+        if is_full or self.engine.storage.is_behind():
+            # As the writes of clients, the stream waits for a snapshot that keeps too much old data, and for the disk.
             self._schedule(self._apply, POLL_S)
             if stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
                 self._pause()

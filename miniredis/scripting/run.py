@@ -10,8 +10,8 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import (
     GATE_ACL,
     GATE_CLUSTER,
+    GATE_DISK,
     GATE_MEMORY,
-    GATE_ON_DEMAND,
     GATE_PRIMARY_LINK,
     GATE_REPLICA,
     GATE_STALE,
@@ -95,13 +95,13 @@ class Run:
         ):
             raise error(b"This Redis command is not allowed from script")
         gates = engine.admission.gates | self.caller.gates
-        if gates & (GATE_STALE | GATE_ACL | GATE_ON_DEMAND):
+        if gates & (GATE_STALE | GATE_ACL | GATE_DISK):
             if gates & GATE_STALE and not flags & STALE:
                 raise error(b"Can not execute the command on a stale replica")
             if gates & GATE_ACL:
                 engine.acl.demand(self.caller, command, argv, session.context.db.index)
-            if gates & GATE_ON_DEMAND:
-                engine.admission.rules[GATE_ON_DEMAND].apply(session, command, argv)
+            if gates & GATE_DISK:
+                engine.admission.disk_rule.apply(session, command, argv)
         # In read-only scripts, commands that may be replicated, like PUBLISH, count as writes.
         if self.is_read_only and flags & (WRITE | MAY_REPLICATE):
             raise error(b"Write commands are not allowed from read-only scripts.")

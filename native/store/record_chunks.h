@@ -7,7 +7,8 @@
  * A long key is the address of a `bytes` object.  The head says what the value is:
  *
  *   KIND_BYTES    a string
- *   KIND_FLAT     the flat form of a small value (miniredis/datatypes/flat_forms.py)
+ *   KIND_FLAT     the flat form of a small value (miniredis/datatypes/flat_forms.py); with FORM_COLD, the address
+ *                 of a value on disk
  *   KIND_OBJECT   the address of an object, and the bytes that are counted for it
  *   KIND_OPEN     the number of an entry in the list of open values (records.c)
  *
@@ -33,6 +34,8 @@
 #define RECORD_KEY_LIMIT 1024
 #define RECORD_LONG_KEY 4095
 #define RECORD_MOST 3136
+#define FORM_COLD 127
+#define ADDRESS_BYTES 22
 #define STAMP_BYTES 6
 #define STAMP_NONE (((int64_t)1 << 8 * STAMP_BYTES) - 1)
 #define CHUNK_RECORDS 256
@@ -103,6 +106,12 @@ static inline char *
 record_value_at(const Record *record)
 {
     return record_key_at(record) + record_key_bytes(*record);
+}
+
+static inline int
+record_is_cold(const Record *record)
+{
+    return record->kind == KIND_FLAT && record->value_size == ADDRESS_BYTES && *record_value_at(record) == FORM_COLD;
 }
 
 /* The object of a long key, or NULL. */

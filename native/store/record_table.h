@@ -27,6 +27,7 @@
 
 #define TABLE_OPEN_VALUES 32 /* so many values stay open, so that a key that is used again and again is opened once */
 #define TABLE_FORMS 256
+#define SLOT_BYTES 10 /* a slot, with its share of its segment and of the chunks' headers */
 #define BYTES_OVERHEAD 48 /* of a `bytes` object, with its allocation */
 
 typedef struct {
@@ -42,6 +43,7 @@ typedef struct {
     Chunks chunks;
     int64_t counted;
     size_t unusual; /* records that `record_is_unusual` */
+    size_t cold_bytes; /* the sum of `record_cold_bytes` */
     PyObject *openers, *stored_form; /* of `FlatForms`; NULL unless this is the table of a database */
     Open *open;
     uint32_t open_count, open_capacity, settles_at;
@@ -109,6 +111,17 @@ record_is_unusual(const Record *record)
     return record->kind > KIND_FLAT || (record->kind == KIND_FLAT && *record_value_at(record) & 0x80);
 }
 
+/* The memory of a key whose value is on disk; 0 for any other. */
+static inline size_t
+record_cold_bytes(const Record *record)
+{
+    size_t size;
+    if (!record_is_cold(record))
+        return 0;
+    record_class(*record, &size);
+    return size + SLOT_BYTES + (record->key_size == RECORD_LONG_KEY ? record_key(record).size + BYTES_OVERHEAD : 0);
+}
+
 /* Remove a record that no slot refers to, and tell the index where the record that fills its hole is now. */
 static void
 table_drop_record(Table *table, uint32_t ref)
@@ -157,6 +170,7 @@ table_add(Table *table, uint32_t position, Text key, PyObject *object, const Con
         table->counted += key.size + BYTES_OVERHEAD;
     }
     table->unusual += record_is_unusual(record);
+    table->cold_bytes += record_cold_bytes(record);
     index_insert(&table->index, position, (uint32_t)ref);
     return ref;
 }
@@ -169,6 +183,7 @@ table_rewrite(Table *table, uint32_t ref, uint32_t position, const Contents *con
     Record *old = chunks_record(&table->chunks, ref);
     const Record head = head_for(old->key_size, contents);
     const int was_unusual = record_is_unusual(old);
+    const size_t cold_bytes = record_cold_bytes(old);
     Chunk *chunk = &table->chunks.chunks[ref / CHUNK_RECORDS];
     Record *record = old;
     int64_t added = ref;
@@ -199,6 +214,7 @@ table_rewrite(Table *table, uint32_t ref, uint32_t position, const Contents *con
         table_drop_record(table, ref);
     }
     table->unusual += record_is_unusual(record) - was_unusual;
+    table->cold_bytes += record_cold_bytes(record) - cold_bytes;
     return added;
 }
 
@@ -359,7 +375,7 @@ table_open(Table *table, const Slot *slot)
 {
     Record *record = table_record(table, slot);
     Open open = {NULL, NULL, 0, slot->ref, slot->position};
-    if (record->kind == KIND_BYTES || record->kind == KIND_OPEN || table->openers == NULL
+    if (record->kind == KIND_BYTES || record->kind == KIND_OPEN || table->openers == NULL || record_is_cold(record)
         || (record->kind == KIND_OBJECT && PyBytes_CheckExact(record_held(record).object)))
         return table_value(table, record);
     if (table_reserve_open(table) < 0)
@@ -458,6 +474,7 @@ table_remove(Table *table, Slot *slot)
     const Owned owned = table_owned(table, record);
     PyObject *long_key = record_long_key(record);
     table->unusual -= record_is_unusual(record);
+    table->cold_bytes -= record_cold_bytes(record);
     index_remove(&table->index, slot);
     table_drop_record(table, ref);
     if (long_key != NULL) {

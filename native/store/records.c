@@ -13,14 +13,13 @@
 #include <string.h>
 
 #include "../common/prefetch.h"
-#include "record_files.h"
+#include "key_lists.h"
 
 enum { ADDED = 0, REPLACED_BYTES = -1, REPLACED_OBJECT = -2, IS_DUE = -3 };
 enum { BY_STAMP, EXPIRING_BY_STAMP, BY_EXPIRY };
 
 #define BATCH 32           /* keys whose memory is prefetched together */
 #define FETCHED_FROM 10000 /* keys; a smaller table is in the cache of the processor anyway */
-#define SLOT_BYTES 10      /* a slot, with its share of its segment and of the chunks' headers */
 #define REPLY_PIECE 65536
 
 #define METHOD(name) static PyObject *records_##name(Table *table, PyObject *const *args, Py_ssize_t nargs)
@@ -657,6 +656,113 @@ METHOD(load)
     return outcome < 0 ? NULL : Py_BuildValue("LL", (long long)position, (long long)keys);
 }
 
+/* -- values on disk */
+
+METHOD(address)
+{
+    const Slot *slot;
+    if (check_call(table, args, nargs, "b") < 0)
+        return NULL;
+    if (table->cold_bytes == 0 || (slot = find_key(table, args[0])) == NULL || !record_is_cold(table_record(table, slot)))
+        Py_RETURN_NONE;
+    return PyBytes_FromStringAndSize(record_value_at(table_record(table, slot)), ADDRESS_BYTES);
+}
+
+METHOD(make_cold)
+{
+    const Slot *slot;
+    Contents contents;
+    Owned owned;
+    if (check_call(table, args, nargs, "bb") < 0)
+        return NULL;
+    slot = find_key(table, args[0]);
+    if (slot == NULL || table->openers == NULL || Py_SIZE(args[1]) != ADDRESS_BYTES || *PyBytes_AS_STRING(args[1]) != FORM_COLD) {
+        PyErr_SetString(PyExc_ValueError, "this needs a key of a database, and an address");
+        return NULL;
+    }
+    owned = table_owned(table, table_record(table, slot));
+    contents = record_contents(table_record(table, slot));
+    contents.kind = KIND_FLAT;
+    contents.value = text_of(args[1]);
+    if (table_rewrite(table, slot->ref, slot->position, &contents) < 0)
+        return NULL;
+    table_disown(table, owned);
+    Py_RETURN_NONE;
+}
+
+METHOD(cold_memory)
+{
+    return PyLong_FromSize_t(table->cold_bytes);
+}
+
+METHOD(load_cold)
+{
+    int64_t position, record, last, stamp_flag;
+    const unsigned char *start;
+    char address[ADDRESS_BYTES];
+    uint32_t positions[BATCH];
+    Listed entries[BATCH];
+    Records replaced = {NULL, 0};
+    size_t count = BATCH, at;
+    Input input;
+    if (check_call(table, args, nargs, "b...b.") < 0 || parse_number(args[1], &position) < 0 || parse_number(args[2], &record) < 0
+        || parse_number(args[3], &last) < 0 || parse_number(args[5], &stamp_flag) < 0)
+        return NULL;
+    if (position < 0 || position > Py_SIZE(args[0]) || record < 0 || table->openers == NULL || Py_SIZE(args[4]) != ADDRESS_PREFIX
+        || *PyBytes_AS_STRING(args[4]) != FORM_COLD) {
+        PyErr_SetString(PyExc_ValueError, "loading needs a position in the list, the start of an address and a table with forms");
+        return NULL;
+    }
+    if ((replaced.bytes = PyBytes_FromStringAndSize(NULL, ADDRESS_BYTES)) == NULL)
+        return NULL;
+    memcpy(address, PyBytes_AS_STRING(args[4]), ADDRESS_PREFIX);
+    start = (const unsigned char *)PyBytes_AS_STRING(args[0]);
+    input = (Input){start + position, start + Py_SIZE(args[0])};
+    while (count == BATCH) {
+        for (count = 0; count < BATCH && (int64_t)count < last - record; count++) {
+            Listed *entry = &entries[count];
+            if (listed_read(&input, entry) < 0 || entry->flags >= LISTED_DUE || entry->key.size > RECORD_KEY_LIMIT)
+                break;
+            positions[count] = table_position(entry->key);
+            position = input.at - start;
+        }
+        table_prefetch(table, positions, count);
+        for (at = 0; at < count; at++, record++) {
+            memcpy(put_number((unsigned char *)address + ADDRESS_PREFIX, (unsigned long long)record, 2), entries[at].location, LOCATION_BYTES);
+            if (listed_store(table, &entries[at], positions[at], address, (int)stamp_flag, &replaced) < 0)
+                return failed(replaced.bytes);
+        }
+    }
+    return Py_BuildValue("LLN", (long long)position, (long long)record, take_bytes(&replaced));
+}
+
+/* See miniredis/keyspace/segments/reading.py. */
+static PyObject *
+copy_records(PyObject *module, PyObject *args)
+{
+    PyObject *entries, *states, *codes, *data, *meaning;
+    unsigned long long base;
+    Records out = {NULL, 0};
+    StampRules rules;
+    Listed entry;
+    Input input;
+    if (!PyArg_ParseTuple(args, "SSSSKO", &entries, &states, &codes, &data, &base, &meaning) || parse_stamp_rules(meaning, &rules) < 0
+        || (out.bytes = PyBytes_FromStringAndSize(NULL, REPLY_PIECE)) == NULL)
+        return NULL;
+    input.at = (const unsigned char *)PyBytes_AS_STRING(entries);
+    input.end = input.at + Py_SIZE(entries);
+    for (Py_ssize_t at = 0; at < Py_SIZE(states); at++) {
+        if (listed_read(&input, &entry) < 0) {
+            PyErr_SetString(PyExc_ValueError, "an entry is incomplete");
+            return failed(out.bytes);
+        }
+        if ((unsigned char)PyBytes_AS_STRING(states)[at] >= STATE_FIRST_KIND
+            && listed_write(&out, &entry, text_of(codes), text_of(data), base, &rules) < 0)
+            return failed(out.bytes);
+    }
+    return take_bytes(&out);
+}
+
 /* -- random keys */
 
 /* A number below `bound`, by the generator splitmix64. */
@@ -880,7 +986,7 @@ METHOD(check)
 {
 #ifndef NDEBUG
     const Chunks *all = &table->chunks;
-    size_t count = 0, bytes = 0, room = 0, expiring = 0, unusual = 0, open = 0, place;
+    size_t count = 0, bytes = 0, room = 0, expiring = 0, unusual = 0, cold_bytes = 0, open = 0, place;
     uint32_t position = 0;
     int64_t counted = 0;
     const Record *record;
@@ -905,11 +1011,12 @@ METHOD(check)
         room += rank == 0 ? chunk->capacity * size + ALLOCATION_BYTES : 0;
         expiring += record->has_expiry;
         unusual += record_is_unusual(record);
+        cold_bytes += record_cold_bytes(record);
         open += record->kind == KIND_OPEN;
         counted += table_owned(table, record).open.counted + (record_long_key(record) ? record_key(record).size + BYTES_OVERHEAD : 0);
     }
     assert(count == 0 && bytes == all->bytes && expiring == all->expiring && unusual == table->unusual);
-    assert(open == table->open_count && counted == table->counted && room == all->room);
+    assert(open == table->open_count && counted == table->counted && room == all->room && cold_bytes == table->cold_bytes);
     for (place = 1; place < all->heap_count; place++)
         assert(all->chunks[all->heap[(place - 1) / 2]].earliest <= all->chunks[all->heap[place]].earliest);
 #endif
@@ -982,6 +1089,7 @@ static PyMethodDef records_methods[] = {
     ENTRY(expiry), ENTRY(stamp), ENTRY(set_expiry), ENTRY(set_stamp), ENTRY(clear_stamps), ENTRY(expiring), ENTRY(earliest),
     ENTRY(due), ENTRY(find), ENTRY(put_all), ENTRY(fetch), ENTRY(choose), ENTRY(compare), ENTRY(append_all), ENTRY(replies),
     ENTRY(advance), ENTRY(between), ENTRY(unusual), ENTRY(write), ENTRY(load), ENTRY(sample), ENTRY(candidates),
+    ENTRY(address), ENTRY(make_cold), ENTRY(cold_memory), ENTRY(load_cold),
     ENTRY(memory), ENTRY(expect), ENTRY(copy), ENTRY(free), ENTRY(check), {NULL, NULL, 0, NULL},
 };
 
@@ -1012,7 +1120,9 @@ untrack(PyObject *module, PyObject *container)
     Py_RETURN_NONE;
 }
 
-static PyMethodDef methods[] = {{"untrack", untrack, METH_O, NULL}, {NULL, NULL, 0, NULL}};
+static PyMethodDef methods[] = {
+    {"untrack", untrack, METH_O, NULL}, {"copy_records", copy_records, METH_VARARGS, NULL}, {NULL, NULL, 0, NULL},
+};
 
 static struct PyModuleDef module = {
     PyModuleDef_HEAD_INIT, "_records", "Tables of flat records; see miniredis/datatypes/records.py.", -1, methods,

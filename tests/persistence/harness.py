@@ -6,6 +6,7 @@ import os
 import time
 from collections.abc import Callable
 from pathlib import Path
+from random import Random
 
 from miniredis.config.config import Config
 from miniredis.dispatch.forkless import POLL_S
@@ -155,14 +156,39 @@ class DiskServer(MemoryServer):
 
     def run_threads(self) -> None:
         while self.threads:
-            work, done = self.threads.pop(0)
-            try:
-                work()
-            except OSError as problem:
-                done(problem)
-            else:
-                done(None)
+            self._run_thread()
         self.run_woken()
+
+    def _run_thread(self) -> None:
+        work, done = self.threads.pop(0)
+        try:
+            work()
+        except OSError as problem:
+            done(problem)
+        else:
+            done(None)
+
+    def stepwise(self) -> DiskServer:
+        """From now on threads and jobs go on only in `step`, and threads read the values on disk."""
+        self.keeps_threads = self.engine.storage.has_readers = True
+        self.engine.storage.in_reader = self._in_thread
+        self.engine.scheduler.budget_ns = 0
+        call_later = self.engine.time.call_later
+        self.engine.time.call_later = lambda delay_s, call: call_later(max(delay_s, POLL_S), call)
+        return self
+
+    def step(self, random: Random) -> None:
+        if self.threads and random.random() < 0.7:
+            self._run_thread()
+        else:
+            self.advance(POLL_S)
+        self.run_woken()
+
+    def checkpoint(self) -> None:
+        """Write a checkpoint now, and the merges that are due after it."""
+        self.persistence.is_rewrite_scheduled = True
+        self.persistence.finish_checkpoints()
+        self.persistence.checkpoints.is_closing = False
 
     def load(self) -> DiskServer:
         """Load all files; raise LoadError as the loader does."""

@@ -20,7 +20,7 @@ COMPILED = """
     engine_commands.transactions
     engine_commands.info engine_commands.info_lines engine_commands.key_sizes engine_commands.memory_report
     server.*_loop server.output_queue
-    persistence.aof_log
+    persistence.aof_log persistence.checkpoints.gate persistence.checkpoints.segment_files
     replication.backlog replication.replica replication.stream
     modules.by_release modules.values
     modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.updates
@@ -60,6 +60,7 @@ INTERPRETED = """
 ALL_HOT = """
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
     modules.search.index.waiting_vectors replication.* server.*
+    keyspace.segments.* keyspace.view persistence.checkpoints.gate
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 
 

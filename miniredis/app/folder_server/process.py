@@ -20,6 +20,7 @@ from miniredis.app.folder_server.socket_watch import SocketWatch
 from miniredis.app.platform import build_warning
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.embedded.channel import LOOPBACK, READY, WARNING, Launch
 from miniredis.embedded.errors import cause_of
@@ -41,6 +42,7 @@ MAX_LOG_BYTES: Final = 1 << 20
 SHRINK_FROM_BYTES: Final = 1 << 20
 SHRINK_FROM_FACTOR: Final = 2
 RELEASE_PAGES_AFTER_S: Final = 1.0
+FIRST_EXPIRY_NS: Final = 250_000_000
 
 
 class EmbeddedProcess(ServerProcess):
@@ -80,7 +82,7 @@ class EmbeddedProcess(ServerProcess):
         # First, so that persistence does not write to a folder that was replaced.
         self.server.upkeep.rounds.insert(0, self._stop_if_unused)
         self.server.persistence.persistence.answers_unwritten = False
-        self.server.persistence.persistence.on_demand.is_wanted = True
+        self.server.persistence.persistence.checkpoints.is_passive = self._folder.purpose() is Purpose.READING
         self.server.upkeep.rounds += [self._make_way, self._watch_sockets, self._power_cuts.keep_note]
         self._serve_others = self.server.engine.process.while_busy
         self.server.engine.process.while_busy = self._while_busy
@@ -132,6 +134,7 @@ class EmbeddedProcess(ServerProcess):
         if self._folder.purpose() is Purpose.READING:
             refuse_writes(self.server.engine.admission, "reading", b"READONLY The database was opened read-only.")
         self.server.persistence.persistence.count_growth_from_base()
+        self._delete_expired()
         self._members = Members(
             self._settings, self._linger, self._port, self.reactor, self._stop_if_unused, self._retire
         )
@@ -140,6 +143,14 @@ class EmbeddedProcess(ServerProcess):
         told = [" ".join(text.splitlines()) for text in self._warnings[self._warnings_before_load :]]
         lines = [WARNING + text.encode("utf-8", "backslashreplace") for text in told]
         self._end_report(b"\n".join([*lines, READY, b""]))
+
+    def _delete_expired(self) -> None:
+        """Short programs may all end before the periodic work has got far."""
+        engine = self.server.engine
+        engine.begin_turn()
+        end_ns = engine.time.monotonic_ns() + FIRST_EXPIRY_NS
+        engine.active_expiry.run(lambda: engine.time.monotonic_ns() < end_ns)
+        engine.delivery.deliver_background(engine.own_session(ClientConnection()))
 
     def _release_code_pages(self) -> None:
         """Not at once: a short program would pay for it, and for the page faults that follow, and gain nothing."""
@@ -191,7 +202,6 @@ class EmbeddedProcess(ServerProcess):
 
     def stop_steps(self) -> list[StopStep]:
         return [
-            ("writing the key map", self._write_key_map),
             ("leaving out a needless snapshot", self._stop_if_saved),
             *super().stop_steps(),
             ("noting that the log is synced", self._power_cuts.keep_note),
@@ -212,10 +222,6 @@ class EmbeddedProcess(ServerProcess):
         if self._is_unused and (cause := self.server.persistence.persistence.stop_failure):
             with suppress(OSError):
                 self._folder.note_failed_save(f"{cause}; see {LOG_FILE}")
-
-    def _write_key_map(self) -> None:
-        if self._is_unused:
-            self.server.persistence.persistence.write_key_map()
 
     def _stop_if_saved(self) -> None:
         """A program that only reads need not wait for a snapshot."""
@@ -284,6 +290,8 @@ class EmbeddedProcess(ServerProcess):
     def _finish_rewrites(self) -> bool:
         """Begin a rewrite if much was deleted or written; True when none is left.  Short programs need the wait."""
         persistence = self.server.persistence.persistence
+        if self._folder.purpose() is Purpose.STORAGE:
+            persistence.finish_checkpoints()
         if persistence.is_rewriting():
             return False
         if self._has_tried_shrinking or not self._is_log_oversized():
@@ -298,9 +306,9 @@ class EmbeddedProcess(ServerProcess):
         size = persistence.current_size()
         if persistence.log is None or self.config.int("auto-aof-rewrite-percentage") == 0:
             return False
-        if persistence.has_long_tail() and self._folder.purpose() is Purpose.STORAGE:
-            return True
-        data_size = self.server.engine.memory.used() + persistence.on_demand.unloaded_bytes()
+        if persistence.checkpoints.is_on():
+            return False
+        data_size = self.server.engine.memory.used()
         return size > max(SHRINK_FROM_BYTES, persistence.size_after_rewrite, SHRINK_FROM_FACTOR * data_size)
 
     def _lingers(self) -> bool:

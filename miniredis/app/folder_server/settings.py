@@ -24,6 +24,7 @@ from miniredis.embedded.keywords import NO_SNAPSHOT, WITHHELD, Directives
 #: Where these differ from a server's defaults.
 DEFAULTS: Final[Directives] = {
     "appendonly": [["yes"]],
+    "aof-checkpoints": [["yes"]],
     "port": [["0"]],
     "bind": [[LOOPBACK]],
     "logfile": [[LOG_FILE]],
@@ -40,6 +41,8 @@ REMEMBERED: Final = (
     "appenddirname",
     "maxmemory",
     "maxmemory-policy",
+    "hot-memory",
+    "maxdisk",
     "aof-history-seconds",
 )
 SETTINGS_FILE: Final = "settings.json"

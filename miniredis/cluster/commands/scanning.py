@@ -124,7 +124,7 @@ def _pattern_of(argv: list[bytes]) -> bytes:
 def _shown(ctx: Context, options: ScanOptions, keys: list[bytes]) -> list[object]:
     found: list[object] = []
     for key in options.matching(keys):
-        value = ctx.db.peek(key)
+        value = ctx.db.glance(key)
         if value is not None and (not options.type_name or type_name(value) == options.type_name):
             found.append(key)
     return found

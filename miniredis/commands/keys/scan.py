@@ -48,7 +48,7 @@ def scan(ctx: Context, argv: list[bytes]) -> object:
         return scan_reply(cursor, cast("list[object]", db.without_expired(options.matching(keys))))
     found: list[object] = []
     for key in options.matching(keys):
-        value = db.peek(key)
+        value = db.glance(key)
         if value is not None and type_name(value).lower() == options.type_name:
             found.append(key)
     return scan_reply(cursor, found)
@@ -78,7 +78,7 @@ def rm(ctx: Context, argv: list[bytes]) -> object:
     for _ in range(MAX_VISITS_PER_DELETION):
         cursor, keys = db.table.scan(cursor, options.count)
         for key in options.matching(keys):
-            value = db.peek(key)
+            value = db.glance(key)
             if value is None or (wanted is not None and type_name(value).lower() != wanted):
                 continue
             if ctx.server.may_write_key(ctx, argv, key):

@@ -49,6 +49,10 @@ class ListValue(Value):
     def encoding(self) -> bytes:
         return b"listpack" if self._row is None else b"quicklist"
 
+    def restore_encoding(self, encoding: bytes) -> None:
+        if encoding == b"quicklist":
+            self._as_quicklist()
+
     def size(self) -> int:
         row = self._row
         return pack_count(self._pack) if row is None else row.size

@@ -30,7 +30,7 @@ def _passes(series: Series, filters: list[LabelFilter]) -> bool:
 
 def matching(db: Database, filters: list[LabelFilter]) -> list[tuple[bytes, Series]]:
     """The series with labels that match the filters, sorted by key."""
-    index = db.key_index
+    index = db.complete_key_index()
     if not isinstance(index, LabelIndex):
         return []
     required = [

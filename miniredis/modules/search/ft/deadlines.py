@@ -65,7 +65,7 @@ class Deadlines:
 
     def _next_ms(self, database: Database, key: bytes) -> int:
         """When a document or the next of its fields expires; -1: never."""
-        value = database.table.peek(key)
+        value = database.table.peek_readable(key)
         if self._definition.on_json:
             return database.expiry(key) if isinstance(value, JsonValue) else -1
         if not isinstance(value, HashValue):

@@ -7,6 +7,7 @@ from array import array
 from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.datatypes.vectors.vector_bytes import packed_floats
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.field_expiry import settle_fields
@@ -330,7 +331,10 @@ def source_to_index(database: Database, definition: Definition, key: bytes) -> S
     """The document at a key, without side effects: a listener must not delete expired data."""
     # A hash remembers that it has lent a vector, which a flat one that is only peeked at would forget.
     lends = len(definition.shared_fields) > 0 and not definition.on_json
-    value = database.table.get(key) if lends else database.table.peek(key)
+    try:
+        value = database.table.get(key) if lends and database.table.address(key) is None else database.table.peek(key)
+    except UnreadableValue:
+        return None
     if value is None or (database.table.expiring() > 0 and database.is_expired(key)):
         return None
     if definition.on_json:
@@ -368,7 +372,7 @@ def source_to_return(database: Database, definition: Definition, key: bytes, dia
 def _json_source(database: Database, key: bytes, value: object, dialect: int) -> Source | None:
     if not isinstance(value, JsonValue):
         return None
-    if value.is_provisional:
+    if value.is_provisional and database.table.address(key) is None:
         database.table.get(key)  # unlike `peek`, this has the memory counted again
         value.unpack_if_busy()
     return JsonSource(value, dialect)

@@ -1,0 +1,357 @@
+"""The segments of one table of keys, and the state of each key: cold, warm or changed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, cast
+
+from mypy_extensions import i64
+
+from miniredis.datatypes.records import ADDRESS_BYTES, ColdValue
+from miniredis.datatypes.table import Backing, Table, UnreadableValue
+from miniredis.datatypes.value import Value
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.errors import FormatError
+from miniredis.keyspace.database import Database
+from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.segments.key_list import (
+    CHANGED,
+    CHECKSUM_MASK,
+    DEAD,
+    DELETION,
+    FIRST_KIND,
+    HAS_COUNTER,
+    HAS_DUE,
+    HAS_TIME,
+    IS_DELETION,
+    IS_INDEXED,
+    Entry,
+    KeyList,
+    checksum_at,
+    offset_at,
+    size_at,
+    weight_at,
+)
+from miniredis.keyspace.segments.segment import LOCATION, WRONG_CHECKSUM, Segment, record_of, slot_of
+
+#: The entries that one step of a start loads.
+STEP_ENTRIES: Final = 4096
+#: Without hot-memory, a string up to this weight leaves memory once it is saved: as a warm key it would take much more
+#: memory than it did before.
+SMALL_WEIGHT: Final = 512
+NO_MEMORY: Final = "the process has no memory left for it; hot-memory limits the values in memory"
+
+
+def stamp_flag(database: Database) -> int:
+    """The flag of the entries whose stamps mean what those of this database do; 0 if it has none."""
+    return 0 if database.access is None else HAS_COUNTER if database.access.counts else HAS_TIME
+
+
+class Backings:
+    """What the backings of one server share; store.py adds the limit of memory."""
+
+    def __init__(self, keyspace: Keyspace) -> None:
+        self.keyspace = keyspace
+        self.backings: list[TableBacking] = []
+        #: All segments whose files are in use, by slot.
+        self.segments: dict[int, Segment] = {}
+        #: hot-memory, or 0.
+        self.limit: int = 0
+        self.has_lent = False
+        #: Whether the running command may change values without counting that.
+        self.expects_change = False
+        self._dirty_at_loan: int = 0
+        self.lookups: int = 0
+        self.misses: int = 0
+        self.failures: int = 0
+        self.last_failure: str = ""
+
+    def begin_loans(self) -> None:
+        self.has_lent = True
+        self._dirty_at_loan = self.keyspace.effects.dirty
+
+    def settle(self, is_between_commands: bool) -> None:
+        """Count all lent values as changed if anything has changed since the first was lent."""
+        if self.has_lent:
+            has_changes = self.expects_change or self._dirty_at_loan != self.keyspace.effects.dirty
+            for backing in self.backings:
+                backing.settle(has_changes, is_between_commands)
+            self.has_lent = not is_between_commands
+
+    def before_warming(self, backing: TableBacking, table: Table, key: bytes, weight: int, is_use: bool) -> None:
+        """A value is about to enter memory."""
+
+    def note_size(self, key: bytes, weight: int) -> None:
+        """A value that can change in place was loaded or saved."""
+
+
+class TableBacking(Backing):
+    """It does not refer to its table, which must be freed as soon as its database drops it."""
+
+    def __init__(self, shared: Backings, database: int) -> None:
+        super().__init__()
+        self.shared = shared
+        #: The number that its segments select.  After SWAPDB the table is in another database.
+        self.database = database
+        self.segments: list[Segment] = []
+        #: Warm key -> its address.
+        self.warm = Table()
+        #: Changed or deleted key -> the address of its last record; empty if it has none.
+        self.changed = Table()
+        #: Those of them that have changed since the last checkpoint began.
+        self.recent = Table()
+        #: The keys whose values were handed to code that may change them in place.
+        self._lent: set[bytes] = set()
+        #: A key that is known to be in `recent`.
+        self._latest: bytes | None = None
+        self.cold_weight: i64 = 0
+        self.warm_weight: i64 = 0
+        #: The bytes on disk of the cold and warm keys, and of the last records of the changed ones.
+        self.live_bytes: i64 = 0
+        self.changed_bytes: i64 = 0
+
+    def segment_of(self, address: bytes) -> Segment:
+        return self.shared.segments[slot_of(address)]
+
+    def address_of(self, table: Table, key: bytes) -> bytes:
+        """The address of the last record with a value of this key; empty if it has none."""
+        return cast(bytes, table.address(key) or self.warm.peek(key) or self.changed.peek(key) or b"")
+
+    # -- reading
+
+    def stand_in(self, address: bytes) -> object:
+        return self.segment_of(address).kinds[address[LOCATION]]
+
+    def unloaded_memory(self, table: Table) -> int:
+        return 0 if self.shared.limit > 0 else int(self.cold_weight) - table.cold_memory()
+
+    def read(self, key: bytes, address: bytes) -> object:
+        return self._decode(key, address, None)
+
+    def _decode(self, key: bytes, address: bytes, data: bytes | None) -> object:
+        segment, shared = self.segment_of(address), self.shared
+        size = size_at(address, LOCATION)
+        try:
+            if data is None:
+                data = segment.file.read(offset_at(address, LOCATION), size)
+            if len(data) == size and crc64(data) & CHECKSUM_MASK == checksum_at(address, LOCATION):
+                return segment.kinds[address[LOCATION]].decode(shared.keyspace.values, data)
+            reason = WRONG_CHECKSUM
+        except MemoryError:
+            reason = NO_MEMORY
+        except OSError as failure:
+            reason = failure.strerror or str(failure)
+        except FormatError as problem:
+            reason = str(problem)
+        shared.failures += 1
+        shared.last_failure = segment.failure(key, reason)
+        code = b"OOM " if reason == NO_MEMORY else b"ERR "
+        raise UnreadableValue(code + " ".join(shared.last_failure.splitlines()).encode("utf-8", "backslashreplace"))
+
+    def warm_up(self, table: Table, key: bytes, address: bytes, data: bytes | None, is_use: bool) -> object:
+        """Load a cold key, whose bytes may have been read already.  Raises UnreadableValue."""
+        weight = weight_at(address, LOCATION)
+        self.shared.before_warming(self, table, key, weight, is_use)
+        value = self._decode(key, address, data)
+        self.warm.set(key, address)
+        table.make_resident(key, value)
+        self.cold_weight -= weight
+        self.warm_weight += weight
+        self.shared.misses += 1
+        if not isinstance(value, bytes):
+            self.shared.note_size(key, weight)
+        return value
+
+    def warm_all(self, table: Table) -> None:
+        for key in table.keys_with_prefix(b""):
+            address = table.address(key)
+            if address is not None:
+                self.warm_up(table, key, address, None, is_use=False)
+
+    def cool(self, table: Table, key: bytes) -> bool:
+        """Drop the value of a key from memory if it is warm and not lent."""
+        address = None if key in self._lent else self.warm.peek(key)
+        if not isinstance(address, bytes):
+            return False
+        table.make_cold(key, address)
+        self.warm.discard(key)
+        self.warm_weight -= weight_at(address, LOCATION)
+        self.cold_weight += weight_at(address, LOCATION)
+        return True
+
+    def hand_out(self, table: Table, key: bytes, value: object, is_use: bool) -> object:
+        shared = self.shared
+        shared.lookups += 1
+        if isinstance(value, ColdValue):
+            value = self.warm_up(table, key, value.address, None, is_use)
+        if not isinstance(value, bytes):
+            if not shared.has_lent:
+                shared.begin_loans()
+            self._lent.add(key)
+            if isinstance(value, Value) and value.changes_on_read() and not value.has_expiries():
+                shared.expects_change = True
+        return value
+
+    # -- changes
+
+    def settle(self, has_changes: bool, ends_loans: bool) -> None:
+        if has_changes:
+            for key in self._lent:
+                self.note_change(key)
+        if ends_loans:
+            self._lent.clear()
+
+    def note_change(self, key: bytes) -> None:
+        if key is not self._latest and (self.changed.contains(key) or self.warm.contains(key)):
+            self.note_write(key, None)
+
+    def note_write(self, key: bytes, address: bytes | None) -> None:
+        self._latest = key
+        if not self.recent.set(key, b""):
+            return
+        if address is not None:
+            self.cold_weight -= weight_at(address, LOCATION)
+        else:
+            address = cast("bytes | None", self.warm.pop(key))
+            if address is None:
+                if not self.changed.contains(key):
+                    self.changed.set(key, b"")
+                return
+            self.warm_weight -= weight_at(address, LOCATION)
+        self.live_bytes -= self.segment_of(address).bytes_of(address)
+        self._keep_changed(key, address)
+
+    def _keep_changed(self, key: bytes, address: bytes) -> None:
+        segment = self.segment_of(address)
+        self.changed.set(key, address)
+        segment.states[record_of(address)] = CHANGED
+        self.changed_bytes += segment.bytes_of(address)
+
+    def _keep_live(self, segment: Segment, address: bytes) -> None:
+        segment.states[record_of(address)] = FIRST_KIND + address[LOCATION]
+        self.live_bytes += segment.bytes_of(address)
+
+    def _bury(self, address: bytes) -> None:
+        """A later record has replaced this one."""
+        segment, record = self.segment_of(address), record_of(address)
+        size = segment.bytes_of(address)
+        if segment.states[record] == CHANGED:
+            self.changed_bytes -= size
+        else:
+            self.live_bytes -= size
+        segment.states[record] = DEAD
+        segment.dead_bytes += size
+
+    def take_changed(self) -> Table:
+        """Begin a checkpoint, and return the keys that it must write."""
+        keys = self.recent if self.recent.size() == self.changed.size() else self.changed.copy()
+        self.recent = Table()
+        self._latest = None
+        return keys
+
+    # -- new segments
+
+    def adopt(self, table: Table, segment: Segment, keys: KeyList, is_merge: bool, cools: bool) -> Iterator[None]:
+        """Let the keys of a segment that was just written refer to it.  All steps must be taken."""
+        self.segments.append(segment)
+        for block in keys.blocks():
+            record = block.first
+            for entry in keys.entries(block):
+                address = b""
+                if entry.flags & IS_DELETION:
+                    segment.states[record] = DELETION
+                else:
+                    address = segment.address(record, entry.location)
+                if not is_merge:
+                    self._adopt_saved(table, segment, entry, address, cools)
+                elif address:
+                    self._adopt_moved(table, segment, entry.key, address)
+                record += 1
+            yield
+
+    def _adopt_saved(self, table: Table, segment: Segment, entry: Entry, address: bytes, cools: bool) -> None:
+        key = entry.key
+        old = cast(bytes, self.changed.pop(key))
+        if old:
+            self._bury(old)
+        is_text = not entry.kind.encoding()
+        if not is_text:
+            self.shared.note_size(key, entry.weight)
+        if self.recent.contains(key):
+            if address:
+                self._keep_changed(key, address)
+            else:
+                self.changed.set(key, b"")
+        elif address:
+            self._keep_live(segment, address)
+            if (cools and key not in self._lent) or (
+                is_text and self.shared.limit == 0 and entry.weight <= SMALL_WEIGHT
+            ):
+                table.make_cold(key, address)
+                self.cold_weight += entry.weight
+            else:
+                self.warm.set(key, address)
+                self.warm_weight += entry.weight
+
+    def _adopt_moved(self, table: Table, segment: Segment, key: bytes, address: bytes) -> None:
+        old = self.address_of(table, key)
+        self._bury(old)
+        if self.changed.contains(key):
+            self._keep_changed(key, address)
+            return
+        self._keep_live(segment, address)
+        growth = weight_at(address, LOCATION) - weight_at(old, LOCATION)  # a key list that was made again has estimates
+        if self.warm.contains(key):
+            self.warm.set(key, address)
+            self.warm_weight += growth
+        else:
+            table.make_cold(key, address)
+            self.cold_weight += growth
+
+    # -- the start
+
+    def load(self, database: Database, segment: Segment, keys: KeyList) -> Iterator[None]:
+        """Add the keys of the next segment to a database that has only cold ones."""
+        self.segments.append(segment)
+        segment.states = bytearray(keys.states)
+        self.live_bytes += segment.total_bytes - segment.deletion_bytes
+        self.cold_weight += keys.weight
+        database.note_keys()
+        flag, at, record = stamp_flag(database), keys.entries_start, 0
+        while at < keys.entries_end:
+            last = min(record + STEP_ENTRIES, len(keys.states))
+            if record == last:
+                raise FormatError("its key list has too many entries")
+            while record < last:
+                if database.slots is None:
+                    at, record, replaced = database.table.load_cold(keys.data, at, record, last, segment.prefix, flag)
+                    for start in range(0, len(replaced), ADDRESS_BYTES):
+                        self._bury_cold(replaced[start : start + ADDRESS_BYTES])
+                if record < last:
+                    entry = keys.entry_at(at)
+                    self._load_entry(database, entry, segment.address(record, entry.location), flag)
+                    at, record = entry.end, record + 1
+            yield
+
+    def _bury_cold(self, address: bytes) -> None:
+        self.cold_weight -= weight_at(address, LOCATION)
+        self._bury(address)
+
+    def _load_entry(self, database: Database, entry: Entry, address: bytes, flag: int) -> None:
+        table, key = database.table, entry.key
+        old = table.address(key)
+        if old is not None:
+            self._bury_cold(old)
+        table.backing = None  # these are no changes
+        if entry.flags & IS_DELETION:
+            database.remove(key)
+        else:
+            table.put(key, b"", entry.expiry_ms, None, entry.stamp if entry.flags & flag else None)
+            table.make_cold(key, address)
+            if old is None and database.slots is not None:
+                database.slots.add(key)
+            if entry.flags & HAS_DUE:
+                database.volatile_keys.reschedule(key, entry.due_ms)
+            if entry.flags & IS_INDEXED:
+                self.unindexed.add(key)
+        table.backing = self

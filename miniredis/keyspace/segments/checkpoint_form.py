@@ -1,0 +1,167 @@
+"""The form in which a view (keyspace/view.py) writes a checkpoint: a record for each changed key."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, cast
+
+from miniredis.datatypes.frozen import HeldBytes
+from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.datatypes.table import Table
+from miniredis.formats import lzf
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.large_values import large_value
+from miniredis.formats.rdb_primitives import Incompressible, RdbSink, RdbSource
+from miniredis.formats.rdb_versions import REDIS_7_2_RDB_VERSION, rdb_version_of
+from miniredis.formats.registry import LargeValue
+from miniredis.keyspace.database import Database
+from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.segments.backing import TableBacking, stamp_flag
+from miniredis.keyspace.segments.key_list import CHECKSUM_MASK, IS_DELETION, Entry
+from miniredis.keyspace.segments.kinds import Kind, kind_line
+from miniredis.keyspace.segments.output import Output
+from miniredis.keyspace.segments.reading import StoredKeys
+from miniredis.keyspace.segments.store import SegmentStore
+from miniredis.keyspace.segments.text import checksum_of, entry_for
+from miniredis.keyspace.snapshot_forms import Form, SavedKey
+
+#: The view pauses while so much text waits for the disk.
+MAX_WAITING_BYTES: Final = 2 << 20
+#: A longer string is compressed if a piece of it shrinks by a tenth.  After so many failures in a row, only one in so
+#: many is tried.
+PLAIN_BYTES: Final = 256
+PROBE_BYTES: Final = 2048
+FUTILE_PROBES: Final = 16
+
+
+class CheckpointForm(Form):
+    """Its records go to `output` and not to the view's sinks: each key has one, so their order does not matter."""
+
+    def __init__(self, store: SegmentStore, keyspace: Keyspace, output: Output, compress: bool) -> None:
+        super().__init__(keyspace, compress)
+        self._store = store
+        self.output = output
+        self._sink = RdbSink(compress, Incompressible())
+        self._kinds: dict[bytes, Kind] = {}
+        self._failed_probes: int = 0
+        self._stamp_flag = stamp_flag(keyspace.databases[0])
+        #: By the number that its database has at this moment.
+        self.backings: dict[int, TableBacking] = {}
+        store.settle(is_between_commands=True)
+
+    def parts_of(self, database: Database) -> tuple[Table | None, StoredKeys | None]:
+        if database.size() == 0 and database.table.backing is None:
+            return Table(), None
+        database.table.contents_memory()  # for the weights
+        backing = self.backings[database.index] = self._store.back(self.keyspace, database)
+        return backing.take_changed(), None
+
+    def is_ready(self) -> bool:
+        return self.output.waiting < MAX_WAITING_BYTES
+
+    def written(self, sink: RdbSink) -> int:
+        return self.output.waiting
+
+    def head(self, sink: RdbSink) -> Iterator[None]:
+        return iter(())
+
+    def select(self, index: int, keys: int, expiries: int) -> None:
+        """Each record knows its table."""
+
+    def tail(self, sink: RdbSink) -> Iterator[None]:
+        return iter(())
+
+    def frame(self, records: bytes) -> bytes:
+        return b""
+
+    def write_missing(self, table: Table, key: bytes) -> None:
+        backing = cast(TableBacking, table.backing)
+        address = cast(bytes, backing.changed.peek(key))
+        if address:
+            entry = Entry(key, IS_DELETION)
+            entry.offset = backing.segment_of(address).file.number
+            self.output.add(table, backing, entry, [])
+        elif not backing.recent.contains(key):
+            backing.changed.discard(key)
+
+    def _version_for(self, value: object) -> int:
+        """The lowest, except where a reply would show what it lacks: when the consumers of a stream were active."""
+        version = rdb_version_of(self.registry.codec(value).code_for(value))
+        if self._store.limit > 0 and isinstance(value, StreamValue) and value.groups:
+            return max(version, REDIS_7_2_RDB_VERSION)
+        return version
+
+    def large_value(self, value: object, held: HeldBytes) -> LargeValue | None:
+        if isinstance(value, bytes) and (len(value) <= 32 * PROBE_BYTES or not self._is_compressible(value)):
+            return None
+        return large_value(self.registry, value, self._version_for(value), held)
+
+    def _is_compressible(self, text: bytes) -> bool:
+        if len(text) <= PLAIN_BYTES or not self.compress:
+            return False
+        self._failed_probes += 1
+        if self._failed_probes > FUTILE_PROBES and self._failed_probes % FUTILE_PROBES != 0:
+            return False
+        start = max(len(text) - PROBE_BYTES, 0) // 2
+        piece = text[start : start + PROBE_BYTES]
+        packed = lzf.compress(piece)
+        if packed is None or 10 * len(packed) > 9 * len(piece):
+            return False
+        self._failed_probes = 0
+        return True
+
+    def _entry(self, saved: SavedKey, value: object) -> Entry:
+        entry = entry_for(saved.key, value, saved.expiry_ms)
+        entry.weight = saved.table.last_memory_of(saved.key)
+        if self._stamp_flag:
+            entry.stamp = saved.table.stamp(saved.key)
+            entry.flags |= self._stamp_flag if entry.stamp >= 0 else 0
+        return entry
+
+    def _kind(self, value: object, code: int, version: int, start: bytes, has_extension: bool) -> Kind:
+        line = kind_line(value, code, version, start, has_extension)
+        if line not in self._kinds:
+            self._kinds[line] = Kind(line)
+        return self._kinds[line]
+
+    def write(self, saved: SavedKey, value: object, sink: RdbSink) -> None:
+        entry = self._entry(saved, value)
+        if isinstance(value, bytes) and (len(value) > 32 * PROBE_BYTES or not self._is_compressible(value)):
+            parts = [value]
+        else:
+            codec, version = self.registry.codec(value), self._version_for(value)
+            extension = codec.extension(value)
+            codec.save_in(value, version, self._sink)
+            self._sink.write_bytes(extension)
+            parts = [self._sink.take()]
+            entry.kind = self._kind(value, codec.code_in(value, version), version, parts[0], len(extension) > 0)
+        entry.size, entry.checksum = len(parts[0]), checksum_of(parts)
+        self.output.add(saved.table, cast(TableBacking, saved.table.backing), entry, parts)
+
+    def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
+        version = self._version_for(value)
+        entry = self._entry(saved, value)
+        # The value may have changed by the end, so this stands in for it.
+        entry.kind = Kind(kind_line(value, 0, version, b"", has_extension=False))
+        return self._save_large(saved.table, entry, self.registry.code_in(value, version), large)
+
+    def _save_large(self, table: Table, entry: Entry, code: int, large: LargeValue) -> Iterator[None]:
+        sink = RdbSink(self.compress, Incompressible())
+        yield from large.save_extension(sink)
+        extension = b""
+        if sink.size > 0:  # an aux field: its opcode, its name, its text
+            field = RdbSource(sink.take())
+            field.read_byte()
+            field.read_string()
+            extension = field.read_string()
+        parts: list[bytes] = []
+        crc = 0
+        for _ in large.save(sink):
+            if sink.size > PROBE_BYTES:
+                parts.append(sink.take())
+                crc = crc64(parts[-1], crc)
+            yield
+        parts.append(sink.take() + extension)
+        entry.size, entry.checksum = sum([len(part) for part in parts]), crc64(parts[-1], crc) & CHECKSUM_MASK
+        entry.kind = self._kind(entry.kind, code, entry.kind.version, parts[0], len(extension) > 0)
+        self.output.add(table, cast(TableBacking, table.backing), entry, parts)

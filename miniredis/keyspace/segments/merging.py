@@ -1,0 +1,108 @@
+"""Chooses the segments for a merge, and copies those of their records that are still needed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from miniredis.datatypes.table import Table
+from miniredis.keyspace.segments.backing import TableBacking
+from miniredis.keyspace.segments.key_list import DEAD, DELETION, MAX_RECORDS
+from miniredis.keyspace.segments.output import Output
+from miniredis.keyspace.segments.reading import ReadBlock, read_blocks
+from miniredis.keyspace.segments.segment import Segment
+
+#: Dead records and deletions may take this percentage of the others' bytes.  Under uniform overwrites a record is then
+#: copied 0.8 times; less waste would need more copies.
+WASTE_PERCENT: Final = 45
+#: The same while the disk is full.
+SHORT_WASTE_PERCENT: Final = 1
+MIN_WASTE_BYTES: Final = 1 << 18
+#: Deletions alone may take this part of the others' bytes.
+DELETIONS_PART: Final = 8
+#: So many segments below this part of the full size are merged, since each one costs time at the start.
+SMALL_SEGMENTS: Final = ((16, 32), (256, 3))
+
+
+def needed_bytes(segment: Segment) -> int:
+    return int(segment.total_bytes - segment.dead_bytes)
+
+
+def _dead_share(segment: Segment) -> float:
+    return int(segment.dead_bytes) / max(int(segment.total_bytes), 1)
+
+
+def _first(segments: list[Segment], size: int) -> list[Segment]:
+    """As many as fill a segment of this size, and at least one."""
+    for count, segment in enumerate(segments):
+        size -= needed_bytes(segment)
+        if size < 0:
+            return segments[: max(count, 1)]
+    return segments
+
+
+def choose(backing: TableBacking, size: int, is_short: bool, compacts_up_to: int) -> list[Segment]:
+    """The segments to merge next, if any.  Those up to the number `compacts_up_to` must lose all their waste."""
+    readable: list[Segment] = []
+    oldest: list[Segment] = []  # merged in this order, they need none of their deletions
+    dead = deletions = 0
+    is_blocked = False
+    for segment in backing.segments:
+        if not segment.is_committed:
+            return []
+        if segment.unreadable_at == segment.dead_bytes:
+            is_blocked = True
+            continue
+        readable.append(segment)
+        dead += int(segment.dead_bytes)
+        if not is_blocked and segment.dead_bytes + segment.deletion_bytes > 0:
+            oldest.append(segment)
+            deletions += int(segment.deletion_bytes)
+    empty = [each for each in readable if needed_bytes(each) == 0]
+    if empty:
+        return empty
+    needed = int(backing.live_bytes + backing.changed_bytes)
+    percent = SHORT_WASTE_PERCENT if is_short else WASTE_PERCENT
+    if dead + deletions > max(needed * percent // 100, MIN_WASTE_BYTES):
+        wasteful = [each for each in readable if 200 * _dead_share(each) > percent]
+        if wasteful:
+            return _first(sorted(wasteful, key=_dead_share, reverse=True), size)
+    if oldest and (
+        oldest[0].file.number <= compacts_up_to or deletions > max(needed // DELETIONS_PART, MIN_WASTE_BYTES)
+    ):
+        return _first(oldest, size)
+    for count, part in SMALL_SEGMENTS:
+        small = [each for each in readable if each.total_bytes * part < size and len(each.states) * part < MAX_RECORDS]
+        if len(small) >= count:
+            return _first(small, size)
+    return []
+
+
+def copy_needed(table: Table, backing: TableBacking, merged: list[Segment], output: Output) -> Iterator[object]:
+    """Yields each DiskRead, and None between steps.  Raises OSError."""
+    outdated = [each.file.number for each in backing.segments if each.dead_bytes > 0 and each not in merged]
+    for segment in merged:
+        try:
+            for item in read_blocks(backing, segment, bytes(segment.states), bytes([DEAD])):
+                if isinstance(item, ReadBlock):
+                    _copy_block(table, backing, item, outdated[0] if outdated else -1, output)
+                    yield None
+                else:
+                    yield item
+        except OSError:
+            segment.unreadable_at = segment.dead_bytes
+            raise
+
+
+def _copy_block(table: Table, backing: TableBacking, read: ReadBlock, oldest_dead: int, output: Output) -> None:
+    """`oldest_dead`: the number of the first segment that keeps dead records, or -1."""
+    record = read.block.first
+    for entry in read.keys.entries(read.block):
+        state = read.segment.states[record]
+        record += 1
+        if state == DELETION:
+            # The copy follows all other records, so it would delete a key that was written again.
+            if 0 <= oldest_dead <= entry.offset and not backing.address_of(table, entry.key):
+                output.add(table, backing, entry, [])
+        elif state != DEAD:
+            output.add(table, backing, entry, [read.value(entry, backing)])

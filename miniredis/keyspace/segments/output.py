@@ -1,0 +1,72 @@
+"""Distributes the records of a checkpoint or a merge over new segments, whose text waits here for the disk."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.datatypes.table import Table
+from miniredis.keyspace.segments.backing import TableBacking
+from miniredis.keyspace.segments.key_list import Entry
+from miniredis.keyspace.segments.text import SegmentText
+
+#: A segment is complete at this share of the data, within these bounds.
+SEGMENTS: Final = 128
+MIN_SEGMENT_BYTES: Final = 4 << 20
+MAX_SEGMENT_BYTES: Final = 64 << 20
+
+
+def segment_bytes(data_bytes: int) -> int:
+    return min(max(data_bytes // SEGMENTS, MIN_SEGMENT_BYTES), MAX_SEGMENT_BYTES)
+
+
+class NewSegment:
+    def __init__(self, table: Table, backing: TableBacking) -> None:
+        self.table = table
+        self.backing = backing
+        self.text = SegmentText(backing.database)
+        #: Set when the text is complete.
+        self.key_list: bytes = b""
+
+
+class Output:
+    """`size` is that of a complete segment."""
+
+    def __init__(self, size: int) -> None:
+        self._size = size
+        self._open: dict[TableBacking, NewSegment] = {}
+        #: The segments whose text is not all taken, oldest first.
+        self._unwritten: list[NewSegment] = []
+        #: The bytes that were added since the last `take`.
+        self.waiting: int = 0
+
+    def add(self, table: Table, backing: TableBacking, entry: Entry, value: list[bytes]) -> None:
+        """A value that fills a segment gets its own, so that no merge has to move it."""
+        if entry.size >= self._size and backing in self._open:
+            self._complete(backing)
+        segment = self._open.get(backing)
+        if segment is None:
+            segment = self._open[backing] = NewSegment(table, backing)
+            self._unwritten.append(segment)
+        text = segment.text
+        before = text.size
+        text.add(entry, value)
+        self.waiting += int(text.size - before)
+        if text.size >= self._size or text.keys.is_full():
+            self._complete(backing)
+
+    def _complete(self, backing: TableBacking) -> None:
+        segment = self._open.pop(backing)
+        segment.key_list = segment.text.finish()
+
+    def finish(self) -> None:
+        for backing in list(self._open):
+            self._complete(backing)
+
+    def take(self) -> list[tuple[NewSegment, list[bytes], bytes]]:
+        """Each segment with its next text, and with its key list if that text is the last."""
+        found = [(each, each.text.output, each.key_list) for each in self._unwritten]
+        for each in self._unwritten:
+            each.text.output = []
+        self._unwritten = [each for each in self._unwritten if not each.key_list]
+        self.waiting = 0
+        return found

@@ -1,0 +1,170 @@
+"""Reads whole segments in the order of their files, for snapshots and merges.  No value enters a table."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from errno import EIO
+from typing import Final
+
+from miniredis.datatypes.records import StampRules
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.errors import FormatError
+from miniredis.formats.rdb_file import TYPE_STRING, write_key
+from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.rdb_versions import RDB_VERSION
+from miniredis.keyspace.database import Database
+from miniredis.keyspace.segments.backing import TableBacking, stamp_flag
+from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, FIRST_KIND, Block, Entry, KeyList
+from miniredis.keyspace.segments.kinds import PLAIN
+from miniredis.keyspace.segments.segment import WRONG_CHECKSUM, DiskRead, Segment, key_list_of
+from miniredis.keyspace.segments.store import backing_of
+from miniredis.keyspace.segments.text import checksum_of
+from miniredis.native import from_native
+
+#: Consecutive blocks are read together, up to this size.
+RUN_BYTES: Final = 1 << 20
+_NOT_LIVE: Final = bytes([DEAD, CHANGED, DELETION])
+
+#: Encodes the live records of a block for an RDB file: its entries, its states, the type code of each kind, bytes of
+#: the segment and their offset, and the meaning of stamps.  None without the C code.
+copy_records: Final[Callable[[bytes, bytes, bytes, bytes, int, StampRules | None], bytes] | None] = from_native(
+    "records", "copy_records", None
+)
+
+
+class ReadBlock:
+    """A block with its bytes, which are within `data`; that begins at the offset `base` of the segment."""
+
+    def __init__(self, segment: Segment, keys: KeyList, block: Block, data: bytes, base: int) -> None:
+        self.segment = segment
+        self.keys = keys
+        self.block = block
+        self.data = data
+        self.base = base
+        self.is_whole: bool = crc64(memoryview(data)[block.start - base : block.end - base]) == block.crc
+
+    def value(self, entry: Entry, backing: TableBacking) -> bytes:
+        """The bytes of a value.  Raises OSError if they are damaged; a warm key is then saved again."""
+        start = entry.offset - self.base
+        data = self.data[start : start + entry.size]
+        if not self.is_whole and (len(data) != entry.size or checksum_of([data]) != entry.checksum):
+            backing.note_change(entry.key)
+            raise OSError(EIO, self.segment.failure(entry.key, WRONG_CHECKSUM))
+        return data
+
+
+def read_blocks(backing: TableBacking, segment: Segment, states: bytes, unwanted: bytes) -> Iterator[object]:
+    """Yield a ReadBlock for each block with other states than these, and a DiskRead before each wait."""
+    if not states.strip(unwanted):
+        return
+    read = DiskRead(segment.file)
+    yield read
+    try:
+        keys = key_list_of(segment.file, read.result(), backing.shared.keyspace.values)
+    except FormatError as problem:
+        raise OSError(EIO, f"{segment.file.path}: {problem}") from None
+    blocks = [block for block in keys.blocks() if states[block.first : block.after].strip(unwanted)]
+    first = 0
+    while first < len(blocks):
+        base, after = blocks[first].start, first + 1
+        while after < len(blocks) and blocks[after].end - base <= RUN_BYTES:
+            after += 1
+        read = DiskRead(segment.file, base, blocks[after - 1].end - base)
+        yield read
+        data = read.result()
+        for block in blocks[first:after]:
+            yield ReadBlock(segment, keys, block, data, base)
+        first = after
+
+
+def stored_version(database: Database) -> int:
+    """The lowest RDB version that holds the cold and warm keys."""
+    needed = RDB_VERSION
+    backing = backing_of(database)
+    for segment in backing.segments if backing is not None else []:
+        for number, kind in enumerate(segment.kinds):
+            if kind.needed_version() > needed and FIRST_KIND + number in segment.states:
+                needed = kind.needed_version()
+    return needed
+
+
+class StoredValue:
+    """A key whose bytes could not be copied."""
+
+    def __init__(self, entry: Entry, value: object) -> None:
+        self.key = entry.key
+        self.expiry_ms = entry.expiry_ms
+        self.value = value
+
+
+class StoredKeys:
+    """The keys of a database that are cold or warm at this moment.  Their files stay until `close`."""
+
+    def __init__(self, database: Database, backing: TableBacking) -> None:
+        backing.shared.settle(is_between_commands=False)
+        self.backing = backing
+        self._rules = None if database.access is None else database.access.rules()
+        self._stamp_flag = stamp_flag(database)
+        self._left: list[tuple[Segment, bytes]] = [(each, bytes(each.states)) for each in reversed(backing.segments)]
+        for segment in backing.segments:
+            segment.readers += 1
+        #: The number of keys in the last bytes that `pieces` has yielded.
+        self.keys: int = 0
+
+    def close(self) -> None:
+        while self._left:
+            self._left.pop()[0].readers -= 1
+
+    def pieces(self, version: int) -> Iterator[object]:
+        """Yield keys as bytes of an RDB file of this version, or as StoredValue (all, for 0), and each DiskRead."""
+        while self._left:
+            segment, states = self._left[-1]
+            for item in read_blocks(self.backing, segment, states, _NOT_LIVE):
+                if isinstance(item, ReadBlock):
+                    yield from self._convert(item, states[item.block.first : item.block.after], version)
+                else:
+                    yield item
+            self._left.pop()[0].readers -= 1
+
+    def _convert(self, read: ReadBlock, states: bytes, version: int) -> list[object]:
+        keys, block = read.keys, read.block
+        self.keys = len(states.translate(None, _NOT_LIVE))
+        if copy_records is not None and read.is_whole and all(kind.is_valid_in(version) for kind in keys.kinds):
+            entries, codes = (
+                keys.data[block.entries_start : block.entries_end],
+                bytes([each.code for each in keys.kinds]),
+            )
+            return [copy_records(entries, states, codes, read.data, read.base, self._rules)]
+        sink = RdbSink(compress=False)
+        found: list[object] = []
+        for at, entry in enumerate(keys.entries(block)):
+            if states[at] >= FIRST_KIND:
+                data = read.value(entry, self.backing)
+                if entry.kind.is_valid_in(version):
+                    self._copy(entry, data, sink)
+                else:
+                    found.append(StoredValue(entry, entry.kind.decode(self.backing.shared.keyspace.values, data)))
+        self.keys -= len(found)
+        return [sink.take(), *found]
+
+    def _copy(self, entry: Entry, data: bytes, sink: RdbSink) -> None:
+        idle_s = frequency = -1
+        if self._rules is not None and entry.flags & self._stamp_flag:
+            counts, now_ms, _, decay_minutes = self._rules
+            if counts:
+                decay = (now_ms // 60000 - (entry.stamp >> 8)) // decay_minutes if decay_minutes > 0 else 0
+                frequency = min(max((entry.stamp & 255) - decay, 0), 255)
+            else:
+                idle_s = max(now_ms - entry.stamp, 0) // 1000
+        code = entry.kind.code
+        write_key(sink, TYPE_STRING if code == PLAIN else code, entry.key, entry.expiry_ms, idle_s, frequency)
+        if code == PLAIN:
+            sink.write_string(data)
+        else:
+            sink.write_bytes(data)
+
+
+def stored_keys(database: Database) -> StoredKeys | None:
+    """None if the database has no segment."""
+    backing = backing_of(database)
+    return StoredKeys(database, backing) if backing is not None and backing.segments else None

@@ -1,0 +1,191 @@
+"""The text of a segment: commands that any Redis loads as an increment of the append-only file.
+
+SELECT database
+SET key string [PXAT time]  |  RESTORE key time payload REPLACE ABSTTL  |  DEL key       each is a *record*
+PING #CRC64:...                                                                          ends a *block*
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from mypy_extensions import i64
+
+from miniredis.datatypes.records import KEY_OVERHEAD
+from miniredis.datatypes.value import Collection, Value
+from miniredis.formats import aof
+from miniredis.formats.aof import AofReader, checksum_record, encode_command
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.dump import FOOTER_SIZE, payload_version, restore_value
+from miniredis.formats.errors import FormatError
+from miniredis.formats.registry import ValueRegistry
+from miniredis.keyspace.database import value_memory
+from miniredis.keyspace.segments.key_list import (
+    CHECKSUM_MASK,
+    HAS_DUE,
+    HAS_EXPIRY,
+    IS_DELETION,
+    IS_INDEXED,
+    Entry,
+    KeyListWriter,
+)
+from miniredis.keyspace.segments.kinds import PLAIN, Kind, kind_line
+
+#: A block is the work of one step, for all that reads a whole segment.
+BLOCK_BYTES: Final = 1 << 17
+BLOCK_RECORDS: Final = 256
+_RESTORE_END: Final = b"\r\n$7\r\nREPLACE\r\n$6\r\nABSTTL\r\n"
+
+
+def checksum_of(parts: list[bytes]) -> int:
+    """The checksum in the location of a value."""
+    crc = 0
+    for part in parts:
+        crc = crc64(part, crc)
+    return crc & CHECKSUM_MASK
+
+
+def entry_for(key: bytes, value: object, expiry_ms: int) -> Entry:
+    """An entry with what a database must know of a value that it has not loaded."""
+    entry = Entry(key, 0)
+    if expiry_ms >= 0:
+        entry.flags = HAS_EXPIRY
+        entry.expiry_ms = max(expiry_ms, 1)  # for RESTORE, 0 means never
+    if not isinstance(value, bytes) and isinstance(value, Value):
+        if value.has_expiries():
+            has_hidden = isinstance(value, Collection) and value.size() < value.stored_size()
+            entry.flags |= HAS_DUE
+            entry.due_ms = 0 if has_hidden else max(value.next_expiry_ms(), 0)
+        if value.new_key_index() is not None:
+            entry.flags |= IS_INDEXED
+    return entry
+
+
+def _set_end(expiry_ms: int) -> bytes:
+    if expiry_ms < 0:
+        return b"\r\n"
+    time = b"%d" % expiry_ms
+    return b"\r\n$4\r\nPXAT\r\n$%d\r\n%b\r\n" % (len(time), time)
+
+
+class SegmentText:
+    """Makes one segment and its key list.  The text of complete blocks collects in `output`."""
+
+    def __init__(self, database: int) -> None:
+        self._database = database
+        self.keys = KeyListWriter()
+        self.output: list[bytes] = []
+        self._parts: list[bytes] = [encode_command([b"SELECT", b"%d" % database])]
+        self.size: i64 = len(self._parts[0])
+        self._block_start: i64 = 0
+
+    def add(self, entry: Entry, value: list[bytes]) -> None:
+        """Add a record, whose entry lacks only the offset."""
+        key = entry.key
+        if entry.flags & IS_DELETION:
+            self._put(b"*2\r\n$3\r\nDEL\r\n$%d\r\n%b\r\n" % (len(key), key))
+        elif entry.kind.code == PLAIN:
+            words = 3 if entry.expiry_ms < 0 else 5
+            self._put(b"*%d\r\n$3\r\nSET\r\n$%d\r\n%b\r\n$%d\r\n" % (words, len(key), key, int(entry.size)))
+            self._put_value(entry, value, _set_end(entry.expiry_ms))
+        else:
+            self._add_restore(entry, value)
+        self.keys.add(entry)
+        if self.size - self._block_start >= BLOCK_BYTES or self.keys.records % BLOCK_RECORDS == 0:
+            self._end_block()
+
+    def _add_restore(self, entry: Entry, value: list[bytes]) -> None:
+        code, version = entry.kind.code.to_bytes(1, "little"), entry.kind.version.to_bytes(2, "little")
+        time = b"%d" % max(entry.expiry_ms, 0)
+        self._put(b"*6\r\n$7\r\nRESTORE\r\n$%d\r\n%b\r\n" % (len(entry.key), entry.key))
+        self._put(b"$%d\r\n%b\r\n$%d\r\n%b" % (len(time), time, 1 + int(entry.size) + FOOTER_SIZE, code))
+        payload = [code, *value, version]
+        crc = 0
+        for part in payload if entry.size > BLOCK_BYTES else [b"".join(payload)]:
+            crc = crc64(part, crc)
+        self._put_value(entry, value, version + crc.to_bytes(8, "little") + _RESTORE_END)
+
+    def _put_value(self, entry: Entry, value: list[bytes], end: bytes) -> None:
+        entry.offset = self.size
+        for part in value:
+            self._put(part)
+        self._put(end)
+
+    def _put(self, part: bytes) -> None:
+        self._parts.append(part)
+        self.size += len(part)
+
+    def _end_block(self) -> None:
+        size = self.size - self._block_start
+        if size <= 4 * BLOCK_BYTES:  # a large value is not copied
+            self._parts = [b"".join(self._parts)]
+        crc = 0
+        for part in self._parts:
+            crc = crc64(part, crc)
+        record = checksum_record(crc, size)
+        self._put(record)
+        self.keys.end_block(self.size, crc64(record, crc))
+        self.output += self._parts
+        self._parts = []
+        self._block_start = self.size
+
+    def finish(self) -> bytes:
+        """Complete the text, and return the key list."""
+        if self._parts:
+            self._end_block()
+        return self.keys.finish(self._database)
+
+
+def list_keys(read: Callable[[int, int], bytes], size: int, number: int, registry: ValueRegistry) -> bytes:
+    """Make the key list of the segment with this number from its text.  Raises FormatError, and what `read` raises."""
+    reader, keys = AofReader(0, size), KeyListWriter()
+    database = fed = block_start = 0
+    event = aof.NEED_INPUT
+    while event != aof.END:
+        event = reader.next_event()
+        end = reader.offset()
+        if event == aof.NEED_INPUT:
+            chunk = read(fed, BLOCK_BYTES)
+            fed += len(chunk)
+            if chunk:
+                reader.feed(chunk)
+            else:
+                reader.finish()
+        elif event == aof.COVERED or (event == aof.END and end > block_start):
+            keys.end_block(end, crc64(read(block_start, end - block_start)))
+            block_start = end
+        elif event == aof.TORN:
+            raise FormatError(f"unexpected end of file at offset {end}")
+        elif event == aof.COMMAND and keys.records == 0 and reader.argv[0] == b"SELECT" and reader.argv[-1].isdigit():
+            database = int(reader.argv[-1])
+        elif event == aof.COMMAND:
+            if keys.is_full():
+                raise FormatError("too many records for a segment")
+            keys.add(_entry_of(reader.argv, end, number, registry))
+    return keys.finish(database)
+
+
+def _entry_of(argv: list[bytes], end: int, number: int, registry: ValueRegistry) -> Entry:
+    """The entry of a record that ends at this offset."""
+    if argv[0] == b"DEL" and len(argv) == 2:
+        entry = Entry(argv[1], IS_DELETION)
+        entry.offset = number
+        return entry
+    value: object
+    if argv[0] == b"SET" and (len(argv) == 3 or (len(argv) == 5 and argv[3] == b"PXAT" and argv[4].isdigit())):
+        data = argv[2]
+        value = data
+        entry = entry_for(argv[1], value, int(argv[4]) if len(argv) == 5 else -1)
+        end -= len(_set_end(entry.expiry_ms))
+    elif argv[0] == b"RESTORE" and len(argv) == 6 and argv[2].isdigit() and payload_version(argv[3], registry) > 0:
+        version, data = payload_version(argv[3], registry), argv[3][1:-FOOTER_SIZE]
+        value = restore_value(registry, argv[3], version)
+        entry = entry_for(argv[1], value, int(argv[2]) or -1)
+        entry.kind = Kind(kind_line(value, argv[3][0], version, data, len(registry.codec(value).extension(value)) > 0))
+        end -= FOOTER_SIZE + len(_RESTORE_END)
+    else:
+        raise FormatError(f"the command before offset {end} does not belong in a segment")
+    entry.offset, entry.size, entry.checksum = end - len(data), len(data), checksum_of([data])
+    entry.weight = KEY_OVERHEAD + len(entry.key) + value_memory(value)
+    return entry

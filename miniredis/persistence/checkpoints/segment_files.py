@@ -1,0 +1,234 @@
+"""The files of segments: opening them at the start, writing new ones, and deleting those that nobody needs."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from miniredis import operating_system
+from miniredis.dispatch.executor import Engine
+from miniredis.formats.errors import FormatError
+from miniredis.formats.manifest import INCREMENT, KEY_LIST_SUFFIX, SEGMENT_SUFFIX, Manifest, ManifestEntry
+from miniredis.keyspace.segments.key_list import KeyList
+from miniredis.keyspace.segments.output import NewSegment, Output
+from miniredis.keyspace.segments.segment import Segment, SegmentFile, key_list_of
+from miniredis.keyspace.segments.store import SegmentStore
+from miniredis.persistence.aof_files import AofFiles
+from miniredis.persistence.checkpoints.task import in_background
+from miniredis.persistence.disk import Disk
+from miniredis.persistence.loading import LoadedFile
+
+#: So much text goes to the thread at once.
+PIECE_BYTES: Final = 1 << 20
+#: One call of the system reads less than 2 GB.
+READ_BYTES: Final = 1 << 30
+
+
+class ReadTime:
+    """The reads of one server from its segments."""
+
+    def __init__(self, monotonic_ns: Callable[[], int]) -> None:
+        self.monotonic_ns = monotonic_ns
+        self.bytes = 0
+        self.nanoseconds = 0
+
+    def add(self, began_ns: int, size: int) -> None:
+        self.nanoseconds += self.monotonic_ns() - began_ns
+        self.bytes += size
+
+
+class DiskSegment(SegmentFile):
+    """Without a descriptor of its own, each read opens the file."""
+
+    def __init__(self, disk: Disk, path: str, number: int, size: int, time: ReadTime) -> None:
+        super().__init__(path, number, size)
+        self._disk = disk
+        self._time = time
+        self.name = os.fsencode(os.path.basename(path))
+        self.descriptor = -1
+
+    def read(self, offset: int, size: int) -> bytes:
+        if size > READ_BYTES:
+            return self.read(offset, READ_BYTES) + self.read(offset + READ_BYTES, size - READ_BYTES)
+        began_ns, descriptor = self._time.monotonic_ns(), self.descriptor
+        disk = self._disk
+        data = disk.read_at(descriptor, offset, size) if descriptor >= 0 else disk.read_part(self.path, offset, size)
+        self._time.add(began_ns, len(data))
+        return data
+
+    def read_cached(self, offset: int, size: int) -> bytes | None:
+        began_ns = self._time.monotonic_ns()
+        data = self._disk.read_cached(self.descriptor, offset, size) if self.descriptor >= 0 else None
+        self._time.add(began_ns, 0 if data is None else size)
+        return data
+
+    def read_key_list(self) -> bytes:
+        path = self.path + KEY_LIST_SUFFIX
+        try:
+            return self._disk.read_part(path, 0, self._disk.size(path))
+        except FileNotFoundError:
+            return b""
+
+    def write_key_list(self, data: bytes) -> None:
+        disk, path = self._disk, self.path + KEY_LIST_SUFFIX
+        with suppress(OSError):
+            if disk.exists(path):
+                disk.unlink(path)  # it may be a link into another folder
+            append(disk, path, [data], syncs=False)
+
+    def is_in_place(self) -> bool:
+        """Whether no other program has deleted or replaced the file."""
+        return (
+            operating_system.is_at(self.descriptor, self.path) if self.descriptor >= 0 else self._disk.exists(self.path)
+        )
+
+    def close(self) -> None:
+        descriptor, self.descriptor = self.descriptor, -1
+        if descriptor >= 0:
+            self._disk.close(descriptor)
+
+    def delete(self) -> None:
+        """A file that stays is removed at the next start."""
+        self.close()
+        for path in (self.path + KEY_LIST_SUFFIX, self.path):
+            with suppress(OSError):
+                self._disk.unlink(path)
+
+
+def append(disk: Disk, path: str, parts: list[bytes], syncs: bool) -> None:
+    descriptor = disk.open_append(path)
+    try:
+        for part in parts:
+            disk.write_all(descriptor, part)
+        if syncs:
+            disk.sync(descriptor)
+    finally:
+        disk.close(descriptor)
+
+
+def file_of(segment: Segment) -> DiskSegment:
+    assert isinstance(segment.file, DiskSegment)
+    return segment.file
+
+
+def entry_of(segment: Segment) -> ManifestEntry:
+    return ManifestEntry(file_of(segment).name, segment.file.number, INCREMENT, segment.file.size)
+
+
+class SegmentFiles:
+    """Those of one server.  Steps are for a `Task`."""
+
+    def __init__(self, engine: Engine, files: AofFiles, store: SegmentStore) -> None:
+        self._engine = engine
+        self._files = files
+        self._disk = files.disk
+        self._store = store
+        self.time = ReadTime(engine.time.monotonic_ns)
+        self.written_bytes = 0
+        #: So many segments stay open; -1 until the first is opened.  Clients need the other descriptors.
+        self.max_open = -1
+        self._number = 0
+        #: The names that the manifest on disk may have: a write that has failed may have replaced it all the same.
+        self._listed: set[bytes] = set()
+
+    def new_entry(self, suffix: bytes) -> ManifestEntry:
+        """The random part makes the name unique among all copies of the folder, too."""
+        self._number = max(self._number, *[each.sequence for each in self._files.manifest.segments[-2:]], 0) + 1
+        name = b"%b.%d-%b%b" % (self._files.prefix(), self._number, os.urandom(4).hex().encode(), suffix)
+        return ManifestEntry(name, self._number, INCREMENT)
+
+    def _add(self, file: DiskSegment, keys: KeyList) -> Segment:
+        if self.max_open < 0:
+            self.max_open = operating_system.spare_descriptors()
+        if len(self._store.segments) < self.max_open:
+            with suppress(OSError):
+                file.descriptor = self._disk.open_read(file.path)
+        self._files.segments_in_use.add(file.name)
+        return self._store.add_segment(file, keys)
+
+    def load(self, loaded: LoadedFile) -> Iterator[object]:
+        """Give the databases the keys of the next segment, without their values.  Raises FormatError and OSError."""
+        keyspace = self._engine.keyspace
+        file = DiskSegment(self._disk, loaded.path, loaded.sequence, loaded.size, self.time)
+        keys = key_list_of(file, file.read_key_list(), keyspace.values)
+        if keys.database >= len(keyspace.databases):
+            raise FormatError(f"the data has database {keys.database}, which this server does not have")
+        for kind in keys.kinds:
+            if kind.module_id and keyspace.values.module_codec(kind.module_id) is None:
+                raise FormatError(keyspace.values.why_unknown(kind.module_id))
+        segment, database = self._add(file, keys), keyspace.databases[keys.database]
+        segment.is_committed = True
+        self._listed.add(file.name)
+        return self._store.back(keyspace, database).load(database, segment, keys)
+
+    def write(self, steps: Iterator[object], output: Output, is_merge: bool, cools: bool) -> Iterator[object]:
+        """Write what `steps` add to `output`.  Each segment is used as soon as it is synced."""
+        begun: dict[NewSegment, DiskSegment] = {}
+        try:
+            for step in steps:
+                yield step
+                if output.waiting >= PIECE_BYTES:
+                    yield from self._write_waiting(output, begun, is_merge, cools)
+            output.finish()
+            yield from self._write_waiting(output, begun, is_merge, cools)
+        except Exception:
+            for file in begun.values():
+                file.delete()
+            raise
+
+    def _write_waiting(
+        self, output: Output, begun: dict[NewSegment, DiskSegment], is_merge: bool, cools: bool
+    ) -> Iterator[object]:
+        for new, parts, key_list in output.take():
+            if new not in begun:
+                entry = self.new_entry(SEGMENT_SUFFIX)
+                begun[new] = DiskSegment(self._disk, self._files.path(entry.name), entry.sequence, 0, self.time)
+            file, size = begun[new], sum([len(part) for part in parts])
+            yield from in_background(partial(self._write_piece, file, parts, key_list))
+            file.size += size
+            self.written_bytes += size + len(key_list)
+            if key_list:
+                keys = KeyList(key_list, file.size)
+                del begun[new]
+                yield from new.backing.adopt(new.table, self._add(file, keys), keys, is_merge, cools)
+
+    def _write_piece(self, file: DiskSegment, parts: list[bytes], key_list: bytes) -> None:
+        append(self._disk, file.path, parts, syncs=len(key_list) > 0)
+        if key_list:
+            file.write_key_list(key_list)
+
+    def before_commit(self, manifest: Manifest) -> None:
+        self._listed |= {entry.name for entry in manifest.segments}
+
+    def after_commit(self, manifest: Manifest) -> None:
+        self._listed = {entry.name for entry in manifest.segments}
+        for segment in self._store.segments.values():
+            segment.is_committed = self.is_listed(segment)
+
+    def is_listed(self, segment: Segment) -> bool:
+        return file_of(segment).name in self._listed
+
+    def take_unused(self) -> list[DiskSegment]:
+        """Forget the segments that no manifest, key or snapshot needs, and return their files."""
+        segments = self._store.segments.values()
+        return self._forget(
+            [each for each in segments if each.is_replaced and not (each.readers or self.is_listed(each))]
+        )
+
+    def close(self) -> None:
+        for segment in self._store.segments.values():
+            file_of(segment).close()
+
+    def leave(self) -> None:
+        """Forget all segments, and keep their files."""
+        self.close()
+        self._forget(list(self._store.segments.values()))
+
+    def _forget(self, segments: list[Segment]) -> list[DiskSegment]:
+        for segment in segments:
+            self._store.remove_segment(segment)
+            self._files.segments_in_use.discard(file_of(segment).name)
+        return [file_of(each) for each in segments]
