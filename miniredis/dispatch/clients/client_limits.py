@@ -15,6 +15,7 @@ from miniredis.dispatch.clients.clients import ClientTable, describe, memory_of,
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.environment import EngineLog, TimeSource
 from miniredis.dispatch.stats.statistics import ServerStatistics
+from miniredis.resp.decoder import BIG_ARGUMENT
 
 NORMAL: Final = 0
 REPLICA: Final = 1
@@ -98,7 +99,9 @@ class ClientLimits:
         """
         if session.is_primary:
             return False
-        self.recount(session)
+        # Counting visits all unsent replies, so not each line of an inline pipeline is a reason for it.
+        if not (0 < complete < BIG_ARGUMENT and session.out) or session.decoder.is_idle():
+            self.recount(session)
         if complete + session.decoder.pending_bytes() + session.queued_bytes > self.query_bytes:
             self._stats.counters.query_limit_disconnections += 1
             self._log_disconnection("reaching the max query buffer length", session)
