@@ -53,6 +53,7 @@ from miniredis.operating_system.resources import (
     queued_ns,
     resident_bytes,
     set_file_limits,
+    stolen_ns,
     thread_cpu_seconds,
     total_memory_bytes,
 )
@@ -132,6 +133,7 @@ __all__ = [
     "queued_ns",
     "resident_bytes",
     "set_file_limits",
+    "stolen_ns",
     "thread_cpu_seconds",
     "total_memory_bytes",
     "KILL_SIGNAL",

@@ -8,6 +8,7 @@ import os
 import struct
 import sys
 from contextlib import suppress
+from itertools import takewhile
 from typing import Final
 
 from miniredis.operating_system.c_library import c_function
@@ -28,6 +29,8 @@ _proc_pidinfo: Final = c_function("proc_pidinfo")
 #: From proc_info.h of macOS: the request for a struct proc_taskinfo, and that struct with only pti_resident_size named.
 PROC_PIDTASKINFO: Final = 4
 TASK_INFO: Final = struct.Struct("8xQ80x")
+#: The unit of the times in /proc/stat.
+TICK_NS: Final = 10_000_000
 MEMORY_FIGURES: Final = "/proc/self/statm"
 SCHEDULER_FIGURES: Final = "/proc/thread-self/schedstat"
 _HAS_SCHEDULER_FIGURES: Final = os.path.exists(SCHEDULER_FIGURES)
@@ -99,6 +102,14 @@ def queued_ns() -> int:
     if not _HAS_SCHEDULER_FIGURES:
         return 0
     return _second_number(SCHEDULER_FIGURES)
+
+
+def stolen_ns(path: str = "/proc/stat") -> list[int]:
+    """For each processor of a virtual machine, how long the host has kept it from running; empty if unknown."""
+    with suppress(OSError, IndexError), open(path, "rb") as file:
+        lines = list(takewhile(lambda line: line.startswith(b"cpu"), file))
+        return [int(line.split()[8]) * TICK_NS for line in lines[1:]]
+    return []
 
 
 def file_limits() -> tuple[int, int]:

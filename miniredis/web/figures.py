@@ -7,6 +7,7 @@ to sync, and the hub counts its turns.  Everything else is in INFO anyway.
 from __future__ import annotations
 
 from collections.abc import Callable
+from operator import sub
 
 from miniredis import real_time
 from miniredis.dispatch.executor import Engine
@@ -16,6 +17,8 @@ from miniredis.web.histogram import PowerHistogram
 
 #: Sections of INFO whose figures can be read directly from the engine.
 OTHER_SECTIONS = (b"commandstats", b"latencystats", b"errorstats", b"keyspace")
+#: Reading the stolen time costs too much for each round; a stall is excused by all of it since the last reading.
+STOLEN_EVERY_NS = 500_000_000
 
 
 def info_fields(engine: Engine) -> dict[str, str]:
@@ -58,8 +61,9 @@ def _never() -> int:
 class StallWatch:
     """Measures stalls of the reactor: how much later than planned periodic work runs.
 
-    `queued_ns` returns how long this thread has waited for a processor so far.  Such a wait delays clients, but is not
-    caused by this server, so `own_record` does not include it.
+    `queued_ns` returns how long this thread has waited for a processor so far, and `stolen_ns` how long each processor
+    has waited for the host of a virtual machine.  Such waits delay clients, but are not caused by this server, so
+    `own_record` does not include them.
     """
 
     def __init__(
@@ -68,23 +72,36 @@ class StallWatch:
         monotonic_ns: Callable[[], int],
         period_ns: Callable[[], int],
         queued_ns: Callable[[], int] = _never,
+        stolen_ns: Callable[[], list[int]] = list,
     ) -> None:
         self._stalls = stalls
         self._monotonic_ns = monotonic_ns
         self._period_ns = period_ns
         self._queued_ns = queued_ns
+        self._stolen_ns = stolen_ns
+        self._last_stolen_ns: list[int] = []
+        self._stolen_due_ns = 0
         self._last_ns = -1
         self._last_queued_ns = 0
         #: The longest stall that this server caused itself, in microseconds.
         self.own_record = 0
 
     def measure(self) -> None:
-        now_ns, queued_ns = self._monotonic_ns(), self._queued_ns()
+        # The thread often loses its processor between two readings.  So the waits are read before the clock at the
+        # start of a stall, and after the clock at its end.
+        queued_ns, now_ns = self._queued_ns(), self._monotonic_ns()
         if self._last_ns >= 0:
             stall_ns = now_ns - self._last_ns - self._period_ns()
             self._stalls.note(stall_ns // 1000)
-            self.own_record = max(self.own_record, (stall_ns - queued_ns + self._last_queued_ns) // 1000)
+            if (stall_ns - queued_ns + self._last_queued_ns) // 1000 > self.own_record:
+                self.own_record = max(self.own_record, (stall_ns - self._waited_ns()) // 1000)
+        if now_ns >= self._stolen_due_ns:
+            self._last_stolen_ns, self._stolen_due_ns = self._stolen_ns(), now_ns + STOLEN_EVERY_NS
         self._last_ns, self._last_queued_ns = now_ns, queued_ns
+
+    def _waited_ns(self) -> int:
+        stolen_ns = max(map(sub, self._stolen_ns(), self._last_stolen_ns), default=0)
+        return self._queued_ns() - self._last_queued_ns + stolen_ns
 
     def fields(self) -> list[tuple[str, object]]:
         """For INFO: the longest stall since the start, with and without the time spent waiting for a processor."""

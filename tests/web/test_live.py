@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import itertools
 from typing import Any
 
 import pytest
 
+from miniredis.operating_system import stolen_ns
 from miniredis.testing.memory import MemoryServer
 from miniredis.web.figures import ProcessFigures, StallWatch, TimedDisk
 from miniredis.web.histogram import BUCKETS, PowerHistogram, cumulative
@@ -165,6 +167,31 @@ def test_time_given_to_other_processes_is_not_an_own_stall() -> None:
     now_ns, queued_ns = 94_000_000, 50_000_000
     watch.measure()
     assert dict(watch.fields()) == {"reactor_longest_stall_usec": 60_000, "reactor_longest_own_stall_usec": 30_000}
+
+
+@pytest.mark.parametrize("reading", range(8))
+def test_a_wait_between_two_readings_is_not_an_own_stall(reading: int) -> None:
+    readings = itertools.count()
+
+    def waited_ns() -> int:
+        return 60_000_000 if next(readings) > reading else 0
+
+    watch = StallWatch(PowerHistogram(), waited_ns, lambda: 0, waited_ns)
+    for _ in range(6):
+        watch.measure()
+    assert watch.own_record == 0
+
+
+def test_time_stolen_from_a_virtual_machine_is_not_an_own_stall(tmp_path: Any) -> None:
+    now_ns, path = 0, tmp_path / "stat"
+    assert stolen_ns(str(path)) == []
+    watch = StallWatch(PowerHistogram(), lambda: now_ns, lambda: 10**9, stolen_ns=lambda: stolen_ns(str(path)))
+    for late_ms, ticks, own_ms in [(0, 7, 0), (60, 12, 10), (30, 12, 30)]:
+        rows = {"cpu": 2 * ticks, "cpu0": ticks, "cpu1": ticks, "intr": 9 * ticks}
+        path.write_text("".join(f"{name} 1 1 1 1 1 1 1 {stolen} 0 0\n" for name, stolen in rows.items()))
+        now_ns += (1000 + late_ms) * 1_000_000
+        watch.measure()
+        assert watch.own_record == own_ms * 1000
 
 
 def test_the_duration_of_fsync_is_recorded(tmp_path: Any) -> None:

@@ -18,6 +18,7 @@ from miniredis.app.platform import queued_reader
 from miniredis.app.upkeep import Upkeep
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
+from miniredis.operating_system import stolen_ns
 from miniredis.operating_system.allocator import Allocator
 from miniredis.persistence.service import Worker
 from miniredis.web.figures import ProcessFigures, StallWatch
@@ -46,7 +47,7 @@ class UpkeepService(Service):
             lambda work: reactor.callFromThread(work),
         )
         engine.platform.give_back_memory = self._memory.purge
-        stalls = StallWatch(figures.stalls, real_time.clock.monotonic_ns, self._interval_ns, queued_reader())
+        stalls = StallWatch(figures.stalls, real_time.clock.monotonic_ns, self._interval_ns, queued_reader(), stolen_ns)
         engine.stats.info_sources.setdefault(b"stats", []).append(stalls.fields)
         self.rounds = upkeep.rounds
         self.rounds += [self._memory.return_unused, stalls.measure]
