@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable
+from itertools import compress
 from typing import Any, Final
 
 from miniredis.datatypes.discarded import DISCARDED
@@ -25,13 +26,17 @@ MIN_FALL_BYTES: Final = 4 << 20
 REPEATS: Final = 3
 #: Longer logs are left as they are: copying them would block the server.
 MAX_COPIED_ENTRIES: Final = 1024
+#: Python has one object for each number up to this, outside of the arenas.
+MAX_SHARED_NUMBER: Final = 256
 
 
 def release_arenas(commands: CommandTable, stats: ServerStatistics) -> None:
     """Replace the scattered objects by copies, which lie side by side, and empty the free lists."""
     for command in commands:
-        if command.latencies is not None:
-            command.latencies[:] = [count + 1 - 1 for count in command.latencies]  # as `_copy`, but faster
+        counts = command.latencies
+        if counts is not None and sum(counts) > MAX_SHARED_NUMBER:
+            for bucket in compress(range(len(counts)), counts):  # most are empty
+                counts[bucket] = counts[bucket] + 1 - 1  # as `_copy`, but faster
     for entries in stats.command_log.entries:
         if len(entries) <= MAX_COPIED_ENTRIES:
             fields = [

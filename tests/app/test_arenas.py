@@ -9,6 +9,7 @@ import pytest
 from miniredis.app.arenas import EVERY_NS, REPEATS, ArenaRelease, release_arenas
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.testing.memory import MemoryServer
+from work import executed_lines
 
 
 @pytest.mark.parametrize(("megabytes", "releases"), [([100, 10], REPEATS), ([100, 90], 0), ([3, 1], 0), ([1, 100], 0)])
@@ -59,3 +60,13 @@ def test_the_slow_log_and_latencies_are_copied_unchanged(monkeypatch: pytest.Mon
     release_arenas(server.engine.commands, server.engine.stats)
     assert [client.call(*question) for question in questions] == before
     assert server.engine.stats.command_log.entries[0][0].argv[-1] is not old
+
+
+def test_only_the_used_buckets_of_latencies_are_visited(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("miniredis.app.arenas.empty_free_lists", lambda: None)
+    engine, count = MemoryServer().engine, 1000
+    commands = list(engine.commands)
+    for command in commands:
+        command.latencies = [0] * 500 + [count]
+    assert executed_lines(lambda: release_arenas(engine.commands, engine.stats)) < 50 * len(commands)
+    assert all(each.latencies[-1] == count and each.latencies[-1] is not count for each in commands)
