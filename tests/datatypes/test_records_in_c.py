@@ -158,7 +158,8 @@ def test_large_tables_agree_with_python(native, order):
         copied.check()
         assert contents(copied) == contents(records)
         assert all(copied.memory_of(key) == records.memory_of(key) for key in contents(records))
-        assert copied.memory() == pytest.approx(records.memory(), rel=0.02)  # spare room depends on the order
+        # Spare room depends on the order of insertion, which only copies have in common.
+        assert copied.copy().memory() == copied.memory()
     assert results[0] == results[1]
 
 
