@@ -29,6 +29,8 @@ class Options:
         self.tanh_factor: int = 4
         #: Whether a matching tag adds to the score; in FT.HYBRID it does not.
         self.scores_tags = True
+        #: Whether a fuzzy word can match an empty text; dialect 1 knows none.
+        self.finds_empty = True
 
     def limited(self, terms: list[bytes]) -> list[bytes]:
         """The terms that an affix or a pattern may expand to."""

@@ -60,6 +60,8 @@ class TermScan:
             fuzzy = FuzzySearch(self._vocabulary, wanted.text, wanted.distance, most)
             self.found = fuzzy.found
             yield from fuzzy.run()
+            if not self._options.finds_empty:
+                self.found = [term for term in self.found if term]
             return
         terms = self._vocabulary.after(None, TERMS_AT_ONCE)
         while terms:

@@ -36,6 +36,10 @@ class DocumentFilter:
         """
         return is_true(_value(self._expression, values))
 
+    def holds(self, values: list[object]) -> bool:
+        """Like `takes`, but raises an error reply if the expression fails although no field is missing."""
+        return self.takes(values) if None in values else is_true(self._expression.value(values))
+
 
 def _value(expression: Expression, values: list[object]) -> object:
     """The value of an expression; None if it fails."""

@@ -237,5 +237,5 @@ def _parse_order(order: OrderClause, words: ArgumentReader) -> None:
         text = words.next() if words.left() else b""
         if not text.isdigit():
             raise search_error(Code.PARSE_ARGS, b"Bad arguments for MAX: Could not convert argument to expected type")
-        if int(text):
-            order.offset, order.count = 0, int(text)
+        if int(text) and order.count != 0:
+            order.count = int(text)

@@ -120,6 +120,9 @@ class Highlight:
             if is_short:
                 assert self.summary is not None
                 fields[name] = summarized(text, fragments, self.summary, marks, terms)
+            elif marks is not None and not text:
+                if is_text and field is not None and field.index_empty and b"" in terms:
+                    fields[name] = marks.opening + marks.closing
             elif marks is not None:
                 fields[name] = highlighted(text, fragments, marks)
 

@@ -64,6 +64,11 @@ class Entry:
         self.awaits_scan = False
         #: Removes the postings of deleted documents in slices.
         self.cleaning: Steps | None = None
+        #: The cleanings that have begun, the memory of their deleted documents, their time, and that of the latest.
+        self.cleanings: int = 0
+        self.cleaned_bytes: int = 0
+        self.cleaning_ns: int = 0
+        self.last_cleaning_ns: int = 0
         #: After an ALTER, documents up to this number must be indexed again.
         self.stale_number: int = 0
         #: While the server starts: reads the saved index.  Until that is done, no key is indexed.
@@ -177,7 +182,9 @@ class Indexer:
             if entry.is_behind():
                 self._index_later(entry, key)
             else:
+                began_ns = self.engine.time.monotonic_ns()
                 self._index_or_log(entry, key)
+                entry.indexing_ns += self.engine.time.monotonic_ns() - began_ns
             self.note_use(entry)
 
     def expiry_changed(self, key: bytes) -> None:
@@ -288,6 +295,9 @@ class Indexer:
         entry.current_index.deadline_bytes = entry.deadlines.memory()
         self.memory.recount(entry.current_index)
         if entry.current_index.needs_cleaning() and entry.cleaning is None:
+            entry.cleanings += 1
+            entry.cleaned_bytes += entry.current_index.garbage_bytes
+            entry.last_cleaning_ns = 0
             entry.cleaning = start_cleaning(entry.current_index)
             self._fill_later()
 
@@ -391,7 +401,11 @@ class Indexer:
             if entry.is_scanning():
                 entry.catch_up_until(end_ns)
             elif entry.cleaning is not None:
+                began_ns = self.engine.time.monotonic_ns()
                 self._clean_slice(entry, entry.cleaning, end_ns)
+                spent_ns = self.engine.time.monotonic_ns() - began_ns
+                entry.cleaning_ns += spent_ns
+                entry.last_cleaning_ns += spent_ns
         except Exception as defect:
             if entry.scan is not None:
                 entry.scan.stop()

@@ -44,6 +44,7 @@ SHOWN_AT_ONCE: Final = 32
 def options_of(request: SearchRequest, definition: Definition) -> Options:
     """The options for evaluating a query."""
     options = Options()
+    options.finds_empty = request.dialect >= 2
     options.slop = request.slop
     options.in_order = request.in_order
     options.scorer = request.scorer

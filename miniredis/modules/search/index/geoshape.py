@@ -13,6 +13,7 @@ from importlib import import_module
 from typing import Any, Final
 
 from miniredis.modules.search.base.ast import Relation
+from miniredis.modules.search.base.object_sizes import CORNER_BYTES, SHAPE_BYTES
 from miniredis.resp.errors import error
 
 #: The number of shapes in a full block.
@@ -82,6 +83,8 @@ def parse_shape(text: bytes) -> Any:
         return library.Point(positions[0])
     match = _polygon.fullmatch(text)
     if match is None:
+        if text.lstrip().startswith((b"POINT", b"POLYGON")):
+            raise NoShape(b"invalid geometry: expected POINT(x y) or POLYGON((x y, x y, x y, ...))")
         raise NoShape
     rings = [_positions(ring.group(1)) for ring in _ring.finditer(match.group(1))]
     for ring in rings:
@@ -114,6 +117,14 @@ class Shapes:
         self._blocks: list[_Block] = []
         self._numbers: list[int] = []
         self._shapes: list[Any] = []
+        #: How many shapes were ever added, and their corners.
+        self._added: int = 0
+        self._added_corners: int = 0
+
+    def memory(self) -> int:
+        """An estimate of the bytes of all shapes; those of deleted documents count until the next cleaning."""
+        count = len(self._numbers) + sum([len(block.numbers) for block in self._blocks])
+        return count * (SHAPE_BYTES + CORNER_BYTES * self._added_corners // max(self._added, 1))
 
     def add(self, number: int, text: bytes) -> None:
         """Add a shape of a document.  Raises `NoShape`."""
@@ -121,6 +132,8 @@ class Shapes:
             return
         self._shapes.append(parse_shape(text))
         self._numbers.append(number)
+        self._added += 1
+        self._added_corners += text.count(b",")
         if len(self._numbers) >= BLOCK:
             self._blocks.append(_Block(self._numbers, self._shapes, self._is_flat))
             self._numbers = []

@@ -143,9 +143,12 @@ class VectorField:
         for _ in self.insert_waiting():
             pass
 
+    def size(self) -> int:
+        return len(self._owners) - 1 - len(self._free_labels)
+
     def memory(self) -> int:
         """The bytes for the vectors, without those that are shared with hashes, and for the records of free labels."""
-        count = len(self._owners) - 1 - len(self._free_labels)
+        count = self.size()
         room = len(self._free_labels) * self._record_bytes if count > 0 else 0
         return room + count * self._bytes_per_vector - self._borrowed * self._blob_bytes
 
@@ -159,6 +162,8 @@ class VectorField:
         if self.has_several:
             self._labels[number] = [self._insert(number, vector) for vector in vectors]
             return len(vectors)
+        if not vectors:  # null in JSON
+            return 0
         label = self._insert(number, vectors[0])
         if label != number:
             self._is_plain = False

@@ -383,7 +383,10 @@ class QueryParser(TokenReader):
         return self.is_sign(b"}") or (self.dialect < 2 and self.peek().kind in (TokenKind.END, TokenKind.FIELD))
 
     def _comparison(self, name: bytes) -> Node:
+        follows_name = self.tokens[self.at - 1].end == self.peek().at
         sign = self.next().text
+        if not follows_name:  # the lexer skips punctuation, and would read `!>=` as `>=`
+            raise self.syntax_error()
         number = self.number()
         if sign == b"!=":
             return Not(Range(name, number, number))

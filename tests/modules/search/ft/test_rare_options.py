@@ -151,3 +151,47 @@ def test_a_vector_does_not_change_the_score_of_a_text(client: MemoryClient) -> N
     reply = ask(client, "FT.SEARCH i pony SCORER TFIDF WITHSCORES NOCONTENT")
     assert reply[0] == 4
     assert len(set(reply[2::2])) == 1
+
+
+@pytest.mark.parametrize("sign", ["===", "!>=", "<>", "=<", "!==", " ! > ", ">>", ",>"])
+def test_a_mistyped_comparison_is_refused(client: MemoryClient, sign: str) -> None:
+    reply = client.call(b"FT.SEARCH", b"i", f"@n{sign}1".encode(), b"DIALECT", b"2")
+    assert reply == b"-SEARCH_SYNTAX Syntax error at offset %d near 1\r\n" % (2 + len(sign))
+
+
+def test_max_keeps_the_offset_and_the_count_0_of_an_earlier_limit(client: MemoryClient) -> None:
+    assert ask(client, "FT.AGGREGATE i * LIMIT 0 0 SORTBY 1 @n MAX 2")[1:] == []
+    rows = ask(client, "FT.AGGREGATE i * SORTBY 1 @n LIMIT 1 2")
+    assert ask(client, "FT.AGGREGATE i * LIMIT 1 1 SORTBY 1 @n MAX 2") == rows
+
+
+def test_an_empty_text_is_highlighted_and_is_near_a_letter_from_dialect_2_on(client: MemoryClient) -> None:
+    ask(client, "FT.CREATE forms PREFIX 1 form SCHEMA note TEXT INDEXEMPTY other TEXT")
+    client.call(b"HSET", b"form", b"note", b"", b"other", b"")
+    assert [ask(client, f"FT.SEARCH forms %x% DIALECT {dialect}")[0] for dialect in (1, 2)] == [0, 1]
+    assert client.call(b"FT.SEARCH", b"forms", b'@note:""', b"HIGHLIGHT", b"DIALECT", b"2").count(b"<b></b>") == 1
+
+
+def test_ft_add_changes_the_score_alone_and_reports_a_failing_condition(client: MemoryClient) -> None:
+    for score, stored in [("1", b"$-1\r\n"), ("0.3", b"$3\r\n0.3\r\n"), ("1", b"$1\r\n1\r\n")]:
+        assert ask(client, f"FT.ADD i d0 {score} REPLACE PARTIAL FIELDS") == "OK"
+        assert client.call(b"HGET", b"d0", b"__score") == stored
+    assert "cannot convert" in ask(client, "FT.ADD i d0 1 REPLACE IF to_number(@t) FIELDS t mule")
+    assert ask(client, "FT.ADD i d0 1 REPLACE IF @absent>1 FIELDS t mule") == "NOADD"
+
+
+def test_ft_info_names_many_text_fields_and_the_form_of_a_polygon(client: MemoryClient) -> None:
+    ask(client, "FT.CREATE wide SCHEMA s GEOSHAPE " + " ".join(f"t{number} TEXT" for number in range(33)))
+    client.call(b"HSET", b"plot", b"s", b"POLYGON(0 0, 0 7, 7 7, 0 0)")
+    reply = client.call(b"FT.INFO", b"wide")
+    assert b"MAXTEXTFIELDS" in reply and b"POLYGON((x y" in reply
+
+
+@pytest.mark.parametrize("algorithm", ["FLAT", "HNSW"])
+def test_a_vector_can_be_null_before_and_after_it_is_set(client: MemoryClient, algorithm: str) -> None:
+    ask(client, f"FT.CREATE j ON JSON SCHEMA $.v AS v VECTOR {algorithm} 6 {VECTOR}")
+    for key, value, count in [("a", "null", 0), ("b", "[1]", 1), ("a", "[2]", 2), ("b", "null", 1), ("b", "null", 1)]:
+        client.call(b"JSON.SET", key.encode(), b"$", b'{"v":%b}' % value.encode())
+        reply = client.call(b"FT.SEARCH", b"j", b"*=>[KNN 5 @v $p]", *b"PARAMS 2 p 0000 DIALECT 2".split())
+        assert reply.split()[1] == b":%d" % count
+    assert ask(client, "FT.SEARCH j *")[0] == 2

@@ -39,6 +39,7 @@ def info_reply(entry: Entry, open_cursors: ResultCursors, resp: int) -> MapReply
     index = entry.current_index
     sizes = IndexSizes(index)
     documents = index.documents.size()
+    records = index.records + sum([vectors.size() for vectors in index.vectors.values()])
     fields = _Fields()
     fields.add(b"index_name", definition.name)
     fields.add(b"index_options", _options(definition))
@@ -47,7 +48,7 @@ def info_reply(entry: Entry, open_cursors: ResultCursors, resp: int) -> MapReply
     fields.add(b"num_docs", documents)
     fields.add(b"max_doc_id", index.documents.last_number)
     fields.add(b"num_terms", index.terms.size())
-    fields.add(b"num_records", index.records)
+    fields.add(b"num_records", records)
     fields.add(b"inverted_sz_mb", sizes.inverted / MEGABYTE)
     fields.add(b"vector_index_sz_mb", sizes.vectors / MEGABYTE)
     fields.add(b"total_inverted_index_blocks", sizes.blocks)
@@ -58,24 +59,18 @@ def info_reply(entry: Entry, open_cursors: ResultCursors, resp: int) -> MapReply
     fields.add(b"tag_overhead_sz_mb", sizes.tags / MEGABYTE)
     fields.add(b"text_overhead_sz_mb", sizes.terms / MEGABYTE)
     fields.add(b"total_index_memory_sz_mb", sizes.total() / MEGABYTE)
-    fields.add(b"geoshapes_sz_mb", 0.0)
-    fields.add(b"records_per_doc_avg", _share(index.records, documents))
-    fields.add(b"bytes_per_record_avg", _share(sizes.inverted, index.records))
-    fields.add(b"offsets_per_term_avg", _share(sizes.positions, index.records))
+    fields.add(b"geoshapes_sz_mb", sum([shapes.memory() for shapes in index.shapes.values()]) / MEGABYTE)
+    fields.add(b"records_per_doc_avg", _share(records, documents))
+    fields.add(b"bytes_per_record_avg", _share(sizes.inverted, records))
+    fields.add(b"offsets_per_term_avg", _share(sizes.positions, records))
     fields.add(b"offset_bits_per_record_avg", _share(8 * sizes.positions, sizes.positions))
     fields.add(b"hash_indexing_failures", index.failures)
     fields.add(b"total_indexing_time", entry.indexing_ns / 1e6)
     fields.add(b"indexing", int(entry.is_scanning()))
     fields.add(b"percent_indexed", entry.share_indexed())
     fields.add(b"number_of_uses", entry.uses)
-    fields.add(b"cleaning", 0)
-    gc = _Fields()
-    for name in (b"bytes_collected", b"total_ms_run", b"total_cycles"):
-        gc.add(name, 0.0)
-    gc.add(b"average_cycle_time_ms", float("nan"))
-    for name in (b"last_run_time_ms", b"gc_numeric_trees_missed", b"gc_blocks_denied"):
-        gc.add(name, 0.0)
-    fields.add(b"gc_stats", gc.reply())
+    fields.add(b"cleaning", int(entry.cleaning is not None))
+    fields.add(b"gc_stats", _cleanings(entry))
     cursors = _Fields()
     for name, count in (
         (b"global_idle", open_cursors.count()),
@@ -98,6 +93,18 @@ def info_reply(entry: Entry, open_cursors: ResultCursors, resp: int) -> MapReply
     return fields.reply()
 
 
+def _cleanings(entry: Entry) -> MapReply:
+    fields = _Fields()
+    fields.add(b"bytes_collected", float(entry.cleaned_bytes))
+    fields.add(b"total_ms_run", float(-(-entry.cleaning_ns // 1_000_000)))  # clients parse these as whole numbers
+    fields.add(b"total_cycles", float(entry.cleanings))
+    fields.add(b"average_cycle_time_ms", _share(entry.cleaning_ns, entry.cleanings) / 1e6)
+    fields.add(b"last_run_time_ms", float(-(-entry.last_cleaning_ns // 1_000_000)))
+    fields.add(b"gc_numeric_trees_missed", 0.0)
+    fields.add(b"gc_blocks_denied", 0.0)
+    return fields.reply()
+
+
 def _share(part: int, whole: int) -> float:
     return part / whole if whole else float("nan")
 
@@ -109,7 +116,7 @@ def _options(definition: Definition) -> list[object]:
         (b"NOFIELDS", definition.no_fields),
         (b"NOOFFSETS", definition.no_offsets),
         (b"NOHL", definition.no_highlight),
-        (b"MAXTEXTFIELDS", definition.max_text_fields),
+        (b"MAXTEXTFIELDS", definition.max_text_fields or len(definition.text_fields) > 32),
     ):
         if given:
             found.append(Status(name))

@@ -34,7 +34,7 @@ def _may_replace(ctx: Context, key: bytes, condition: bytes) -> bool:
     """Whether the document is new, or the condition of IF is true for its fields."""
     wanted = DocumentFilter(condition)
     value = _hash_at(ctx, key)
-    return value is None or wanted.takes([value.get(name) for name in wanted.names])
+    return value is None or wanted.holds([value.get(name) for name in wanted.names])
 
 
 @dataclass
@@ -116,9 +116,14 @@ def _add(ctx: Context, argv: list[bytes]) -> object:
         raise search_error(Code.DOC_NOT_FOUND, b"Document does not exist")
     if options.condition is not None and not _may_replace(ctx, key, options.condition):
         return Status(b"NOADD")
+    old = _hash_at(ctx, key) if options.keeps_fields and definition.score_field else None
+    if old is not None and old.get(definition.score_field) is not None and definition.score_field not in fields[::2]:
+        options.score = argv[3]  # the default score, too, replaces the stored one
     names = (definition.score_field, definition.language_field, definition.payload_field)
     special = _special_fields(definition, options)
     commands = [[b"DEL", key]] if is_there and not options.keeps_fields else []
+    if options.keeps_fields and not (fields or special):
+        return OK
     try:
         for reply in call_commands(ctx, [*commands, [b"HSET", key, *fields, *special]]):
             if isinstance(reply, ReplyError):
