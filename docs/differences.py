@@ -17,7 +17,15 @@ from miniredis.config.directives import all_directives
 from miniredis.config.reference import DIFFERENT_DEFAULTS
 
 from oracle.differences import DIFFERENCES, REDIS8, Difference
-from oracle.gaps import ABSENT, ABSENT_FIELDS, DIFFERENT, DIFFERENT_DIRECTIVES, NOT_IMPLEMENTED, WITHOUT_EFFECT
+from oracle.gaps import (
+    ABSENT,
+    ABSENT_FIELDS,
+    CONSTANT_FIGURES,
+    DIFFERENT,
+    DIFFERENT_DIRECTIVES,
+    NOT_IMPLEMENTED,
+    WITHOUT_EFFECT,
+)
 
 PAGE = ROOT / "docs" / "differences.rst"
 COMMAND = "PYTHONPATH=.:tests python docs/differences.py"
@@ -108,6 +116,9 @@ def differences_page() -> str:
         (item(names.split(), why) for why, names in (WITHOUT_EFFECT | NOT_IMPLEMENTED).items()),
     )
     lines += section("Missing fields of INFO", (item([name], f"{why}.") for name, why in ABSENT_FIELDS.items()))
+    lines += section(
+        "Constant figures of INFO and FT.INFO", (item(names.split(), why) for why, names in CONSTANT_FIGURES.items())
+    )
     lines += heading("Single replies, compared with other servers", "-")
     for server, name in SERVERS.items():
         if server != REDIS8:

@@ -253,7 +253,8 @@ class SnapshotLoader:
         self._keyspace.databases[int(index)].kept.set(key, value=True)
 
     def replace_module_data(self) -> None:
-        """Pass the data that modules have stored outside the keys to these modules."""
+        """End a load that replaces the data: note its counts, and give modules what they stored outside the keys."""
+        self._keyspace.statistics.last_load = (self.keys, self.expired)
         for name, aux in self._keyspace.values.module_aux.items():
             aux.replace(self._module_data.get(name, []))
 

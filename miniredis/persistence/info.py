@@ -35,6 +35,9 @@ def persistence_fields(persistence: Persistence) -> Fields:
     log = persistence.log
     loading = persistence.loading
     loaded = persistence.last_loading()
+    loaded_keys, expired_keys = (loaded.keys, loaded.expired) if loaded is not None else (0, 0)
+    if loading is None:
+        loaded_keys, expired_keys = persistence.engine.keyspace.statistics.last_load or (loaded_keys, expired_keys)
     now_s = persistence.now_s()
     child = snapshots.child
     replication = persistence.engine.role.replication
@@ -66,8 +69,8 @@ def persistence_fields(persistence: Persistence) -> Fields:
         ("rdb_saves", snapshots.saves),
         ("rdb_saves_consecutive_failures", snapshots.failures),
         ("rdb_last_cow_size", snapshots.last_copied_bytes),
-        ("rdb_last_load_keys_expired", loaded.expired if loaded is not None else 0),
-        ("rdb_last_load_keys_loaded", loaded.keys if loaded is not None else 0),
+        ("rdb_last_load_keys_expired", expired_keys),
+        ("rdb_last_load_keys_loaded", loaded_keys),
         ("aof_enabled", int(log is not None)),
         ("aof_rewrite_in_progress", int(persistence.is_rewriting())),
         ("aof_rewrite_scheduled", int(persistence.is_rewrite_scheduled)),

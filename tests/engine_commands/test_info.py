@@ -248,3 +248,9 @@ def test_every_line_of_info_is_a_value_or_a_list_of_pairs() -> None:
     assert shown["availability_zone"] == "a_b=c,d_e:f=_g"
     assert shown["errorstat_A_b,c___"] == "count=1"
     assert "types=[MBbloom--|MBbloomCF|" in body
+
+
+def test_info_counts_the_days_since_the_start() -> None:
+    server = MemoryServer()
+    server.advance(2 * 86400)
+    assert fields(server.connect())["uptime_in_days"] == "2"

@@ -21,6 +21,48 @@ ABSENT_FIELDS: Final[dict[str, str]] = {
     "atomicvar_api": "the server uses no atomic variables of C",
     "engines_total_memory_overhead": "the memory that Python uses for scripts is not counted separately",
 }
+#: Reason -> figures of INFO and FT.INFO that never change.  They are shown because tools expect them.
+CONSTANT_FIGURES: Final = {
+    "All unused memory of the allocators counts as fragmentation.": (
+        "allocator_muzzy allocator_rss_ratio allocator_rss_bytes rss_overhead_ratio rss_overhead_bytes"
+    ),
+    "Defragmentation counts only its hits and its total time.": (
+        "active_defrag_misses active_defrag_key_hits active_defrag_key_misses current_active_defrag_time"
+    ),
+    "One thread serves all clients and writes all indexes.": (
+        "io_threads_active io_threaded_reads_processed io_threaded_writes_processed io_threaded_freed_objects"
+        " io_threaded_accept_processed io_threaded_poll_processed io_threaded_total_prefetch_batches"
+        " io_threaded_total_prefetch_entries search_total_active_write_threads"
+    ),
+    "Buffers of replies have no fixed size and are not shared.": (
+        "reply_buffer_shrinks reply_buffer_expands mem_clients_normal_shared"
+    ),
+    "A full synchronisation has no connection or buffer of its own.": (
+        "mem_replica_full_sync_buffer mem_replicas_repl_buffer replicas_waiting_psync replicas_repl_buffer_size"
+        " replicas_repl_buffer_peak replica_full_sync_buffer_size replica_full_sync_buffer_peak"
+    ),
+    "``mem_cluster_slot_import`` and ``mem_cluster_slot_export`` show the buffers of migrations.": (
+        "mem_cluster_slot_migration_output_buffer mem_cluster_slot_migration_input_buffer"
+        " mem_cluster_slot_migration_input_buffer_peak"
+    ),
+    "Modules and migrations do not fork.": (
+        "module_fork_in_progress module_fork_last_cow_size slot_migration_fork_in_progress"
+    ),
+    "``current_cow_size`` is up to date for a snapshot without a fork, and 0 with one.": "current_cow_size_age",
+    "``used_memory`` does not include the buffers of the log and of replication.": "mem_not_counted_for_evict",
+    "It is the fixed size that counts for an empty server.": "used_memory_startup",
+    "Tables grow in small parts.": "mem_overhead_db_hashtable_rehashing",
+    "Scripts and functions share one runtime, which ``used_memory_vm_eval`` shows.": "used_memory_vm_functions",
+    "Every payload is checked completely.": "dump_payload_sanitizations",
+    "The server does not keep these figures.": "slave_expires_tracked_keys loading_rdb_used_mem",
+    "Indexing never stops for lack of memory.": "search_OOM_indexing_failures_indexes_count",
+    "The cleaning of an index skips nothing, and vectors are removed at once.": (
+        "gc_numeric_trees_missed gc_blocks_denied marked_deleted"
+    ),
+    "The sizes of an index are estimated from counts, with one byte of offsets for each record.": (
+        "offset_bits_per_record_avg"
+    ),
+}
 #: Fields of INFO that only miniredis shows.
 OWN_FIELDS: Final = (
     "miniredis_version",

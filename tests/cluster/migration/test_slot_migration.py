@@ -67,6 +67,23 @@ def test_migrateslots_moves_slots_with_their_keys() -> None:
     assert b"$6\r\nIMPORT\r\n" in moving.target.call("CLUSTER", "GETSLOTMIGRATIONS")
 
 
+def test_info_shows_the_buffers_and_the_traffic_of_a_migration() -> None:
+    moving = Moving(2 * BATCH)
+
+    def figure(node: MemoryNode, name: bytes) -> int:
+        return int(node.call("INFO").partition(name + b":")[2].split()[0])
+
+    moving.begin()
+    moving.links.asked[0].asked_bytes = 70  # only a real link counts them
+    assert figure(moving.source, b"mem_cluster_slot_export") == 70
+    moving.answer()
+    assert figure(moving.source, b"total_net_cluster_slot_export_bytes") > 0
+    moving.answer()
+    assert figure(moving.target, b"total_net_cluster_slot_import_bytes") > 0
+    moving.target.cluster.migrations.imports()[0].session.decoder.feed(b"*3")
+    assert figure(moving.target, b"mem_cluster_slot_import") == 2
+
+
 @pytest.mark.medium
 def test_writes_during_a_migration_reach_the_target() -> None:
     moving = Moving(1000)
