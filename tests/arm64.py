@@ -13,8 +13,8 @@ TESTS = Path(__file__).resolve().parent
 FOLDER = TESTS.parent / "build" / "arm64"
 SYSTEM, PACKAGES = FOLDER / "system", FOLDER / "packages"
 PYTHON = ["qemu-aarch64", "-L", str(SYSTEM), str(SYSTEM / "usr/bin/python3")]
-#: pip tests markers against its own Python, and redis-py needs the last one before 3.11.3.
-MORE = ["pytest-timeout", "hypothesis", "async-timeout"]
+#: pip tests markers against its own Python, and redis-py needs this one before 3.11.3.
+MORE = ["async-timeout"]
 
 
 def unpack_python():
@@ -34,7 +34,7 @@ def unpack_python():
 
 def install_packages():
     version = subprocess.check_output([*PYTHON, "--version"], text=True).split()[1]
-    wanted = subprocess.check_output([sys.executable, TESTS / "requirements.py"], text=True).splitlines()
+    wanted = subprocess.check_output([sys.executable, TESTS / "requirements.py", "quick"], text=True).splitlines()
     platforms = [f"--platform=manylinux{each}_aarch64" for each in ("2014", *(f"_2_{n}" for n in range(17, 35)))]
     pip = [sys.executable, "-m", "pip", "-q", "install", "--only-binary=:all:", "--no-compile", "--target", PACKAGES]
     subprocess.run([*pip, *platforms, "--python-version", version, *wanted, *MORE], check=True)

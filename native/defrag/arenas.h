@@ -15,7 +15,7 @@
 #define ARENA_BYTES (1 << 20)
 #define POOL_BYTES (16 << 10)
 #define POOL_NO_SIZE 0xffff /* Python builds the list of free blocks anew for such a pool */
-#define KNOWS_POOLS (PY_VERSION_HEX < 0x030F0000 && SIZEOF_VOID_P == 8)
+#define KNOWS_POOLS (PY_VERSION_HEX < 0x03100000 && SIZEOF_VOID_P == 8)
 
 /* `pool_header` of CPython. */
 typedef struct {
