@@ -8,12 +8,12 @@ entries of the slow log, and the counters of latencies.
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from itertools import compress
 from typing import Any, Final
 
+from miniredis.commands.declaration import Command
 from miniredis.datatypes.discarded import DISCARDED
-from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.stats.command_log import LoggedCommand
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.resp.bytework import free_spare_requests
@@ -30,13 +30,19 @@ MAX_COPIED_ENTRIES: Final = 1024
 MAX_SHARED_NUMBER: Final = 256
 
 
-def release_arenas(commands: CommandTable, stats: ServerStatistics) -> None:
-    """Replace the scattered objects by copies, which lie side by side, and empty the free lists."""
-    for command in commands:
-        counts = command.latencies
-        if counts is not None and sum(counts) > MAX_SHARED_NUMBER:
+def copy_latencies(commands: Iterable[Command]) -> Iterator[None]:
+    """Replace the counters by copies, with a step for each busy command: hundreds of them take 10 ms."""
+    for counts in [command.latencies for command in commands if command.latencies is not None]:
+        if sum(counts) > MAX_SHARED_NUMBER:
             for bucket in compress(range(len(counts)), counts):  # most are empty
                 counts[bucket] = counts[bucket] + 1 - 1  # as `_copy`, but faster
+            yield
+
+
+def release_arenas(commands: Iterable[Command], stats: ServerStatistics) -> None:
+    """Replace the scattered objects by copies, which lie side by side, and empty the free lists."""
+    for _ in copy_latencies(commands):
+        pass
     for entries in stats.command_log.entries:
         if len(entries) <= MAX_COPIED_ENTRIES:
             fields = [

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Final
 
-from miniredis.app.arenas import MIN_FALL_BYTES, empty_free_lists, release_arenas
+from miniredis.app.arenas import MIN_FALL_BYTES, copy_latencies, empty_free_lists, release_arenas
 from miniredis.app.defrag_walks import Region, describe_classes, first_sources, later_sources, missed_sources, walk
 from miniredis.app.memory import MemoryReturn
 from miniredis.datatypes.discarded import DISCARDED
@@ -235,7 +235,10 @@ class Defragmentation:
         self._engine.stats.counters.defrag_hits += walker.moved()
         for _ in range(0 if self._is_cancelled else SETTLING_ROUNDS):
             walker.direct()
-            release_arenas(self._engine.commands, self._engine.stats)
+            for _ in copy_latencies(self._engine.commands):
+                yield None
+                walker.direct()
+            release_arenas((), self._engine.stats)
             yield SETTLING_S
         while walker.unplug():
             walker.direct()
