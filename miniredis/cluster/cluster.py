@@ -67,6 +67,7 @@ class Cluster(LocalNode):
         add_figures(self, self.migrations)
         if engine.role.replication is not None:
             engine.role.replication.cluster_node_id = lambda: self.view.myself.id
+            engine.role.replication.is_spare_node = lambda: not self.view.myself.slots
 
     def begin(self) -> None:
         """Start after the data is loaded: save nodes.conf and follow the same primary as before."""

@@ -63,6 +63,8 @@ class Replication:
         self.on_acknowledged: list[Callable[[], None]] = []
         #: Returns the ID of this server's cluster node; empty outside of a cluster.
         self.cluster_node_id: Callable[[], bytes] = _no_node
+        #: Returns whether this server is a cluster node without slots.
+        self.is_spare_node: Callable[[], bool] = lambda: False
 
     # -- the role
 

@@ -25,6 +25,8 @@ HELLO_CHANNEL: Final = b"__sentinel__:hello"
 USES_DATA: Final = WRITE | READONLY | MAY_REPLICATE
 #: Subcommands that show replicated data, although their flags do not say so.
 SHOWS_DATA: Final = frozenset([b"function|list", b"function|dump", b"bless|get", b"bless|scan"])
+#: What `redis-cli --cluster` sends to a new primary before that can have a replica.
+PREPARES_NODE: Final = frozenset([b"function|list", b"function|dump", b"function|restore", b"dbsize"])
 RECEIVES_PUSHES: Final = GATE_SUBSCRIBED | GATE_TRACKING
 OK_LINE: Final = b"+OK\r\n"
 QUEUED_LINE: Final = b"+QUEUED\r\n"
@@ -64,6 +66,8 @@ class ReplyBarrier(Rule):
         #: The errors for commands on data, and for PING; empty while they may run.
         self.refusal: bytes = b""
         self.ping_refusal: bytes = b""
+        #: Returns whether this is a cluster node that has no slots, and has never had replicas.
+        self.is_new_node: Callable[[], bool] = lambda: False
         #: The monotonic time of the last `expire`.
         self.now_ms: int = 0
         self.held: list[HeldOutput] = []
@@ -73,6 +77,8 @@ class ReplyBarrier(Rule):
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         if _uses_data(session, command, argv):
             if self.refusal:
+                if command.full_name in PREPARES_NODE and self.is_new_node():
+                    return None
                 raise ReplyError(self.refusal)
             session.connection.has_used_data = True
         elif self.ping_refusal and command.name == b"ping":

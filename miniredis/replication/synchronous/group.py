@@ -85,6 +85,7 @@ class Roles(Protocol):
 
     primary: Primary
     primary_link: PrimaryLink
+    is_spare_node: Callable[[], bool]
 
     def node_id(self) -> bytes: ...
 
@@ -114,6 +115,7 @@ class SyncGroup:
             self._ticket, self._ask_replicas, lambda call: engine.time.call_later(0, call), engine.stats.count_error
         )
         self.barrier.now_ms = self.primary.now_ms()
+        self.barrier.is_new_node = lambda: self.ledger.is_founding and roles.is_spare_node()
         self.member_link = MemberLink(self.link, self.ledger, self.barrier, roles.redirect)
         #: Set while we are the confirmed primary.
         self.commits: Commits | None = None
