@@ -121,13 +121,16 @@ def test_a_replaced_primary_does_not_hand_its_stale_slot_to_another_shard():
 
 def test_a_new_node_takes_the_functions_of_add_node_only_while_it_has_no_slots():
     world = Simulation(0, ClusterNodes, is_on=True, shape=(2, 1))
+    world.is_durable = False
     world.start(7009, Files())
     new = world.servers[7009]
+    world.run(0.1)
     libraries = new.call("FUNCTION", "DUMP").partition(b"\r\n")[2][:-2]
     commands = [("FUNCTION", "LIST"), ("FUNCTION", "RESTORE", libraries), ("DBSIZE",)]
     assert [new.call(*each) for each in commands] == [b"*0\r\n", b"+OK\r\n", b":0\r\n"]
     assert new.call("FLUSHALL").startswith(b"-NOREPLICAS")
     new.call("CLUSTER", "ADDSLOTS", 5)
+    world.run(0.1)
     assert all(new.call(*each).startswith(b"-NOREPLICAS") for each in commands)
 
 
