@@ -25,10 +25,11 @@ from miniredis.server.tls_context import reason_of
 from miniredis.server.tls_socket import TlsSocket, acknowledge_handshake
 from miniredis.server.transport_loop import add_client
 
-#: The time limit of a handshake.
+#: The time limit of the client for each of its few messages in a handshake.
 HANDSHAKE_SECONDS: Final = 10
 #: Time for handshakes in one turn of the reactor.
 HANDSHAKES_NS: Final = 4_000_000
+TIMED_OUT: Final = "the handshake timed out"
 
 
 class Handshakes:
@@ -59,8 +60,12 @@ class Handshakes:
         return len(self._deadlines)
 
     def begin(self, handshake: Handshake) -> None:
-        self._deadlines[handshake] = self.engine.time.monotonic_ns() + HANDSHAKE_SECONDS * 1_000_000_000
+        self.renew(handshake)
         handshake.watch(READABLE)
+
+    def renew(self, handshake: Handshake) -> None:
+        self._deadlines.pop(handshake, None)
+        self._deadlines[handshake] = self.engine.time.monotonic_ns() + HANDSHAKE_SECONDS * 1_000_000_000
 
     def put_off(self, handshake: Handshake) -> None:
         """Continue with this handshake in the reactor's next turn."""
@@ -88,7 +93,12 @@ class Handshakes:
             first = next(iter(self._deadlines))
             if self._deadlines[first] > now_ns:
                 return
-            self.fail(first, "the handshake timed out")
+            if first.waits_for_client():
+                self.fail(first, TIMED_OUT)
+            else:
+                # The delay may be ours, so the next step decides.
+                first.is_overdue = True
+                self.renew(first)
 
     def fail(self, handshake: Handshake, reason: str) -> None:
         self.failed += 1
@@ -115,6 +125,29 @@ class Handshake(HubConnection):
         self.addresses = peer, local
         self.connection: Any = None
         self.is_ended = False
+        self.is_overdue = False
+        #: The states of OpenSSL in which it has waited.
+        self._states: tuple[bytes, ...] = ()
+
+    def waits_for_client(self) -> bool:
+        """False if it waits for its turn, or has input that we have not noticed yet."""
+        if self.interest != READABLE:
+            return self.interest == WRITABLE
+        try:
+            return not self.sock.recv(1, socket.MSG_PEEK)
+        except OSError:
+            return True
+
+    def _wait(self, interest: int) -> None:
+        """Only progress renews the time limit: single bytes do not."""
+        self.watch(interest)
+        state = self.connection.get_state_string()
+        if state not in self._states:
+            self._states += (state,)
+            self.is_overdue = False
+            self.handshakes.renew(self)
+        elif self.is_overdue:
+            self.handshakes.fail(self, TIMED_OUT)
 
     def step(self) -> None:
         """Continue the handshake with the data received so far."""
@@ -123,11 +156,12 @@ class Handshake(HubConnection):
         try:
             if self.connection is None:
                 self.connection = self.handshakes.new_connection(self.sock)
+                self._states = (self.connection.get_state_string(),)
             self.connection.do_handshake()
         except SSL.WantReadError:
-            self.watch(READABLE)
+            self._wait(READABLE)
         except SSL.WantWriteError:
-            self.watch(WRITABLE)
+            self._wait(WRITABLE)
         except SSL.Error as problem:
             self.handshakes.fail(self, reason_of(problem))
         except Exception as defect:

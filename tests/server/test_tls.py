@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import select
 import shutil
 import socket
 import ssl
@@ -217,6 +218,45 @@ def test_an_unfinished_handshake_times_out(start: Start, files: Path) -> None:
     assert ("verbose", "the handshake timed out") in [
         (level, text.partition("connection: ")[2].partition(" (")[0]) for level, text in edge.memory.logged
     ]
+
+
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+@pytest.mark.parametrize("is_queued", [False, True])
+def test_delays_of_the_server_do_not_end_a_handshake(start: Start, files: Path, version, is_queued: bool) -> None:
+    edge, context = start(), trusting(files)
+    context.maximum_version = version
+    client = Client(edge, context)
+    edge.turn(4)
+
+    def serve_late() -> None:
+        for handshake in edge.tls.handshakes._deadlines:
+            assert select.select([handshake.sock], [], [], 30)[0]
+            if is_queued:
+                handshake.receive()
+        for _ in range(2):
+            edge.memory.advance(HANDSHAKE_SECONDS + 1)
+            edge.tls.tick()
+        edge.turn(4)
+        if len(edge.tls.handshakes):
+            assert select.select([client.sock], [], [], 30)[0]
+
+    client.serve = serve_late
+    assert client.shake_hands().ask(PING) == PONG
+
+
+def test_single_bytes_do_not_prolong_a_handshake(start: Start, files: Path) -> None:
+    edge = start()
+    slow = Client(edge, trusting(files))
+    edge.turn(4)
+    with pytest.raises(ssl.SSLWantReadError):
+        slow.tls.do_handshake()
+    for _ in range(HANDSHAKE_SECONDS):
+        assert len(edge.tls.handshakes) == 1
+        slow.sock.send(slow.outgoing.read(1))
+        edge.memory.advance(1.01)
+        edge.tls.tick()
+        edge.turn(4)
+    assert len(edge.tls.handshakes) == 0
 
 
 def test_a_thousand_idle_handshakes_use_little_memory_and_delay_no_client(start: Start, files: Path) -> None:
