@@ -22,7 +22,13 @@ TRIM_FIGURES: Final = (
     "stats_active_trim_cancelled",
 )
 #: The fields of INFO that say whether the min-sync-replicas group of this node's shard serves.
-SYNC_FIGURES: Final = ("sync_available", "sync_missing_members", "sync_newest_data", "sync_problem")
+SYNC_FIGURES: Final = (
+    "sync_available",
+    "sync_survivable_failures",
+    "sync_missing_members",
+    "sync_newest_data",
+    "sync_problem",
+)
 
 
 def cluster_info_fields(cluster: LocalNode, migrations: Migrations) -> Fields:

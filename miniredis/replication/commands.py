@@ -11,6 +11,7 @@ from collections.abc import Callable
 from miniredis.commands.arguments import parse_int, parse_milliseconds
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.dispatch.acl.acl_users import ALLOWED
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.engine_commands.debug_commands import add_subcommand
 from miniredis.replication.info import role_reply
@@ -237,6 +238,9 @@ def psync(ctx: Context, argv: list[bytes]) -> object:
             replication.group.accept_handover(parse_int(argv[2]) - 1)
         replication.promote()
         engine.log("notice", f"MASTER MODE enabled (failover request from client {session.id})")
+    takeover = replication.group.takeover if replication.group is not None else None
+    if takeover is not None and takeover.hold(replication.primary.introduce(session), parse_int(argv[2]) - 1):
+        return Status(b"CONTINUE")
     _check_may_follow(ctx, replication, argv[1].lower())
     offset = parse_int(argv[2])
     replica = replication.primary.introduce(session)
@@ -270,6 +274,8 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
                 replication.primary.acknowledge(replica, parse_int(value), synced)
             return NO_REPLY
         if option == b"fence" and engine_of(ctx).config.int("min-sync-replicas") > 0:
+            if b"trial" in argv[at + 2 :]:
+                _check_may_fetch(ctx)
             return _fence(replication, value, with_ids=argv[at + 2 : at + 3] == [b"ids"])
         if option == b"getack":
             replication.primary_link.acknowledge()
@@ -280,6 +286,13 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
             return Status(RELEASED) if replication.group.admission.is_released(replica) else OK
         _introduce(ctx, replica, option, value)
     return OK
+
+
+def _check_may_fetch(ctx: Context) -> None:
+    user, argv = session_of(ctx).user, [b"PSYNC", b"?", b"-1"]
+    command = engine_of(ctx).commands.find(argv)
+    if user is not None and user.check(command, argv, ctx.db.index, len(ctx.keyspace.databases)) != ALLOWED:
+        raise ReplyError(b"NOPERM A takeover needs the permission to run PSYNC.")
 
 
 def _fence(replication: ServerReplication, value: bytes, *, with_ids: bool) -> Status:

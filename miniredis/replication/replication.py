@@ -274,8 +274,9 @@ class ServerReplication(Replication):
         roster = self.group.ledger.roster if self.group is not None else None
         if self.group is not None and roster is not None:
             addresses = [join_address(host, port) for port in ports]
-            by_id = {each for each in roster.members if each.startswith(node_id[:NODE_DIGITS])}
-            self.group.forget(by_id or {each for each, address in roster.addresses.items() if address in addresses})
+            known = {**self.group.ledger.dropped, **roster.addresses}
+            by_id = {each for each in known if each.startswith(node_id[:NODE_DIGITS])}
+            self.group.forget(by_id or {each for each, address in known.items() if address in addresses})
 
     def leave_group(self) -> None:
         if self.group is not None:
@@ -296,6 +297,7 @@ class ServerReplication(Replication):
         own, self._own_primary = self._own_primary, None
         if own is not None and own[0]:
             self.primary_link.follow(*own)
+            self._choose_gates()
         elif own is not None:
             self.promote()
 
@@ -308,7 +310,9 @@ class ServerReplication(Replication):
         if engine.role.is_replica:
             if config.flag("replica-read-only"):
                 gates |= GATE_REPLICA
-            if not self.primary_link.is_up() and not config.flag("replica-serve-stale-data"):
+            # The source of a takeover may have to connect to us; the group refuses reads meanwhile.
+            is_stale = not self.primary_link.is_up() and self._own_primary is None
+            if is_stale and not config.flag("replica-serve-stale-data"):
                 gates |= GATE_STALE
         engine.admission.gates = gates
         self.local_writes.configure()

@@ -26,7 +26,8 @@ from miniredis.web.sentinel_metrics import watched_families
 SYNC_GAUGES = {
     "sync_available": "1: this server is the primary with enough replicas, or a replica that is connected.",
     "sync_missing_members": "Members of the min-sync-replicas group that this server knows to be missing.",
-    "sync_tolerated_failures": "Members that a failover may miss.",
+    "sync_tolerated_failures": "Members that a failover may miss, including those that are missing already.",
+    "sync_survivable_failures": "Further members that may fail, as trials of the takeover show, with the rest serving.",
     "sync_witness": "1: this server has everything that it ever acknowledged.",
     "sync_waiting_clients": "Clients whose replies wait for replicas.",
 }

@@ -56,9 +56,11 @@ def forget(ctx: Context, argv: list[bytes]) -> object:
     sync_group, ledger = _group_of(ctx), _group_of(ctx).ledger
     if engine_of(ctx).role.is_replica:
         raise error(b"This server is a replica: run SYNCGROUP FORGET on the primary.")
-    addresses = ledger.roster.addresses if ledger.roster else {}
+    addresses = {**ledger.dropped, **(ledger.roster.addresses if ledger.roster else {})}
     named = {member for member, address in addresses.items() if argv[2] in (member, address)}
     if not named:
+        if argv[2] in (*ledger.former, *ledger.departed):
+            return OK
         raise error(b"No member has this ID or address; INFO replication lists them.")
     if not sync_group.forget(named):
         raise error(b"This member is running: stop it first.")

@@ -62,6 +62,8 @@ class Commits:
         #: The replicas that count now, with their addresses; when each member was last among them.
         self._present: dict[bytes, bytes] = {}
         self._seen_ms: dict[bytes, int] = {}
+        #: Absent voters whose places new ones have taken.
+        self._replaced: set[bytes] = set()
         self._round_ms = 0
         self._has_follow_up = False
         self._is_short = True
@@ -257,6 +259,7 @@ class Commits:
         offsets = self._offsets()
         self._present = {name: address for name, address in self._heard(now_ms).items() if name in offsets}
         self.ledger.forgotten -= self._present.keys()
+        self._replaced -= self._present.keys()
 
     def _review_roster(self, now_ms: int) -> None:
         """Found the group, or take a step toward a roster of the replicas that are there."""
@@ -286,7 +289,21 @@ class Commits:
         ledger.address = self._own_address()
         following = roster.step_toward(self._wanted_voters(roster, now_ms), self._number(), is_committed=is_committed)
         if following is not None:
+            self._note_vacancies(roster, following)
             self._install(following)
+
+    def _note_vacancies(self, roster: Roster, following: Roster) -> None:
+        """A voter that leaves without an order leaves a vacancy.  A new one replaces an absent voter, or fills one."""
+        ledger = self.ledger
+        awaited = roster.voters - {ledger.me(), *self._present, *self._replaced}
+        for name in awaited - following.voters - ledger.forgotten:
+            ledger.dropped[name] = roster.addresses[name]
+        for name in following.voters - roster.voters - ledger.dropped.keys():
+            at_its_address = {each for each in awaited if roster.addresses[each] == roster.addresses[name]}
+            if awaited:
+                self._replaced.add(min(sorted(at_its_address or awaited), key=self._seen_ms.__getitem__))
+            elif ledger.dropped:
+                ledger.dropped.popitem()
 
     def _own_address(self) -> bytes:
         """Our address as the replicas reach us; it stays while it is right for one of them."""
@@ -295,13 +312,17 @@ class Commits:
         return found[0] if found and self.ledger.address not in found else self.ledger.address
 
     def _wanted_voters(self, roster: Roster, now_ms: int) -> dict[bytes, bytes]:
-        """Those that are here, and the voters that may come back."""
+        """Those that are here, and the voters that may come back.
+
+        An absent member counts against every takeover, so a group that does not need it hardly waits for it.
+        """
         ledger = self.ledger
         here = {**self._present, ledger.id: ledger.address}
-        patience_ms = self.engine.config.int("repl-timeout") * 1000
+        is_full = roster.is_full_strength(len(here))
+        patience_ms = HEARTBEAT_MS if is_full else self.engine.config.int("repl-timeout") * 1000
         awaited = {
             name: roster.addresses[name]
-            for name in sorted(roster.voters - ledger.forgotten)
+            for name in sorted(roster.voters - ledger.forgotten - self._replaced)
             if now_ms - self._seen_ms[name] <= patience_ms and roster.addresses[name] not in here.values()
         }
         return {**awaited, **here}

@@ -9,6 +9,7 @@ from typing import Final
 from miniredis.replication.interfaces import Network
 from miniredis.replication.primary_link import PrimaryLink
 from miniredis.replication.synchronous.commits import Commits
+from miniredis.replication.synchronous.health import Health, missing_in
 from miniredis.replication.synchronous.ledger import Ledger
 from miniredis.replication.synchronous.members import is_id
 from miniredis.replication.synchronous.peers import Standing
@@ -19,6 +20,7 @@ FORCE_ADVICE: Final = (
     "can reach, and loses any write that only they have."
 )
 REPLICA_ADVICE: Final = "Bring the missing members back, or attach a new replica."
+DROPPED_ADVICE: Final = "Bring it back, attach a new replica, or run SYNCGROUP FORGET on the primary."
 LEAVE_ADVICE: Final = "SYNCGROUP LEAVE on the replica lets it give up its data."
 #: A server in trouble asks the members this often, and first when half of this has passed.
 PROBE_MS: Final = 2000
@@ -33,6 +35,7 @@ class Diagnosis:
         self._surveyed: dict[bytes, Finding] = {}
         self._survey: Survey | None = None
         self._due_ms = 0
+        self.health = Health(ledger, network)
 
     def probe(self, now_ms: int, further_addresses: Iterable[bytes]) -> None:
         """Survey the members from time to time; called in each tick of a server in trouble that makes no takeover."""
@@ -72,7 +75,29 @@ class Diagnosis:
                 answers = each.standing in (Standing.OK, Standing.UNPROVEN)
                 found[member] = replace(each, standing=Standing.ELSEWHERE) if answers else each
             found |= commits.findings()
+        for member, tried in self.health.findings.items() if self.health.is_current() else ():
+            if member not in found or (found[member].standing == Standing.OK and tried.standing.reason):
+                found[member] = tried
         return {**found, ledger.me(): own_finding(ledger)} if ledger.group else {}
+
+    def missed(self, commits: Commits | None) -> frozenset[bytes] | None:
+        """The members that would not count if we took over now; None before our trial."""
+        return missing_in(self._findings(commits)) if self.health.is_current() else None
+
+    def of_risks(self, commits: Commits | None) -> str:
+        """Why a group that serves survives fewer failures than it should; empty if nothing is known against it."""
+        ledger, roster = self._ledger, self._ledger.roster
+        if roster is None:
+            return ""
+        findings = self._findings(commits)
+        parts = [describe_missing({name: each for name, each in findings.items() if name in roster.members})]
+        for name, missed in self.health.reports.items() if self.health.is_current() else ():
+            if missed and (others := (missed & roster.members) - missing_in(findings)):
+                addresses = b" ".join(roster.addresses_of(others)).decode()
+                parts.append(f"{roster.addresses[name].decode()} misses {addresses}: see its INFO replication.")
+        if ledger.dropped:
+            parts.append(f"Removed after repl-timeout: {b' '.join(ledger.dropped.values()).decode()}. {DROPPED_ADVICE}")
+        return " ".join(["A failover is at risk.", *filter(None, parts)]) if any(parts) else ""
 
     def of_primary(self, commits: Commits, strangers: list[bytes]) -> str:
         """Why a primary has too few replicas."""
@@ -101,7 +126,8 @@ class Diagnosis:
         roster, findings = self._ledger.roster, self._findings(commits)
         members = sorted(roster.members, key=lambda each: (roster.addresses[each], each)) if roster else []
         fields: list[tuple[str, object]] = [
-            ("sync_missing_members", sum(bool(findings[each].standing.reason) for each in members if each in findings)),
+            ("sync_survivable_failures", self.health.survivable(self.missed(commits))),
+            ("sync_missing_members", len({*missing_in(findings).intersection(members), *self._ledger.dropped})),
             ("sync_newest_data", _newest(findings) if commits is not None or self._surveyed else ""),
         ]
         for number, member in enumerate(members):

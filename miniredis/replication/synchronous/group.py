@@ -55,6 +55,7 @@ from typing import Final, Protocol
 
 from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.gates import GATE_BUSY, GATE_SYNC
+from miniredis.replication.connection import LinkState
 from miniredis.replication.interfaces import Network, Storage
 from miniredis.replication.primary import Primary
 from miniredis.replication.primary_link import PrimaryLink
@@ -192,7 +193,16 @@ class SyncGroup:
                 self.member_link.follow_successor(self.diagnosis.successor())
         elif self.commits is not None or self.link.is_up():
             self.diagnosis.take({})
+        if self._is_attached() and self.ledger.roster is not None and self.ledger.me() in self.ledger.roster.members:
+            self.diagnosis.health.tick()
+        else:
+            self.diagnosis.health.reset()
         self._choose_refusal()
+
+    def _is_attached(self) -> bool:
+        """Whether we serve as the primary, or receive the data of one."""
+        is_receiving = self.link.state in (LinkState.TRANSFER, LinkState.CONNECTED)
+        return self.is_serving() or (is_receiving and not self.member_link.fetches_for)
 
     def is_serving(self) -> bool:
         """Whether we are the primary, and have enough replicas."""
@@ -271,6 +281,7 @@ class SyncGroup:
             self._next_attempt_ms = self.primary.now_ms() + PATIENCE_MS
         self.barrier.ticket = self._ticket
         self.barrier.reset()
+        self.diagnosis.health.reset()
         self.member_link.forget_commits()
         self.primary.cut_all()
         self._choose_refusal()
@@ -368,7 +379,8 @@ class SyncGroup:
         running = {self.ledger.me(), *(self.commits.findings() if self.commits is not None else ())}
         if members <= running:
             return False
-        self.ledger.forgotten |= members - running
+        self.ledger.forgotten |= members - running - self.ledger.dropped.keys()
+        self.ledger.dropped = {name: address for name, address in self.ledger.dropped.items() if name not in members}
         self.ledger.save()
         return True
 
@@ -462,7 +474,19 @@ class SyncGroup:
             (None, None) if incoming is not None and incoming.has_begun else (ledger.position(), ledger.held())
         )
         is_leading, end = self.commits is not None, self.history.offset()
-        return Testimony(ledger.promised, position, end, is_leading, ledger.roster, ledger.id, held, ledger.is_intact)
+        return Testimony(
+            ledger.promised,
+            position,
+            end,
+            is_leading,
+            ledger.roster,
+            ledger.id,
+            held,
+            ledger.is_intact,
+            self._is_attached(),
+            self.diagnosis.missed(self.commits),
+            ledger.dropped,
+        )
 
     def give_way(self, term: int) -> None:
         ledger = self.ledger
@@ -490,7 +514,7 @@ class SyncGroup:
             ("min_sync_replicas", max(self.engine.config.int("min-sync-replicas"), roster.needed if roster else 0)),
             ("sync_state", state),
             ("sync_available", int(not problem)),
-            ("sync_problem", problem),
+            ("sync_problem", problem or self.diagnosis.of_risks(self.commits)),
             ("sync_id", ledger.id if ledger.group else b""),
             ("sync_term", ledger.promised),
             ("sync_witness", int(ledger.position() is not None)),

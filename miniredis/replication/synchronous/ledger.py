@@ -10,6 +10,7 @@ The state file has lines like those of redis.conf, and is written only at a chan
     roster 402653184,2,1,+10.0.0.1:6379   the same by addresses, for a miniredis without IDs
     former 10.0.0.3:6379                  addresses that members had; one may come back without its data
     forgotten 41d07be3a6559f2c            members that an operator has declared gone for good
+    dropped ID@10.0.0.3:6379              voters that were removed after a timeout, and that the group still lacks
     released 7be3a6559f2c41d0             members of the group that this one replaces; they may give up their data
     flags unrivalled,leaving,founding     see the attributes
     stopped 402653184:5120                see below
@@ -39,7 +40,15 @@ from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.aof import POSITION_FIELD, position_line
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import Storage
-from miniredis.replication.synchronous.members import Roster, is_address, is_id, new_member_id, parse_roster
+from miniredis.replication.synchronous.members import (
+    Roster,
+    encode_members,
+    is_address,
+    is_id,
+    new_member_id,
+    parse_members,
+    parse_roster,
+)
 from miniredis.replication.synchronous.terms import Position, parse_position, position_of
 
 DAMAGED: Final = "The state file of min-sync-replicas is damaged; without it this server would join as a new one."
@@ -66,6 +75,9 @@ class Ledger:
         self.former: list[bytes] = []
         self.forgotten: set[bytes] = set()
         self.released: list[bytes] = []
+        self.dropped: dict[bytes, bytes] = {}
+        #: The names of the members that have left since the start.
+        self.departed: list[bytes] = []
         #: We wrote the roster, its voters have committed, and we have let no other server begin a term since.
         self.is_unrivalled = False
         #: An operator has sent us to another group, whose data may replace ours.
@@ -176,7 +188,7 @@ class Ledger:
         """Enter a group, or none for 0, as a new server without any of its data."""
         self.group, self.promised, self.roster = group, term, None
         self.id = member_id or self.draw_id()
-        self.former, self.forgotten, self.released = [], set(), []
+        self.former, self.forgotten, self.released, self.dropped = [], set(), [], {}
         self.is_unrivalled = self.is_leaving = self.is_founding = False
         self._known = self._logged = self._written = self._marked = None
         self._marked_at = (None, -1, 0)
@@ -193,6 +205,10 @@ class Ledger:
             known = dict.fromkeys([*self.former, *(before.addresses_of(before.members) if before else ())])
             self.former = [each for each in known if each not in roster.addresses.values()][-MAX_REMEMBERED:]
             self.forgotten &= roster.members
+            if before is not None:
+                self.departed = [*self.departed, *sorted(before.members - roster.members)][-MAX_REMEMBERED:]
+            is_full = roster.is_full_strength(len(roster.voters))
+            self.dropped = {name: at for name, at in self.dropped.items() if name not in roster.voters and not is_full}
             self.released = [each for each in self.released if each not in roster.addresses.values()]
             if before is None or (before.author, before.voters) != (roster.author, roster.voters):
                 self.is_unrivalled = False
@@ -215,6 +231,7 @@ class Ledger:
             (b"roster", self.roster.encode_by_address() if self.roster else b""),
             (b"former", b",".join(self.former)),
             (b"forgotten", b",".join(sorted(self.forgotten))),
+            (b"dropped", encode_members(self.dropped)),
             (b"released", b",".join(self.released)),
             (b"flags", b",".join([name for name, is_set in flags.items() if is_set])),
             (b"stopped", self._stopped.encode() if self._stopped else b""),
@@ -296,6 +313,7 @@ class Ledger:
         if self.address and not is_address(self.address):
             raise ValueError(DAMAGED)
         self.former, self.forgotten, self.released = words(b"former"), set(words(b"forgotten")), words(b"released")
+        self.dropped = parse_members(values.get(b"dropped", b""))
         flags = words(b"flags")
         self.is_unrivalled, self.is_leaving = b"unrivalled" in flags, b"leaving" in flags
         self.is_founding = b"founding" in flags

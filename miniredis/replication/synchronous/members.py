@@ -70,6 +70,15 @@ class Roster:
         count = len(self.voters & servers)
         return count > self.needed or (2 * count > len(self.voters) and self.has_ids())
 
+    def margin(self, missing: Set[bytes]) -> int:
+        """How many more members may fail, so that the rest can still take over and commit."""
+        for_takeover = self.tolerated - len(self.members & missing)
+        return max(min(for_takeover, len(self.voters - missing) - self.needed - 1), 0)
+
+    def is_full_strength(self, count: int) -> bool:
+        """Whether so many voters survive as many failures as min-sync-replicas allows."""
+        return count > 2 * self.needed
+
     def has_ids(self) -> bool:
         """Whether all members respect majorities; those without an ID take over with witnesses alone."""
         return all(map(is_id, self.addresses))
@@ -155,6 +164,16 @@ def parse_roster(text: bytes) -> Roster | None:
         if word.startswith(b"+"):
             voters.add(member_id or address)
     return Roster((int(term), int(count)), author, int(needed), int(tolerated), addresses, frozenset(voters))
+
+
+def encode_members(addresses: Mapping[bytes, bytes]) -> bytes:
+    return b",".join([b"%s@%s" % each for each in addresses.items()])
+
+
+def parse_members(text: bytes) -> dict[bytes, bytes]:
+    """Read NAME@ADDRESS,...; invalid entries are left out."""
+    entries = [word.partition(b"@") for word in text.split(b",")]
+    return {name: address for name, _, address in entries if is_address(address) and (is_id(name) or is_address(name))}
 
 
 def new_member_id(random: Random, node_id: bytes) -> bytes:

@@ -1,7 +1,10 @@
 """A candidate's connection to another member: asks for its state, and fences it.
 
-    REPLCONF fence GROUP:TERM ids yes     +PROMISED POSITION END LEADS ROSTER ID HELD INTACT; term 0 only asks
+    REPLCONF fence GROUP:TERM ids yes [trial yes]
+    +PROMISED POSITION END LEADS ROSTER ID HELD INTACT ATTACHED MISSED DROPPED
 
+Term 0 only asks.  A trial (health.py) also checks the rights that the later steps of a takeover need.  The reply of a
+miniredis that makes no trials ends with INTACT.
 A miniredis without IDs neither sends nor reads `ids yes`, and its reply ends with the roster.
 A server that does not know this option (Redis, Valkey, or miniredis without min-sync-replicas) is asked with INFO, and
 fenced by making it our replica: we do not let it synchronise before we are the primary.
@@ -9,15 +12,23 @@ fenced by making it our replica: we do not let it synchronise before we are the 
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.remote.protocol import ClientProtocol, Request
 from miniredis.replication.interfaces import ConnectionUser, Network
-from miniredis.replication.synchronous.members import Roster, is_id, own_address, parse_roster, split_address
+from miniredis.replication.synchronous.members import (
+    Roster,
+    encode_members,
+    is_id,
+    own_address,
+    parse_members,
+    parse_roster,
+    split_address,
+)
 from miniredis.replication.synchronous.terms import Position, parse_position, position_of
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ProtocolError, ReplyError
@@ -39,6 +50,9 @@ class Standing(Enum):
     UNKNOWN = "unknown", ""
     UNREACHABLE = "unreachable", "no answer"
     LOGIN_REFUSED = "login-refused", "refuses our masteruser and masterauth"
+    TLS_FAILED = "tls-failed", "TLS fails: its certificate must name this host, which its replica-announce-ip sets"
+    UNFENCEABLE = "not-fenceable", "has no min-sync-replicas, and refuses REPLICAOF"
+    DETACHED = "no-primary", "runs, but neither serves nor follows a primary: see its INFO replication"
     BUSY = "busy", "loading, busy, or unable to save its state"
     REPLACED = "replaced", "a server without this member's state answers there"
     UNPROVEN = "unproven", "has restarted, and may have lost writes"
@@ -68,12 +82,20 @@ class Testimony:
     held: Position | None = None
     is_intact: bool = False
 
+    #: Whether it serves as a primary, or receives the data of one; None if it does not say.
+    is_attached: bool | None = None
+    #: The members that its last trial has missed; None if it has made none with this roster.
+    missed: frozenset[bytes] | None = None
+    dropped: Mapping[bytes, bytes] = field(default_factory=dict)
+
     def encode(self, *, with_ids: bool) -> bytes:
         head = b"%d %s %d %d" % (self.promised, _word(self.position), self.end, self.is_leading)
         if not with_ids:
             return b"%s %s" % (head, self.roster.encode_by_address() if self.roster else b"-")
         roster = self.roster.encode() if self.roster else b"-"
-        return b"%s %s %s %s %d" % (head, roster, self.member_id, _word(self.held), self.is_intact)
+        missed = b"?" if self.missed is None else b",".join(sorted(self.missed)) or b"-"
+        health = b"%d %s %s" % (bool(self.is_attached), missed, encode_members(self.dropped) or b"-")
+        return b"%s %s %s %s %d %s" % (head, roster, self.member_id, _word(self.held), self.is_intact, health)
 
 
 def _word(position: Position | None) -> bytes:
@@ -92,6 +114,9 @@ def parse_testimony(text: bytes) -> Testimony | None:
         return found
     if len(words) < 8 or not is_id(words[5]):
         return None
+    if len(words) >= 11:
+        missed = None if words[9] == b"?" else frozenset(words[9].split(b",")) - {b"-"}
+        found = replace(found, is_attached=words[8] == b"1", missed=missed, dropped=parse_members(words[10]))
     return replace(found, member_id=words[5], held=parse_position(words[6]), is_intact=words[7] == b"1")
 
 
@@ -101,7 +126,14 @@ class Peer(ClientProtocol[Request], ConnectionUser):
     is_listening = False
 
     def __init__(
-        self, engine: Engine, network: Network, address: bytes, group: int, on_change: Callable[[], None]
+        self,
+        engine: Engine,
+        network: Network,
+        address: bytes,
+        group: int,
+        on_change: Callable[[], None],
+        *,
+        is_trial: bool = False,
     ) -> None:
         super().__init__()
         self.engine = engine
@@ -116,7 +148,7 @@ class Peer(ClientProtocol[Request], ConnectionUser):
         self.is_foreign = False
         #: Our own address, as this member sees us.
         self.our_address = b""
-        self._is_lent = False
+        self._is_trial = is_trial
         self._received_bytes = 0  # since the last request
         self._link = network.connect(*split_address(address), self, CONNECT_TIMEOUT_S)
 
@@ -126,28 +158,17 @@ class Peer(ClientProtocol[Request], ConnectionUser):
         """Make it stop acknowledging to earlier primaries, and get its testimony of after that."""
         self.testimony, self.is_waiting = None, True
         if self.is_foreign:
-            self._follow_us(self._take_repointed)
+            host, port = split_address(self.our_address)
+            self._send([b"REPLICAOF", host.encode(), b"%d" % port], self._take_repointed)
         else:
-            self._send([b"REPLCONF", b"fence", b"%06x:%d" % (self.group, term), b"ids", b"yes"], self._take_testimony)
-
-    def lend(self) -> None:
-        """Let a foreign server send us its data: as a replica without a primary it would refuse."""
-        self._is_lent = self.is_waiting = True
-        self._send([b"REPLICAOF", b"NO", b"ONE"], lambda reply: self._finish(self.testimony if _is_ok(reply) else None))
+            argv = [b"REPLCONF", b"fence", b"%06x:%d" % (self.group, term), b"ids", b"yes"]
+            self._send([*argv, b"trial", b"yes"] if self._is_trial else argv, self._take_testimony)
 
     def close(self) -> None:
         self.on_change = lambda: None
-        if self._is_lent and not self.has_ended:
-            self._is_lent = False
-            self._follow_us(lambda reply: self.close())
-            self.engine.time.call_later(CONNECT_TIMEOUT_S, self.close)
-        elif not self.has_ended:
+        if not self.has_ended:
             self.end()
             self._link.close()
-
-    def _follow_us(self, handler: Callable[[object], None]) -> None:
-        host, port = split_address(self.our_address)
-        self._send([b"REPLICAOF", host.encode(), b"%d" % port], handler)
 
     def _send(self, argv: list[bytes], handler: Callable[[object], None]) -> None:
         self._received_bytes = 0
@@ -165,7 +186,10 @@ class Peer(ClientProtocol[Request], ConnectionUser):
     def _take_testimony(self, reply: object) -> None:
         if isinstance(reply, ReplyError) and reply.message.startswith(UNKNOWN_OPTION):
             self.is_foreign = True
-            self._send([b"INFO", b"replication"], self._take_information)
+            if self._is_trial:
+                self._send([b"REPLICAOF", b"trial", b"no-port"], self._take_tried)
+            else:
+                self._send([b"INFO", b"replication"], self._take_information)
         elif isinstance(reply, Status):
             self._finish(parse_testimony(reply.text))
         else:
@@ -179,6 +203,16 @@ class Peer(ClientProtocol[Request], ConnectionUser):
             self.standing = Standing.REPLACED if b"another group" in text else Standing.BUSY
         self._finish(None)
 
+    def _take_tried(self, reply: object) -> None:
+        """A server that would obey REPLICAOF gets as far as to reject the port."""
+        if isinstance(reply, ReplyError) and reply.message.startswith(
+            (b"ERR Invalid master", b"ERR Invalid primary", b"ERR value")
+        ):
+            self._send([b"INFO", b"replication"], self._take_information)
+        else:
+            self.standing = Standing.UNFENCEABLE
+            self._finish(None)
+
     def _take_repointed(self, reply: object) -> None:
         if _is_ok(reply):
             self._send([b"INFO", b"replication"], self._take_information)
@@ -186,8 +220,10 @@ class Peer(ClientProtocol[Request], ConnectionUser):
             self._refused(reply)
 
     def _take_information(self, reply: object) -> None:
-        text = reply if isinstance(reply, bytes) else b""
-        fields = {name: value for name, _, value in (line.partition(b":") for line in text.splitlines())}
+        if not isinstance(reply, bytes):
+            self._refused(reply)
+            return
+        fields = {name: value for name, _, value in (line.partition(b":") for line in reply.splitlines())}
         offset = parse_int64(fields.get(b"slave_repl_offset", b"")) or 0
         # -1: it has not been connected since its start, so its data is that of some file.
         is_witness = fields.get(b"role") == b"slave" and fields.get(b"master_link_down_since_seconds") != b"-1"
@@ -199,7 +235,8 @@ class Peer(ClientProtocol[Request], ConnectionUser):
             self.standing = Standing.UNPROVEN
             self._finish(None)
         else:
-            self._finish(Testimony(position.term, position, offset, is_leading=False, roster=None, held=position))
+            found = Testimony(position.term, position, offset, is_leading=False, roster=None, held=position)
+            self._finish(replace(found, is_attached=fields.get(b"master_link_status") == b"up"))
 
     # -- the connection
 
@@ -226,6 +263,8 @@ class Peer(ClientProtocol[Request], ConnectionUser):
         self._refused(problem)
 
     def link_lost(self, reason: str) -> None:
+        if "SSL" in reason or "certificate" in reason:
+            self.standing = Standing.TLS_FAILED
         self.end()
         self.engine.begin_turn()
         self._finish(None)

@@ -29,7 +29,10 @@ class Finding:
 class Survey:
     """`on_change` is called after each answer."""
 
-    def __init__(self, ledger: Ledger, network: Network, on_change: Callable[[], None]) -> None:
+    def __init__(
+        self, ledger: Ledger, network: Network, on_change: Callable[[], None], *, is_trial: bool = False
+    ) -> None:
+        self._is_trial = is_trial
         self.ledger = ledger
         self._network = network
         self._on_change = on_change
@@ -42,7 +45,9 @@ class Survey:
         known = ledger.roster.addresses if ledger.roster else {}
         addresses = {*further_addresses, *(address for member, address in known.items() if member != me)}
         for address in sorted(addresses - self.peers.keys()):
-            self.peers[address] = Peer(ledger.engine, self._network, address, ledger.group, self._on_change)
+            self.peers[address] = Peer(
+                ledger.engine, self._network, address, ledger.group, self._on_change, is_trial=self._is_trial
+            )
 
     def is_waiting(self) -> bool:
         return any(peer.is_waiting for peer in self.peers.values())

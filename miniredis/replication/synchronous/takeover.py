@@ -6,6 +6,10 @@
 The survey changes nothing, so an attempt without a chance does not disturb a working primary.  This is the view change
 of Liskov and Cowling, "Viewstamped Replication Revisited" (2012), with quorums of different sizes for commits and for
 takeovers as in Howard et al., "Flexible Paxos" (2016).  group.py says what a quorum is, and why.
+
+A server that nobody has promoted, such as a former primary after its restart, does not count the members that are
+*loyal* to another primary.  A primary that serves has N such replicas, so no quorum is left, however late it answers.
+These are the pre-vote and the leader stickiness of Raft (Ongaro, 2014, sections 9.6 and 4.2.3).
 """
 
 from __future__ import annotations
@@ -16,6 +20,7 @@ from typing import Final, Protocol
 
 from miniredis.replication.interfaces import Network
 from miniredis.replication.primary_link import PrimaryLink
+from miniredis.replication.replica import Replica
 from miniredis.replication.synchronous.diagnosis import FORCE_ADVICE, describe_missing, describe_newest, own_finding
 from miniredis.replication.synchronous.ledger import Ledger
 from miniredis.replication.synchronous.members import split_address
@@ -96,7 +101,7 @@ class Takeover:
         self._source: Peer | None = None
         self._best = Position(-1, 0)
         self._end = 0
-        self._is_borrowing = False
+        self._held: list[Replica] = []
         self._since_ms = candidate.link.now_ms()
 
     def advance(self) -> None:
@@ -112,6 +117,9 @@ class Takeover:
 
     def close(self) -> None:
         self._survey.close()
+        for replica in self._held:
+            if not replica.session.closed:
+                replica.session.close_after_output()
 
     def _enter(self, phase: Phase) -> None:
         self.phase = phase
@@ -201,6 +209,13 @@ class Takeover:
                 return
         if not self._may_proceed(answers):
             return
+        if self.motive == Motive.OWN and (loyal := self._loyal(answers)):
+            free = {name: each for name, each in answers.items() if name not in loyal}
+            if self._judge(free) != self.verdict:
+                self.verdict = Verdict.NO_WITNESSES
+                addresses = b" ".join(answers[name][0].address for name in loyal).decode()
+                self._fail(f"the group has another primary, according to {addresses}. Let this server follow it.")
+                return
         term = next_term(max([ledger.promised, *(each.promised for _, each in answers.values())]), self.engine.random)
         if not self.candidate.fence(term):
             self._fail("the state cannot be saved.")
@@ -215,6 +230,15 @@ class Takeover:
                 peer.close()
                 peer.testimony, peer.is_waiting = None, False
         self._count_promises()
+
+    def _loyal(self, answers: Answers) -> list[bytes]:
+        """The members that serve, or follow another primary than us which may be serving."""
+        ledger = self.ledger
+        stuck = {each.promised for _, each in answers.values() if each.is_leading and not each.is_attached}
+        # A replica may not have noticed yet that its connection to our last process is dead.
+        if ledger.roster is not None and ledger.roster.author == ledger.id:
+            stuck.add(ledger.roster.version[0])
+        return [name for name, (_, each) in answers.items() if each.is_attached and each.promised not in stuck]
 
     def _count_promises(self) -> None:
         ledger, answers = self.ledger, self._answers()
@@ -239,23 +263,33 @@ class Takeover:
             return
         self.engine.log("notice", f"Fetching the newest writes from {self._source.address.decode()}")
         self._enter(Phase.CATCH_UP)
-        if self._source.is_foreign:
-            self._source.lend()
-        self._catch_up()
+        self.candidate.borrow(*split_address(self._source.address))
+
+    def hold(self, replica: Replica, offset: int) -> bool:
+        """Whether this PSYNC is that of our source, and is to be answered with a stream that stays empty.
+
+        A foreign replica sends its data only while it is connected to its primary, which we are since the fence.  As a
+        primary it would send them too, but would accept writes that are lost afterwards.
+        """
+        source = self._source
+        if self.phase != Phase.CATCH_UP or source is None or not source.is_foreign:
+            return False
+        if (replica.announced_port, offset) != (split_address(source.address)[1], self._end):
+            return False
+        self._held.append(replica)
+        self.candidate.link.connect()
+        return True
 
     def _catch_up(self) -> None:
         source, link = self._source, self.candidate.link
         assert source is not None
-        if self._is_borrowing and link.is_up() and self.ledger.history.offset() >= self._end:
+        if link.is_up() and self.ledger.history.offset() >= self._end:
             self.ledger.reach(self._best)
             self._succeed()
         elif source.testimony is None or link.silent_ms(self._since_ms) > SILENCE_MS:
             self._fail(f"{source.address.decode()} has not sent its data.")
-        elif self._is_borrowing and link.is_between_attempts():
+        elif link.is_between_attempts() and (not source.is_foreign or link.now_ms() - self._since_ms > SILENCE_MS):
             self._fail(f"{source.address.decode()} refuses to send its data.")
-        elif not self._is_borrowing and not source.is_waiting:
-            self._is_borrowing = True
-            self.candidate.borrow(*split_address(source.address))
 
     def _succeed(self) -> None:
         self._enter(Phase.READY)

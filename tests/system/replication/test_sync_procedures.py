@@ -54,6 +54,9 @@ def wait_for_group(*servers: ServerProcess) -> None:
 def has_order(*servers: ServerProcess) -> bool:
     wait_for_group(*servers)
     until(lambda: all(ask(each, "GET", "order") == b"$4\r\npaid\r\n" for each in servers), "the write is lost")
+    healthy = [str(len(servers) - 2), ""]
+    fields = ("sync_survivable_failures", "sync_problem")
+    until(lambda: [info(servers[0], name) for name in fields] == healthy, "the group is not healthy", 60)
     return True
 
 
@@ -131,6 +134,7 @@ def test_a_pair_whose_primary_is_gone_for_good(start: Start) -> None:
         metrics = page.read().decode()
     assert "miniredis_sync_available 0.0" in metrics
     assert f'address="127.0.0.1:{old.port}",has_newest_data="0"' in metrics
+    assert "miniredis_sync_survivable_failures 0.0" in metrics
     assert 'status="unreachable"' in metrics
     assert ask(new, "SYNCGROUP", "FORCE") == OK
     assert has_order(new, fresh)

@@ -196,12 +196,14 @@ def test_a_takeover_fetches_a_write_that_only_a_real_replica_has(
 ) -> None:
     primary, real, ours = group(kind, "")
     until(lambda: info(ours, "sync_voters").count(",") == 2, "the roster does not arrive")
+    until(lambda: info(ours, "sync_survivable_failures") == "1", "the real replica does not count", 60)
     assert ask(ours, "REPLICAOF", "127.0.0.1", 0) == b"+OK\r\n"
     assert ask(primary, "SET", "k", "v") == b"+OK\r\n"
     kill(primary)
     assert ask(ours, "REPLICAOF", "NO", "ONE") == b"+OK\r\n"
     until(lambda: ask(ours, "GET", "k") == b"$1\r\nv\r\n", "the write is lost")
     assert info(real, "master_port") == str(ours.port)
+    assert "MASTER MODE" not in real.output and "PRIMARY MODE" not in real.output
 
 
 def test_a_real_sentinel_promotes_a_lagging_replica_only_with_every_write(

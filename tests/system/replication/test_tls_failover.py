@@ -178,3 +178,15 @@ def test_a_client_finds_the_primary_by_tls_sentinels(run: Run, tmp_path: Path, f
     found = kind([("127.0.0.1", sentinel.tls_port)], sentinel_kwargs=options, **options)
     until(lambda: seen(sentinel)["runid"] != "", "it is not seen")
     assert found.master_for(NAME).set("k", "v")
+
+
+@pytest.mark.nightly
+def test_a_group_reports_a_certificate_that_only_a_takeover_checks(run: Run) -> None:
+    server, words = [program("miniredis-server")], [*SECURE, "--min-sync-replicas", "1"]
+    primary = run(server, *words)
+    for _ in range(2):
+        run(server, *words, "--replicaof", "127.0.0.1", str(primary.tls_port), "--replica-announce-ip", "localhost")
+    until(lambda: "sync_survivable_failures:1" in primary.cli("INFO", "replication"), "the group is not healthy")
+    primary.cli("CONFIG", "SET", "tls-expected-peer-name", "other.example")
+    until(lambda: "status=tls-failed" in primary.cli("INFO", "replication"), "no warning")
+    assert "sync_survivable_failures:0" in primary.cli("INFO", "replication")
