@@ -45,7 +45,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial waiting computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
-.PHONY: latest-compiled arm64 image
+.PHONY: latest-compiled arm64 image mutants
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
 run: $(RUN_VENV)/installed
@@ -215,6 +215,12 @@ crash: build/dist/installed
 fuzz: $(TEST_VENV)/complete
 	@PYTHONPATH=.:tests $(PY) -m fuzz --seconds $(SECONDS) $(ARGS)
 	@MINIREDIS_MIXED_SECONDS=$(SECONDS) PYTHONPATH=. $(PY) -m pytest --no-skips -q tests/oracle/datatypes/test_mixed.py
+
+## mutants: change the rules in tests/mutants/rules.py one place at a time; each change must fail a test or have a reason
+mutants: $(CLIENT_METHODS)
+	@$(PY) tests/requirements.py mutants > build/requirements-mutants.txt
+	@$(call pip,$(PY),install -r build/requirements-mutants.txt)
+	@PYTHONPATH=.:tests $(PY) -m mutants.run $(ARGS)
 
 ## soak: a mixed load for an hour, or SECONDS of it: flat memory, no unhandled error; then crowds of clients
 soak: SECONDS = 3600
