@@ -56,6 +56,7 @@ from miniredis.operating_system.resources import (
     queued_ns,
     resident_bytes,
     set_file_limits,
+    stolen_ns,
     thread_cpu_seconds,
     total_memory_bytes,
 )
@@ -138,6 +139,7 @@ __all__ = [
     "queued_ns",
     "resident_bytes",
     "set_file_limits",
+    "stolen_ns",
     "thread_cpu_seconds",
     "total_memory_bytes",
     "KILL_SIGNAL",
