@@ -239,7 +239,8 @@ class Table:
         return records_address(self._records, key)
 
     def make_cold(self, key: bytes, address: bytes) -> None:
-        """For the backing; this and `make_resident` are no changes."""
+        """For the backing.  A snapshot that still needs the value from memory takes it now."""
+        self._before_change(key)
         self._records.make_cold(key, address)
 
     def make_resident(self, key: bytes, value: object) -> None:
@@ -308,7 +309,9 @@ class Table:
         found: list[object] | None = self._records.find(words, first, now_ms)
         if self.backing is not None and found is not None:
             for at, value in enumerate(found):
-                if value is not None and not isinstance(value, bytes):
+                if isinstance(value, bytes):
+                    self.backing.hand_out(self, words[first + at], value, is_use=True)
+                elif value is not None:
                     found[at] = self.get(words[first + at])  # loading one key may have moved another
         if self.guards is not None and found is not None:
             for at, value in enumerate(found):

@@ -336,11 +336,12 @@ class KeyspaceView:
                 yield
                 while self._queue:
                     yield from self._write_entry(self._queue.popleft())
-            while self._queue:
-                yield from self._write_entry(self._queue.popleft())
+            if database.stored is None:
+                database.end_walk()
+        for database in self._databases:  # last, since writers never wait for these
             if database.stored is not None:
                 yield from self._write_stored(database, database.stored)
-            database.end_walk()
+                database.end_walk()
         yield from self._form.tail(self._sink)
         self.is_done = True
 
@@ -358,8 +359,6 @@ class KeyspaceView:
                 self._sink.write_bytes(cast(bytes, piece))
                 self.keys += stored.keys
             yield
-            while self._queue:
-                yield from self._write_entry(self._queue.popleft())
 
     def _inspect(self, database: _DatabaseView) -> Iterator[None]:
         """Show the form all values that may need a newer format; `keep` shows those that change meanwhile."""

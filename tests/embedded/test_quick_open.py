@@ -14,7 +14,7 @@ from embedded.processes import kill_server
 def test_a_large_folder_is_loaded_on_demand_and_keeps_its_promises(tmp_path: Path) -> None:
     random = Random(1)
     values = {f"key:{number}": random.randbytes(600) for number in range(2000)}
-    snapshot, log = tmp_path / "dump.rdb", tmp_path / "miniredis.log"
+    snapshot = tmp_path / "dump.rdb"
     with miniredis.open(tmp_path, snapshot=False) as db:
         db.client().mset(values)
     assert not snapshot.exists()
@@ -26,7 +26,7 @@ def test_a_large_folder_is_loaded_on_demand_and_keeps_its_promises(tmp_path: Pat
         assert client.delete("key:8") == 1
         kill_server(db)
         assert db.client().dbsize() == 1999
-    assert "The 2000 keys of appendonly.aof.2.base.rdb are loaded on demand" in log.read_text()
+        assert db.client().info("persistence")["disk_read_bytes"] == 0
     assert base.exists()
 
     del values["key:8"]

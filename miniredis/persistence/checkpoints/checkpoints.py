@@ -122,6 +122,8 @@ class Checkpoints:
         self._merges_until = 0
         self._written_before = 0
         self._retry_ms = 0
+        #: Whether a checkpoint or a merge may still need the room of the spent reserve.
+        self._needs_room = False
         self._tail = 0
         self._tail_ms = 0
         self._checked = 0
@@ -184,7 +186,7 @@ class Checkpoints:
         if not self.has_limits() or self.is_passive or self.is_closing:
             self.reserve.release()
             self.reserve.is_spent = False
-        elif not (self.reserve.is_spent and is_busy):
+        elif not self.reserve.is_spent or not (is_busy or self._needs_room):
             data = store.data_bytes()
             self.reserve.keep(store.unsaved + min(segment_bytes(data), data // 4) + MIN_DATA_BYTES // 4)
         is_stuck = self.failure and store.pressure() >= WAITING_PRESSURE
@@ -202,8 +204,7 @@ class Checkpoints:
 
     def _delete_unused(self, is_busy: bool) -> None:
         for backing in [] if is_busy else [each for each in self.store.backings if each.is_abandoned]:
-            # A snapshot may still read through the table.
-            if not any(map(self.segments.is_listed, backing.segments)) and not forkless_snapshots(self._engine).running:
+            if not any(map(self.segments.is_listed, backing.segments)):
                 self.store.drop(backing)
         for file in self.segments.take_unused():
             self._snapshots.writers.in_thread(file.delete, lambda problem: None)
@@ -212,7 +213,7 @@ class Checkpoints:
         """Return whether another attempt may succeed at once."""
         if not is_full_disk(problem) or not self.has_limits():
             return False
-        self.gate.refusal = FULL_DISK
+        self.gate.refusal, self._needs_room = FULL_DISK, True
         return self.reserve.spend()
 
     def are_in_place(self, count: int) -> bool:
@@ -250,10 +251,10 @@ class Checkpoints:
         gain, cost = tail + flushed + max(replaced - store.unsaved, 0), min(replaced, store.unsaved)
         data = store.data_bytes()
         if self.is_closing or self.reserve.is_spent:
-            return gain >= max(CLOSING_TAIL_BYTES, cost // 2) or (not store.backings and data >= MIN_DATA_BYTES)
+            return gain >= max(CLOSING_TAIL_BYTES, cost // 2) or (not store.backings and data > MIN_DATA_BYTES)
         least = max(config.int("auto-aof-rewrite-min-size"), segment_bytes(data))
         if config.int("maxdisk") > 0 or now_ms - self._tail_ms >= IDLE_MS:
-            return gain >= max(min(least, data // 16), MIN_DATA_BYTES, cost // 2)
+            return gain > max(min(least, data // 16), MIN_DATA_BYTES, cost // 2)
         return gain >= max(least, 2 * cost)
 
     def _form(self, keyspace: Keyspace) -> CheckpointForm:
@@ -334,11 +335,12 @@ class Checkpoints:
     def begin_merge(self, commit: Commit) -> bool:
         """Start the next merge, if one is due."""
         if not self.is_passive and self._engine.keyspace.now_ms >= self._retry_ms:
-            size = segment_bytes(self.store.data_bytes())
+            size = 0 if self.reserve.is_spent else segment_bytes(self.store.data_bytes())
             for database, backing in self.store.current():
                 if merged := merging.choose(backing, size, self.reserve.is_spent, self.compacts_up_to):
                     self._merge = self._start(self._merge_steps(database.table, backing, merged, commit), self._merged)
                     return True
+            self._needs_room = False
         self.compacts_up_to = -1
         return False
 

@@ -1,20 +1,15 @@
-"""Loading the base on demand: it must be invisible, except in time."""
+"""A start that leaves the values on disk: it must be invisible, except in time."""
 
 from __future__ import annotations
 
-import shutil
-from collections.abc import Callable, Iterator
-from pathlib import Path
 from random import Random
 
 import pytest
 
-from miniredis.dispatch.gates import GATE_ON_DEMAND
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import LoadError
-from miniredis.persistence.on_demand import key_map, loader, mapping, partial_base
-from persistence.harness import Crash, CrashingDisk, DiskClient, DiskServer, FaultyDisk, only_the
+from persistence.harness import Crash, CrashingDisk, FaultyDisk, only_the
 
+LARGE = Random(1).randbytes(40_000)
 KEYS = 25
 LIBRARY = b"#!lua name=lib\nredis.register_function('read', function(keys, args) return redis.call('GET', args[1]) end)"
 FILL = [
@@ -29,7 +24,6 @@ FILL = [
     "JSON.SET j{0} $ [{0}]",
     "BF.ADD b{0} {0}",
 ]
-#: Commands that leave the other keys on disk.
 WITH_KEYS = [
     "GET s{0}",
     "GET missing{0}",
@@ -75,99 +69,51 @@ WITH_ALL_KEYS = [
     "SAVE",
 ]
 
-Start = Callable[..., DiskServer]
 
-
-@pytest.fixture(autouse=True)
-def small_parts(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(loader, "MIN_BASE_BYTES", 0)
-    monkeypatch.setattr(mapping, "RANGE_KEYS", 3)
-    monkeypatch.setattr(mapping, "CHUNK", 1000)
-    monkeypatch.setattr(key_map, "KEYS_A_BUCKET", 16)
-    monkeypatch.setattr(partial_base, "RUN_BYTES", 500)
-
-
-@pytest.fixture
-def begin(tmp_path: Path) -> Iterator[Start]:
-    """Starts a server in a folder, or in a copy of it with the name `copy`."""
-    servers: list[DiskServer] = []
-
-    def start(copy: str = "", is_wanted: bool = True, disk: Disk | None = None, **options: str) -> DiskServer:
-        folder = tmp_path / (copy or "data")
-        if copy:
-            shutil.rmtree(folder, ignore_errors=True)
-            shutil.copytree(tmp_path / "data", folder)
-        folder.mkdir(exist_ok=True)
-        server = DiskServer(folder, disk, **{"appendonly": "yes", "appendfsync": "no", **options})
-        server.set_wall_ms(1_800_000_000_000)
-        server.persistence.on_demand.is_wanted = is_wanted
-        servers.append(server)
-        return server.load()
-
-    yield start
-    for server in servers:
-        server.persistence.on_demand.close()
-
-
-def run(client: DiskClient, lines: str) -> list[bytes]:
+def run(client, lines):
     return [client.run(line) for line in lines.split("; ")]
 
 
-def digest(server: DiskServer) -> bytes:
-    (reply,) = run(server.client(), "DEBUG DIGEST")
-    assert reply.startswith(b"+")
-    return reply
+def loaded(server):
+    return server.persistence.checkpoints.store.misses
 
 
-def is_partial(server: DiskServer) -> bool:
-    return bool(server.engine.admission.gates & GATE_ON_DEMAND)
+def bytes_read(server):
+    return server.persistence.checkpoints.segments.time.bytes
 
 
-def rewrite(server: DiskServer) -> None:
-    assert server.persistence.begin_rewrite()
-    server.wait_for_child()
-
-
-def stop(server: DiskServer) -> None:
-    server.persistence.write_key_map()
-    assert server.persistence.stop(save=False)
-
-
-def filled(begin: Start, **options: str) -> DiskServer:
+def filled(begin, **options):
     server = begin(**options)
     client = server.client()
     for number in range(KEYS):
         for line in FILL:
             assert not client.run(line.format(number)).startswith(b"-"), line
     client.call(b"FUNCTION", b"LOAD", LIBRARY)
-    client.call(b"SET", b"large", Random(1).randbytes(2 * mapping.RANGE_BYTES))
+    client.call(b"SET", b"large", LARGE)
     run(client, "BLESS SET s1 NO-EVICT; SELECT 3; MSET s1 other s2 other h3 other")
-    rewrite(server)
+    server.checkpoint()
     return server
 
 
-def map_of(server: DiskServer) -> Path:
-    return Path(server.persistence.files.key_map_path())
-
-
-def base_of(server: DiskServer) -> Path:
-    (path,) = server.folder.glob("appendonlydir/*.base.rdb")
-    return path
-
-
-def flip(path: Path, at: int) -> None:
+def flip(path, at):
     data = bytearray(path.read_bytes())
     data[at] ^= 1 << at % 8
     path.write_bytes(data)
 
 
+def damage_large(server):
+    (path,) = [each for each in server.folder.glob("appendonlydir/*.seg.aof") if LARGE in each.read_bytes()]
+    flip(path, path.read_bytes().index(LARGE) + 100)
+    return path
+
+
 @pytest.mark.medium
-@pytest.mark.parametrize(("seed", "policy"), [(1, "prefer-fork"), (2, "prefer-forkless")])
-def test_replies_and_files_are_those_of_a_fully_loaded_server(begin: Start, seed: int, policy: str) -> None:
+@pytest.mark.parametrize("seed", [1, 2])
+def test_replies_and_files_are_those_of_a_fully_loaded_server(begin, seed):
     random = Random(seed)
-    stop(filled(begin, forkless_policy=policy))
+    filled(begin)
     for _ in range(3):  # each start replays what the earlier servers wrote; they end as by a kill
-        whole, server = begin("whole", is_wanted=False), begin()
+        whole, server = begin("whole", aof_checkpoints="no"), begin()
         clients = [whole.client(), server.client()]
         for each in whole, server:
             each.set_wall_ms(1_800_000_010_000)
@@ -175,220 +121,158 @@ def test_replies_and_files_are_those_of_a_fully_loaded_server(begin: Start, seed
             lines = random.choice(WITH_KEYS).format(random.randrange(KEYS), random.randrange(KEYS))
             expected, found = [run(client, lines) for client in clients]
             assert found == expected, lines
-        assert is_partial(server)
+        before = loaded(server)
         assert server.persistence.is_log_current()
         assert server.persistence.snapshots.save()
-        assert is_partial(server)
-        assert digest(begin("snapshot", appendonly="no")) == digest(begin("log", is_wanted=False))
-        assert digest(server) == digest(whole)
-        assert not is_partial(server)
+        assert loaded(server) == before
+        assert begin("snapshot", appendonly="no").digest() == begin("log", aof_checkpoints="no").digest()
+        assert server.digest() == whole.digest()
 
 
 @pytest.mark.medium
-def test_commands_that_need_all_keys_load_them_first(begin: Start) -> None:
-    stop(filled(begin))
+def test_commands_about_all_keys_load_only_what_they_use(begin):
+    filled(begin)
     for lines in WITH_ALL_KEYS:
-        whole, server = begin("whole", is_wanted=False), begin("partial")
+        whole, server = begin("whole", aof_checkpoints="no"), begin("partial")
         assert run(server.client(), lines) == run(whole.client(), lines), lines
-        assert not is_partial(server), lines
-        assert digest(server) == digest(whole), lines
+        assert loaded(server) <= 3, lines
+        assert server.digest() == whole.digest(), lines
 
 
-@pytest.mark.medium
-def test_a_log_that_needs_all_keys_loads_them_at_the_start(begin: Start) -> None:
-    server = filled(begin)
-    run(server.client(), "SET s1 new; SWAPDB 0 3; DEL s2")
-    expected = digest(server)
-    stop(server)
-    server = begin()
-    assert not is_partial(server)
-    assert digest(server) == expected
+@pytest.mark.parametrize("options", [{}, {"hot_memory": "1mb"}, {"maxmemory": "1gb"}])
+def test_names_types_expiries_and_deletions_read_no_value(begin, options):
+    run(filled(begin).client(), "SET s1 new; SWAPDB 0 3; DEL s2; SWAPDB 3 0")
+    server = begin(**options)
+    client = server.client()
+    replies = run(client, "TYPE j1; PTTL e1; EXISTS h1 x; DEL z1; SET l1 v; SCAN 0 TYPE set MATCH t7 COUNT 999")
+    assert b"".join(replies).split() == b"+ReJSON-RL :1100 :1 :1 +OK *2 $1 0 *1 $2 t7".split()
+    server.advance(100)
+    server.engine.active_expiry.run(lambda: True)
+    assert client.run("DBSIZE") == b":%d\r\n" % ((len(FILL) - 1) * KEYS)
+    assert bytes_read(server) == 0
+    assert client.run("STRLEN large") == b":40000\r\n"
+    assert bytes_read(server) == len(LARGE)
 
 
-def test_a_get_loads_only_its_range_and_a_large_value_has_its_own(begin: Start) -> None:
-    stop(filled(begin))
-    server = begin()
-    keyspace = server.engine.keyspace
-    assert keyspace.total_keys() == 0
-    assert server.client().run("STRLEN large") == b":%d\r\n" % (2 * mapping.RANGE_BYTES)
-    assert keyspace.total_keys() == 1
-    assert server.client().run("GET s7") == b"$7\r\nvalue-7\r\n"
-    assert keyspace.total_keys() <= 1 + mapping.RANGE_KEYS
-
-
-def test_the_rest_is_loaded_in_slices_and_without_events(begin: Start) -> None:
-    stop(filled(begin))
+def test_reading_is_no_change_and_has_no_event(begin):
+    filled(begin)
     server = begin(notify_keyspace_events="KEAn")
-    server.engine.scheduler.budget_ns = 0
-    listener, client = server.client(), server.client()
+    listener = server.client()
     listener.run("PSUBSCRIBE *")
-    size = client.run("DBSIZE")
-    client.run("GET s1")
-    server.advance(loader.BACKGROUND_AFTER_S)
-    assert not is_partial(server)
-    assert client.run("DBSIZE") == size
-    assert server.persistence.snapshots.changes() == 0
+    run(server.client(), "GET s1; HGETALL h1; LRANGE l1 0 -1; JSON.GET j1; XRANGE x1 - +")
+    server.checkpoint()
+    assert server.persistence.snapshots.changes() == server.persistence.checkpoints.segments.written_bytes == 0
     assert listener.received() == b""
 
 
 @pytest.mark.medium
-def test_a_writer_in_the_background_gets_all_keys(begin: Start) -> None:
-    server = filled(begin)
-    expected = digest(server)
-    stop(server)
-    rewrite(begin())
-    server = begin()
-    assert server.said("does not belong to")
-    assert digest(server) == expected
-
-
-@pytest.mark.medium
-def test_a_snapshot_in_another_version_loads_all_keys(begin: Start) -> None:
+@pytest.mark.parametrize("form", ["auto", "redis-8", "valkey-9"])
+@pytest.mark.parametrize("command", ["SAVE", "BGSAVE"])
+def test_a_snapshot_in_any_version_has_all_keys(begin, form, command):
     server = filled(begin)
     run(server.client(), "HPEXPIRE h1 100000 FIELDS 1 f")
-    rewrite(server)
-    expected = digest(server)
-    stop(server)
-    assert begin().persistence.snapshots.save()
-    assert digest(begin("snapshot", appendonly="no")) == expected
+    server.checkpoint()
+    expected = server.digest()
+    server = begin(rdb_format=form)
+    server.client().run(command)
+    server.wait_for_child()
+    assert begin("snapshot", appendonly="no").digest() == expected
+
+
+def test_maxmemory_counts_the_values_on_disk(begin):
+    before = filled(begin).engine.keyspace.keys_memory()
+    assert begin().engine.keyspace.keys_memory() == pytest.approx(before, rel=0.1)
 
 
 @pytest.mark.medium
-def test_a_memory_limit_needs_all_keys(begin: Start) -> None:
-    stop(filled(begin))
-    assert not is_partial(begin("limited", maxmemory="1000000000"))
-    server = begin()
-    server.engine.config.set_many([(b"maxmemory", b"1gb")], local=True)
-    assert not is_partial(server)
-
-
-def test_clients_are_served_while_one_waits_for_all_keys(begin: Start, monkeypatch: pytest.MonkeyPatch) -> None:
-    stop(filled(begin))
-    server = begin()
-    call_later = server.engine.time.call_later
-    monkeypatch.setattr(server.engine.time, "call_later", lambda delay_s, call: call_later(0.1, call))
-    waiting, gone, other = server.client(), server.client(), server.client()
-    assert waiting.run("KEYS s7") == b""
-    assert gone.run("FLUSHALL") == b""
-    gone.disconnect()
-    assert other.run("DEL s7") == b":1\r\n"
-    assert b"redis_version" in other.run("INFO Server")
-    server.advance(0.1)
-    assert waiting.received() == b"*0\r\n"
-    assert other.run("DBSIZE") == b":0\r\n", "a request still runs after its client's input has ended"
-
-
-@pytest.mark.medium
-def test_a_command_finishes_a_value_that_a_slice_has_begun(begin: Start) -> None:
-    server = begin()
-    server.client().call(b"SADD", b"large", *[b"m%d" % number for number in range(10_000)])
-    rewrite(server)
-    stop(server)
-    server = begin()
-    server.persistence.on_demand._step()
-    assert server.engine.keyspace.total_keys() == 0
-    assert server.client().run("SCARD large") == b":10000\r\n"
-
-
-@pytest.mark.medium
-def test_a_base_with_an_index_gets_no_map(begin: Start) -> None:
+@pytest.mark.parametrize("checkpoints", ["yes", "no"])
+def test_indexes_labels_and_expiring_fields_need_no_other_value(begin, checkpoints):
     server = filled(begin)
-    server.persistence.write_key_map()
-    run(server.client(), "FT.CREATE index PREFIX 1 h SCHEMA f NUMERIC")
-    rewrite(server)
-    server.persistence.write_key_map()
-    assert not map_of(server).exists()
-    run(server.client(), "FT.DROPINDEX index")
-    stop(server)
-    assert server.said("gets no key map: it has data of modules")
+    run(
+        server.client(), "FT.CREATE i PREFIX 1 h SCHEMA f NUMERIC; TS.ADD ts 1 1 LABELS a b; HSETEX v EX 5 FIELDS 1 f v"
+    )
+    server.checkpoint()
+    server = begin(aof_checkpoints=checkpoints)
+    server.advance(10)
+    server.engine.active_expiry.run(lambda: True)
+    replies = run(server.client(), "FT.SEARCH i * LIMIT 0 0; TS.QUERYINDEX a=b; EXISTS v")
+    assert b"".join(replies).split() == b"*1 :25 *1 $2 ts :0".split()
+    assert bytes_read(server) < len(LARGE)
 
 
 @pytest.mark.medium
-def test_a_torn_or_damaged_map_only_costs_time(begin: Start) -> None:
+def test_a_torn_or_damaged_key_list_only_costs_time(begin):
     server = filled(begin)
-    expected = digest(server)
-    stop(server)
-    path = map_of(server)
+    expected = server.digest()
+    path = max(server.folder.glob("appendonlydir/*.keys"), key=lambda each: each.stat().st_size)
     whole = path.read_bytes()
-    random = Random(4)
-    names = [line.split()[1].format(number) for line in FILL for number in range(KEYS)]
-    for at in [0, 17, 21, 45, 50, len(whole) - 1, *random.sample(range(len(whole)), 3)]:
+    for at in [0, 21, 45, len(whole) - 1, *Random(4).sample(range(len(whole)), 2)]:
         for is_torn in (False, True):
             path.write_bytes(whole[:at] if is_torn else whole)
             if not is_torn:
                 flip(path, at)
-            server = begin()
-            assert server.client().run("EXISTS large " + " ".join(names)) == b":%d\r\n" % (len(names) + 1)
-            assert server.said("All keys are loaded now, without"), at
-            assert digest(server) == expected
-    stop(server)
-    assert path.read_bytes() == whole
+            assert begin().digest() == expected
+    assert bytes_read(begin()) == 0
 
 
 @pytest.mark.medium
-def test_damage_in_the_base_gives_errors_and_nothing_is_saved(begin: Start) -> None:
+def test_a_damaged_value_is_an_error_for_its_key_and_is_never_saved(begin):
     server = filled(begin)
     assert server.persistence.snapshots.save()
-    stop(server)
-    base, snapshot = base_of(server), (server.folder / "dump.rdb").read_bytes()
-    whole = base.read_bytes()
-    (server.folder / "map").write_bytes(map_of(server).read_bytes())
-    in_large = whole.index(Random(1).randbytes(16)) + mapping.RANGE_BYTES
-    flip(base, in_large)
-    for first in ("GET large", "KEYS *", "save", "background"):
-        shutil.copy(server.folder / "map", map_of(server))
-        server = begin()
-        client = server.client()
-        assert client.run("SET s1 new") == b"+OK\r\n"
-        if first == "save":
-            assert not server.persistence.snapshots.save()
-        elif first == "background":
-            server.advance(loader.BACKGROUND_AFTER_S)
-        else:
-            assert b"base.rdb cannot be loaded: wrong checksum" in run(client, first)[0]
-        for reply in run(client, "SET s2 x; DEL large; SAVE; BGSAVE; BGREWRITEAOF; PSYNC ? -1"):
-            assert b"base.rdb cannot be loaded: wrong checksum" in reply
-        server.persistence.begin_rewrite()
-        server.wait_for_child()
-        assert not server.persistence.stop(save=True)
-        stop(server)
-        assert (server.folder / "dump.rdb").read_bytes() == snapshot
-        with pytest.raises(LoadError, match="Wrong RDB checksum"):
-            begin()
-    assert base_of(server) == base
-    base.write_bytes(whole)
+    snapshot, path = (server.folder / "dump.rdb").read_bytes(), damage_large(server)
+    with pytest.raises(LoadError, match="With aof-checkpoints yes the server starts"):
+        begin("copy", aof_checkpoints="no")
     server = begin()
-    assert run(server.client(), "GET s1; EXISTS large") == [b"$3\r\nnew\r\n", b":1\r\n"]
+    client = server.client()
+    message = f"the value of the key 'large' cannot be read from {path}: its checksum is wrong"
+    assert set(run(client, "GET large; APPEND large x; MGET s1 large")) == {b"-ERR %b\r\n" % message.encode()}
+    assert run(client, "APPEND s1 x; GET s2; BGREWRITEAOF")[:2] == [b":8\r\n", b"$7\r\nvalue-2\r\n"]
+    server.checkpoint()
+    assert server.said(f"Segments cannot be merged: [Errno 5] {message}")
+    assert not server.persistence.stop(save=True)
+    assert message in server.persistence.stop_failure
+    assert (server.folder / "dump.rdb").read_bytes() == snapshot
+    server.advance(2)
+    assert run(client, "DEL large; SAVE; BGREWRITEAOF")[:2] == [b":1\r\n", b"+OK\r\n"]
+    server.checkpoint()
+    assert not path.exists()
+    assert begin(aof_checkpoints="no").digest() == server.digest()
+
+
+def test_a_value_in_memory_replaces_its_damaged_record(begin):
+    server = filled(begin)
+    damage_large(server)
+    assert [server.persistence.snapshots.save() for _ in range(2)] == [False, True]
+    server.checkpoint()
+    assert LARGE in begin().client().run("GET large")
 
 
 @pytest.mark.medium
-def test_damage_that_the_log_meets_refuses_the_start(begin: Start) -> None:
+def test_damage_that_the_log_meets_refuses_the_start(begin):
     server = filled(begin)
-    server.client().run("APPEND large x")
-    stop(server)
-    flip(base_of(server), base_of(server).read_bytes().index(Random(1).randbytes(16)) + mapping.RANGE_BYTES)
-    with pytest.raises(LoadError, match="cannot be loaded: wrong checksum"):
+    run(server.client(), "APPEND large x; SET s1 new")
+    damage_large(server)
+    with pytest.raises(LoadError, match="its checksum is wrong. With aof-checksum no"):
         begin()
+    assert begin(aof_checksum="no").client().run("GET s1") == b"$3\r\nnew\r\n"
 
 
 @pytest.mark.medium
 @pytest.mark.parametrize("kills", [False, True])
-def test_a_kill_or_a_full_disk_while_the_map_is_written_loses_nothing(begin: Start, kills: bool) -> None:
+def test_a_kill_or_a_full_disk_while_a_key_list_is_written_loses_nothing(begin, kills):
     server = filled(begin)
-    expected = digest(server)
-    assert server.persistence.stop(save=False)
-    for step in range(1, 7):
-        map_of(server).unlink(missing_ok=True)
-        disk = CrashingDisk(1 << 30) if kills else FaultyDisk()
-        server = begin(disk=disk)
-        if isinstance(disk, CrashingDisk):
-            disk.last = disk.operations + step
+    expected = server.digest()
+    for step in range(1, 5):
+        for path in server.folder.glob("appendonlydir/*.keys"):
+            path.unlink()
+        if kills:
             with pytest.raises(Crash):
-                server.persistence.write_key_map()
+                begin(disk=CrashingDisk(step))
         else:
-            disk.fails = only_the(disk.operations + step)
-            server.persistence.write_key_map()
-        assert digest(begin()) == expected
+            disk = FaultyDisk()
+            disk.fails = only_the(step)
+            begin(disk=disk)
+        assert begin().digest() == expected
 
 
 @pytest.mark.parametrize(
@@ -409,13 +293,13 @@ def test_a_kill_or_a_full_disk_while_the_map_is_written_loses_nothing(begin: Sta
         ),
     ],
 )
-def test_a_write_finds_the_keys_that_it_does_not_declare(begin, monkeypatch, before, change, question):
-    monkeypatch.setattr(mapping, "RANGE_KEYS", 1)
+def test_a_write_finds_the_keys_that_it_does_not_declare(begin, before, change, question):
     server = begin()
     run(server.client(), before)
-    rewrite(server)
-    stop(server)
+    server.checkpoint()
     server = begin()
-    assert run(server.client(), change) == [b"+OK\r\n"] and is_partial(server)
-    for each in (begin("replayed"), server):
+    assert run(server.client(), change) == [b"+OK\r\n"]
+    replayed = begin("replayed")
+    server.checkpoint()
+    for each in (replayed, begin("saved"), begin("whole", aof_checkpoints="no"), server):
         assert b"7" in run(each.client(), question)[-1]

@@ -1,0 +1,80 @@
+"""A plugin (`-p values_on_disk`): each server in memory sends all its values to segments before each command.
+
+A change that the store has missed is then lost, and whatever a record does not keep of a value shows in the replies.
+"""
+
+import pytest
+
+from miniredis.dispatch.gates import GATE_DISK
+from miniredis.dispatch.rules import Rule
+from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
+from miniredis.keyspace.segments.key_list import KeyList
+from miniredis.keyspace.segments.output import Output
+from miniredis.keyspace.segments.segment import SegmentFile
+from miniredis.keyspace.segments.store import SegmentStore
+from miniredis.keyspace.view import KeyspaceView
+from miniredis.persistence.checkpoints.gate import DiskGate
+from miniredis.testing.memory import MemoryServer
+
+
+class SegmentInMemory(SegmentFile):
+    def __init__(self, text, key_list):
+        super().__init__("memory", 0, len(text))
+        self.text, self.key_list = text, key_list
+
+    def read(self, offset, size):
+        return self.text[offset : offset + size]
+
+    def read_key_list(self):
+        return self.key_list
+
+
+class Cooling(Rule):
+    def __init__(self, engine):
+        self.engine = engine
+        self.store = SegmentStore(engine.keyspace)
+        self.store.limit = 1 << 50
+        self.gate = DiskGate(engine, self.store, bool, bool)
+
+    def apply(self, session, command, argv):
+        if self.engine.timer.may_sample:
+            self.cool()
+        return self.gate.apply(session, command, argv)
+
+    def cool(self):
+        store = self.store
+        store.settle(is_between_commands=True)
+        tables = [database.table for database in store.keyspace.databases]
+        if any((table.backing.changed if table.backing else table).size() for table in tables):
+            self.save()
+        for database, backing in store.current():
+            for key in backing.warm.keys_with_prefix(b""):
+                assert backing.cool(database.table, key)
+
+    def save(self):
+        store, output = self.store, Output(1 << 30)
+        view = KeyspaceView(CheckpointForm(store, store.keyspace, output, compress=False), bool, 0)
+        while not view.is_done:
+            view.step()
+        view.close()
+        output.finish()
+        for new, parts, key_list in output.take():
+            file = SegmentInMemory(b"".join(parts), key_list)
+            keys = KeyList(key_list, file.size)
+            list(new.backing.adopt(new.table, store.add_segment(file, keys), keys, is_merge=False, cools=True))
+            for each in new.backing.segments[-9:]:
+                if each.dead_bytes + each.deletion_bytes == each.total_bytes and not each.readers:
+                    new.backing.segments.remove(each)
+                    store.remove_segment(each)
+        store.backings = [each for each in store.backings if not each.is_abandoned]
+
+
+def pytest_configure():
+    create = MemoryServer.__init__
+
+    def create_with_segments(self, *arguments, **keywords):
+        create(self, *arguments, **keywords)
+        self.engine.admission.disk_rule = Cooling(self.engine)
+        self.engine.admission.gates |= GATE_DISK
+
+    pytest.MonkeyPatch().setattr(MemoryServer, "__init__", create_with_segments)
