@@ -11,10 +11,15 @@ from miniredis.cluster.host import EngineEnvironment, settings_of
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.migration.import_tasks import ImportTasks
 from miniredis.cluster.migration.slot_migration import Migrations
+from miniredis.cluster.ownership.inquiries import RECORD_OPTION, Inquiries
+from miniredis.cluster.ownership.orders import Orders
+from miniredis.cluster.ownership.record import Kind, parse_record
 from miniredis.cluster.single_database import forbid_other_databases
 from miniredis.cluster.slot_usage import SlotUsage
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_CLUSTER
+from miniredis.resp.errors import ReplyError
 
 #: Directives that a running node applies when they change.
 FOLLOWED = [
@@ -52,6 +57,10 @@ class Cluster(LocalNode):
         self.usage = SlotUsage(world)
         self.migrations = Migrations(self)
         self.imports = ImportTasks(self, self.migrations)
+        self.orders = Orders(self.ownership)
+        self.inquiries = Inquiries(self.ownership)
+        world.on_tick += [self.migrations.tick, self.ownership.tick, self.inquiries.tick]
+        engine.role.node_options[RECORD_OPTION] = self._answer_inquiry
         engine.parts.add(self)
         engine.role.mode = b"cluster"
         engine.admission.rules[GATE_CLUSTER] = engine.admission.slot_rule = world.routing
@@ -76,20 +85,22 @@ class Cluster(LocalNode):
         if primary is not None:
             self.world.follow(primary)
         self.world.has_begun = True
-        # If this node has keys of a slot without an owner, it takes the slot.  Keys of another node's slot come from an
-        # interrupted migration: mark the slot as importing, so that the migration can continue.
-        for slot in sorted({slot for index in self.world.indexes for slot in index.used()}):
-            owner = self.view.owners[slot]
-            if primary is not None or owner is self.view.myself:
-                continue
-            if owner is None:
-                self.engine.log("warning", f"I have keys for unassigned slot {slot}. Taking responsibility for it.")
-                self.view.assign(slot, self.view.myself)
-            elif slot not in self.view.importing_from:
-                self.engine.log("warning", f"I have keys for slot {slot}, which is another node's: importing it.")
-                self.view.importing_from[slot] = owner
-            self.view.save_later()
+        self.ownership.begin()
         self.participant.settle()
+
+    def _answer_inquiry(self, session: Session, question: bytes) -> object:
+        self.migrations.cancel_imports(parse_record(question).slots(Kind.OFFER))
+        answer = self.inquiries.answer()
+        self.reply_after_commit(session)
+        return answer
+
+    def reply_after_commit(self, session: Session) -> None:
+        """With min-sync-replicas, treat the running command as one on data.  Raises an error reply."""
+        barrier = self.engine.replying.reply_barrier
+        if barrier is not None:
+            if barrier.refusal:
+                raise ReplyError(barrier.refusal)
+            session.connection.has_used_data = True
 
     def _apply_settings(self) -> None:
         self.world.settings = settings_of(self.engine, *self._ports)

@@ -8,17 +8,33 @@ from __future__ import annotations
 from collections.abc import Callable
 from random import Random
 
+from miniredis.cluster.ownership.held_slots import HeldSlots
+from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, mask_of, parse_record, ranges_in, slots_of
 from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.environment import Environment, Settings
 from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
+from miniredis.cluster.protocol.ranges import ranges_of
 from miniredis.cluster.protocol.view import ClusterView
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.pause import FOR_FAILOVER, FOR_SLOT_MIGRATION
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.gates import GATE_BUSY, GATE_HELD_KEYS, GATE_LOADING
 from miniredis.dispatch.routing import Directory, Routing, cluster_down
-from miniredis.keyspace.slots import COMING, ELSEWHERE, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, KeysBySlot, key_slot
+from miniredis.formats.notes import Notes
+from miniredis.keyspace.slots import (
+    COMING,
+    COPYING,
+    ELSEWHERE,
+    LEAVING,
+    OURS,
+    REPLICATED,
+    SLOTS,
+    UNSERVED,
+    KeysBySlot,
+    key_slot,
+)
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Push
@@ -27,6 +43,9 @@ from miniredis.resp.replies import Push
 DROP_SLICE = 500
 #: The data age of a replica that has received no data of its primary.
 NO_DATA_MS = 1 << 40
+#: The name of the note with the slot record.
+RECORD_NOTE = b"slots"
+NO_RECORD = SlotRecord()
 
 Connect = Callable[[ClusterNode], Link | None]
 Save = Callable[[bytes, bool], bool]
@@ -53,8 +72,16 @@ class EngineEnvironment(Environment):
         self._followed: ClusterNode | None = None
         self.has_begun = False
         self._dropping: list[int] = []
-        #: Called with each node that becomes known.
-        self.on_joined: list[Callable[[ClusterNode], None]] = []
+        self._dropper = engine.scheduler.job("deleting the keys of lost slots")
+        self.on_tick: list[Callable[[], None]] = []
+        #: Called with slots whose keys have become hidden or visible.
+        self.on_foreign_changed: list[Callable[[set[int]], None]] = []
+        self.notes = Notes(self._notes_received)
+        engine.keyspace.values.register_aux(self.notes)
+        self.held = HeldSlots(engine)
+        self._role_changes = 0
+        #: Slots that our primary of Valkey is importing, by the name of the migration.
+        self.announced: dict[bytes, set[int]] = {}
         #: Slots that an atomic slot migration is importing.
         self.importing: set[int] = set()
 
@@ -75,11 +102,93 @@ class EngineEnvironment(Environment):
     def save(self, text: bytes, sync: bool) -> bool:
         return self._save(text, sync)
 
+    def tick(self) -> None:
+        self.held.tick()
+        self._join_shard_of_record()
+        if self._show_marks():
+            self.routes_changed()
+        for listener in list(self.on_tick):
+            listener()
+
+    # -- the slot record
+
+    def stored_record(self) -> SlotRecord:
+        return parse_record(self.notes.texts.get(RECORD_NOTE, b""))
+
+    @property
+    def record(self) -> SlotRecord:
+        """The record of our shard.  That of another, as in a restored backup, does not count."""
+        record = self.stored_record()
+        return record if self.view is not None and record.shard_id == self.view.myself.shard_id else NO_RECORD
+
+    def has_slot_record(self) -> bool:
+        record = self.record
+        return bool(record.owned or record.transfers or record.copies & ~record.given)
+
+    def put_note(self, name: bytes, text: bytes) -> None:
+        self.engine.delivery.log_command(self.notes.put(name, text))
+        if name == RECORD_NOTE:
+            self.routes_changed()
+
+    def _notes_received(self) -> None:
+        if self.has_begun:
+            self._join_shard_of_record()
+            self.routes_changed()
+
+    def _join_shard_of_record(self) -> None:
+        """A replica may have begun to follow before it knew the shard ID of its primary."""
+        view, record = self.view, self.stored_record()
+        if view is None or view.myself.primary is None or record.shard_id in (b"", view.myself.shard_id):
+            return
+        if self.is_in_step() and record.history == self.history():
+            view.myself.shard_id = view.myself.primary.shard_id = record.shard_id
+            view.save_later(sync=True)
+            view.routes_changed = True
+
+    def partner(self, transfer: Transfer) -> ClusterNode | None:
+        """The present primary of the other shard, as far as we know."""
+        assert self.view is not None
+        nodes = [node for node in self.view.peers() if node.is_primary and node.shard_id == transfer.shard_id]
+        first = self.view.find(transfer.node_id)
+        if first is not None and (not nodes or (first in nodes and first.slots and not first.has_failed)):
+            return first.head() if first.head() is not self.view.myself else None
+        return max(nodes, key=lambda node: (not node.has_failed, node.config_epoch), default=None)
+
+    def _show_marks(self) -> bool:
+        """Give the view of a primary the record's states of SETSLOT; return whether they have changed."""
+        view, record = self.view, self.record
+        if view is None or not self.has_begun or not record.shard_id or view.myself.is_replica:
+            return False
+        tables: dict[Kind, dict[int, ClusterNode]] = {Kind.MIGRATING: {}, Kind.IMPORTING: {}}
+        for each in record.of_kind(*tables):
+            if (node := self.partner(each)) is not None:
+                tables[each.kind] |= dict.fromkeys(slots_of(each.slots), node)
+        if [view.migrating_to, view.importing_from] == list(tables.values()):
+            return False
+        view.migrating_to, view.importing_from = tables.values()
+        view.save_later()
+        return True
+
     # -- replication
+
+    def is_synchronous(self) -> bool:
+        return self.engine.config.int("min-sync-replicas") > 0
+
+    def is_in_step(self) -> bool:
+        return self.engine.role.replication is not None and self.engine.role.replication.is_link_up()
+
+    def history(self) -> bytes:
+        return self.engine.role.replication.replication_id() if self.engine.role.replication is not None else b""
+
+    def term(self) -> tuple[int, bytes]:
+        """Changes whenever another server may have been the primary of our data."""
+        return self._role_changes, self.history() if self.is_synchronous() else b""
 
     def follow(self, node: ClusterNode) -> None:
         replication = self.engine.role.replication
         self._was_synced = False
+        self._role_changes += 1
+        self._dropping = []
         if replication is None:
             self.log("warning", "This server cannot replicate: it follows its primary in name only.")
             self.engine.role.is_replica = True
@@ -105,6 +214,8 @@ class EngineEnvironment(Environment):
         return self.engine.role.replication is None or self.engine.role.replication.prepare_promotion()
 
     def leave_shard(self) -> None:
+        for name in list(self.notes.texts):
+            self.put_note(name, b"")
         if self.engine.role.replication is not None:
             self.engine.role.replication.leave_group()
 
@@ -114,6 +225,9 @@ class EngineEnvironment(Environment):
 
     def promote(self) -> None:
         self._followed = None
+        self._role_changes += 1
+        self.drop_keys(sorted(set[int]().union(*self.announced.values())))
+        self.announced.clear()
         replication = self.engine.role.replication
         if replication is None:
             self.engine.role.is_replica = False
@@ -145,17 +259,33 @@ class EngineEnvironment(Environment):
     def keys_in(self, slot: int) -> int:
         return sum(index.count(slot) for index in self.indexes)
 
+    def used_slots(self) -> set[int]:
+        databases = self.engine.keyspace.databases
+        return set[int]().union(*[each.slots.used() for each in databases if each.slots is not None and each.size()])
+
+    def is_moving_keys(self) -> bool:
+        return bool(self.engine.admission.gates & GATE_HELD_KEYS)
+
+    def is_dropping(self) -> bool:
+        return bool(self._dropping)
+
     def drop_keys(self, slots: list[int]) -> None:
-        if not self._dropping:
-            self.engine.scheduler.job("deleting the keys of lost slots").start(self._drop_some)
         self._dropping += slots
+        if self._dropping:
+            self._dropper.start(self._drop_some)
 
     def _drop_some(self, end_ns: int) -> float | None:
         """Delete a slice of the keys that another node owns now; the deletions are replicated and logged."""
         left = DROP_SLICE
+        replication = self.engine.role.replication
+        if replication is not None and not replication.is_leading():
+            self._dropping = []
+        if self.engine.admission.gates & (GATE_BUSY | GATE_LOADING):
+            return 0.1
+        kept = self.record.owned | self.record.slots(Kind.IMPORTING)
         while self._dropping:
             slot = self._dropping[-1]
-            is_ours = self.view is not None and self.view.owners[slot] is self.view.myself
+            is_ours = self.routing.states[slot] in (OURS, LEAVING) or kept >> slot & 1
             # An import deletes older keys of its slots at its start: those that are here now are new.
             removed = 0 if is_ours or slot in self.importing else self.remove_keys(slot, left)
             left -= removed
@@ -194,10 +324,6 @@ class EngineEnvironment(Environment):
         else:
             pubsub.publish(channel, message)
 
-    def node_joined(self, node: ClusterNode) -> None:
-        for listener in self.on_joined:
-            listener(node)
-
     def routes_changed(self) -> None:
         view = self.view
         if view is None:
@@ -213,22 +339,46 @@ class EngineEnvironment(Environment):
                 kind = REPLICATED
             for first, last in node.ranges:
                 states[first : last + 1] = bytes([kind]) * (last + 1 - first)
+        self._show_marks()
+        record = self.record
+        withheld = mask_of(myself.head().ranges) & (record.given | record.leaving())
         if myself.is_primary:
             for slot in view.migrating_to:
                 if states[slot] == OURS:
                     states[slot] = LEAVING
-            for slot in (*view.importing_from, *self.importing):
-                if states[slot] == ELSEWHERE:
-                    states[slot] = COMING
-        routing.learn(states, view.is_up)
+                    withheld &= ~(1 << slot)
+            for slots, kind in ((view.importing_from, COMING), (self.importing, COPYING)):
+                for slot in slots:
+                    if states[slot] == ELSEWHERE:
+                        states[slot] = kind
+        self._hide_foreign_keys(states, is_replica=myself.is_replica)
         self._end_shard_subscriptions(states)
+        for first, last in ranges_in(withheld):
+            states[first : last + 1] = bytes([ELSEWHERE]) * (last + 1 - first)
+        # A replica sends its readers to the primary instead.
+        self.held.hold(withheld | record.owned & mask_of(ranges_of(self.importing)) if myself.is_primary else 0)
+        routing.held_slots = self.held if self.held.slots else None
+        routing.learn(states, view.is_up)
         self.redirect_waiting()
+
+    def _hide_foreign_keys(self, states: bytearray, *, is_replica: bool) -> None:
+        assert self.view is not None
+        record, databases = self.record, self.engine.keyspace.databases
+        ours = record.slots(Kind.IMPORTING) | (record.owned if is_replica else 0)
+        strays = self.used_slots() - self.view.myself.head().slots
+        foreign = {slot for slot in strays if states[slot] == ELSEWHERE and not ours >> slot & 1}
+        foreign.update(slots_of(record.copies), self.importing, *self.announced.values())
+        changed = foreign ^ databases[0].foreign_slots
+        for database in databases:
+            database.foreign_slots = foreign
+        for listener in self.on_foreign_changed if changed else ():
+            listener(changed)
 
     def _end_shard_subscriptions(self, states: bytearray) -> None:
         """Unsubscribe clients from sharded channels whose slot is no longer served here."""
         pubsub = self.engine.pubsub
         for channel in list(pubsub.shard_channels):
-            if states[key_slot(channel)] not in (ELSEWHERE, UNSERVED):
+            if states[key_slot(channel)] not in (ELSEWHERE, COPYING, UNSERVED):
                 continue
             for session in list(pubsub.shard_channels[channel]):
                 pubsub.unsubscribe_shard(session, channel)
@@ -251,6 +401,8 @@ class EngineEnvironment(Environment):
             return cluster_down()
         for key in waiter.keys:
             slot = key_slot(key)
+            if self.held.slots >> slot & 1:
+                continue
             state = routing.states[slot]
             if state == UNSERVED:
                 return ReplyError(b"CLUSTERDOWN Hash slot not served")

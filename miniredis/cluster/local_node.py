@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from miniredis.cluster.host import EngineEnvironment, settings_of
+from miniredis.cluster.migration.node_login import NodeLogin
+from miniredis.cluster.ownership.ownership import Ownership
 from miniredis.cluster.protocol.nodes_file import load, own_id
 from miniredis.cluster.protocol.participant import Participant
 from miniredis.cluster.protocol.view import ClusterView
@@ -28,5 +30,7 @@ class LocalNode:
             engine.log("notice", f"No cluster configuration found, I'm {name.decode()}")
         world.view = self.view
         self.participant = Participant(world, self.view)
+        self.ownership = Ownership(world, self.participant)
+        self.login = NodeLogin(engine, self.view)
         #: Fields of CLUSTER INFO that the bus counts: name and current value.
         self.bus_figures: list[tuple[str, Callable[[], int]]] = []

@@ -23,7 +23,7 @@ group = CommandGroup("server")
     tips="request_policy:all_shards response_policy:agg_sum",
 )
 def dbsize(ctx: Context, argv: list[bytes]) -> object:
-    return ctx.db.size() + ctx.db.unloaded_keys
+    return ctx.db.size() + ctx.db.unloaded_keys - ctx.db.foreign_keys()
 
 
 def _flush_later(ctx: Context, argv: list[bytes]) -> bool:

@@ -146,6 +146,10 @@ class Delivery:
         if has_own_block:
             self._log_block()
 
+    def log_command(self, argv: list[bytes], audience: int = FOR_ALL) -> None:
+        """Log a command that changes no key, at any time."""
+        self._log(0, argv, None, audience)
+
     def _log(self, db_index: int, argv: list[bytes], raw: bytes | None, audience: int) -> None:
         if self._block is not None:
             self._block.append(Replay(db_index, argv, raw, audience))

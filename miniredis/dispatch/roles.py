@@ -94,6 +94,10 @@ class Replication:
         """The fields of INFO about min-sync-replicas; none while that is off."""
         raise NotImplementedError
 
+    def is_leading(self) -> bool:
+        """Whether this server is a primary, and has taken over if it has min-sync-replicas."""
+        return not self.is_following()
+
     def is_following(self) -> bool:
         """Whether this server is a replica, like `engine.role.is_replica`."""
         raise NotImplementedError
@@ -202,6 +206,8 @@ class ServerRole:
         self.replication: Replication | None = None
         #: Returns the secret with which cluster nodes authenticate; empty if they cannot.
         self.node_secret: Callable[[], bytes] = _no_secret
+        #: The options of REPLCONF that cluster nodes send each other; a function gets the session and the value.
+        self.node_options: dict[bytes, Callable[..., object]] = {}
 
     def name(self) -> bytes:
         """b"replica" while the server follows a primary, else b"master"."""

@@ -17,9 +17,9 @@ from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.exec_conditions import condition_keys
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
-from miniredis.dispatch.gates import GATE_MULTI, GATE_SLOT_READS
+from miniredis.dispatch.gates import GATE_MULTI, GATE_SLOT_READS, GATE_SYNC
 from miniredis.dispatch.rules import Rule
-from miniredis.keyspace.slots import COMING, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, key_slot
+from miniredis.keyspace.slots import COMING, COPYING, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, key_slot
 from miniredis.resp.bytework import mark_of_key
 from miniredis.resp.errors import ReplyError, error
 
@@ -60,6 +60,8 @@ class Routing(Rule):
         self.is_up = False
         self.reads_when_down = False
         self.pubsub_when_down = True
+        #: Set while the owner of some slots is undecided; their state is ELSEWHERE.
+        self.held_slots: Rule | None = None
 
     def learn(self, states: bytearray, is_up: bool) -> None:
         """Update the slots and the cluster's state."""
@@ -68,9 +70,13 @@ class Routing(Rule):
         self._admission.served_slots = states if is_up else bytearray(SLOTS)
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
+        if self.held_slots is not None:
+            waiting = self.held_slots.apply(session, command, argv)
+            if waiting is not None:
+                return waiting
         if session.gates & GATE_SLOT_READS:
             asking = session.asking
-            if asking and not session.takes_slots and not _keeps_asking(session, command):
+            if asking and not _keeps_asking(session, command):
                 session.asking = False
                 if not session.reads_replica:
                     session.gates &= ~GATE_SLOT_READS
@@ -150,7 +156,7 @@ class Routing(Rule):
                 raise cluster_down()
             elif writes:
                 raise ReplyError(ONLY_READS)
-        if state == OURS:
+        if state == OURS or (state == COPYING and session.takes_slots):
             return
         moving = state in (LEAVING, COMING) and not pubsub
         if moving:
@@ -161,9 +167,11 @@ class Routing(Rule):
             if state == LEAVING and missing:
                 if missing < len(keys):
                     raise try_again()
+                if self._admission.gates & GATE_SYNC:
+                    session.connection.has_used_data = True  # a failover could still bring the key back
                 raise ReplyError(b"ASK %d %s" % (slot, self.directory.destination(slot, session)))
             if state == COMING and asking:
-                if several and missing and not session.takes_slots:
+                if several and missing:
                     raise try_again()
                 return
         if state == LEAVING:

@@ -7,6 +7,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_SUBSCRIBED
+from miniredis.formats.notes import NOTES, Notes
 from miniredis.resp.errors import database_out_of_range, wrong_number_of_arguments
 from miniredis.resp.replies import OK, PONG, Status
 
@@ -26,7 +27,13 @@ def ping(ctx: Context, argv: list[bytes]) -> object:
         raise wrong_number_of_arguments(b"ping")
     if session_of(ctx).gates & GATE_SUBSCRIBED and ctx.resp == 2:
         return [b"pong", argv[1] if len(argv) == 2 else b""]
-    return argv[1] if len(argv) == 2 else PONG
+    if len(argv) == 1:
+        return PONG
+    if ctx.client.is_replaying:
+        notes = ctx.keyspace.values.module_aux.get(NOTES)
+        if isinstance(notes, Notes) and notes.receive(argv[1]):
+            ctx.replay_as(argv)
+    return argv[1]
 
 
 @group.command(

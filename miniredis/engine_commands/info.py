@@ -390,11 +390,12 @@ def keyspace_section(engine: Engine) -> Fields:
     return [
         (
             f"db{database.index}",
-            f"keys={database.size()},expires={database.table.expiring()},avg_ttl={database.average_ttl_ms},"
+            f"keys={database.size() - database.foreign_keys()},expires={database.table.expiring()},"
+            f"avg_ttl={database.average_ttl_ms},"
             f"subexpiry={database.volatile_keys.size()},keys_with_volatile_items={database.volatile_keys.size()}",
         )
         for database in engine.keyspace.databases
-        if database.size() > 0
+        if database.size() > database.foreign_keys()
     ]
 
 

@@ -7,7 +7,7 @@ FormatError that names them; they are never skipped silently.  This module uses 
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
 
 from miniredis.datatypes.records import StampRules
 from miniredis.datatypes.table import Table
@@ -15,6 +15,7 @@ from miniredis.formats import compressed_stream
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.module_items import MODULE_UNSIGNED, read_module_items, skip_module_items, write_module_items
+from miniredis.formats.notes import NOTE_FIELD, NOTES
 from miniredis.formats.rdb_primitives import Incompressible, RdbSink, RdbSource
 from miniredis.formats.rdb_versions import RDB_VERSION, VALKEY_RDB_VERSION, is_known_version
 from miniredis.formats.registry import ValueLoader, ValueRegistry, module_name_id, module_type_name
@@ -403,6 +404,10 @@ class RdbWriter:
 
     def module_data(self, name: str, encoding: int, is_before_keys: bool, items: list[tuple[int, object]]) -> None:
         """Write data that a module stores outside the keys; see module_aux.py."""
+        if name == NOTES:
+            for _, field in items:
+                self.aux(NOTE_FIELD, cast(bytes, field))
+            return
         write_module_head(self._sink, name, encoding, is_before_keys)
         write_module_items(items, self._sink)
 

@@ -26,7 +26,7 @@ from miniredis.keyspace.effects import (
     NOTIFY_TYPE_CHANGED,
     Effects,
 )
-from miniredis.keyspace.slots import KeysBySlot
+from miniredis.keyspace.slots import KeysBySlot, key_slot
 from miniredis.keyspace.usage import KeyUsage
 from miniredis.keyspace.volatile_keys import VolatileKeys
 
@@ -71,6 +71,8 @@ class Database:
         self.access: KeyUsage | None = None
         #: Set in cluster mode only.
         self.slots: KeysBySlot | None = None
+        #: Slots of other shards that may have keys here.  Commands that list, count or search keys leave them out.
+        self.foreign_slots: set[int] = set()
         #: Set by the first value that needs it.
         self.key_index: KeyIndex | None = None
         #: Whether events for overwritten keys are wanted.
@@ -178,6 +180,18 @@ class Database:
 
     def exists(self, key: bytes) -> bool:
         return self.table.contains(key) and not self._expire_if_due(key)
+
+    def is_foreign(self, key: bytes) -> bool:
+        """Whether the key belongs to another shard of the cluster."""
+        return len(self.foreign_slots) > 0 and key_slot(key) in self.foreign_slots
+
+    def without_foreign(self, keys: list[bytes]) -> list[bytes]:
+        return [key for key in keys if not self.is_foreign(key)] if self.foreign_slots else keys
+
+    def foreign_keys(self) -> int:
+        """The number of stored keys that belong to other shards."""
+        slots = self.slots
+        return 0 if slots is None else sum([slots.count(slot) for slot in self.foreign_slots])
 
     def without_expired(self, keys: list[bytes]) -> list[bytes]:
         """Those of these stored keys that have not expired."""

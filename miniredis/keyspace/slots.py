@@ -6,13 +6,14 @@ empty, so that related keys can be kept together.  Only a server in cluster mode
 
 from __future__ import annotations
 
-from itertools import islice
+from itertools import compress, islice
 from typing import Final
 
 from miniredis.resp.bytework import key_slot
 
 __all__ = [
     "COMING",
+    "COPYING",
     "ELSEWHERE",
     "LEAVING",
     "OURS",
@@ -32,6 +33,7 @@ OURS: Final = 2  # this node
 LEAVING: Final = 3  # this node, which is moving its keys to another
 COMING: Final = 4  # another node, which is moving its keys here
 REPLICATED: Final = 5  # the primary of this node
+COPYING: Final = 6  # another node, which is sending a copy of all its keys here
 
 
 class KeysBySlot:
@@ -67,7 +69,7 @@ class KeysBySlot:
 
     def used(self) -> list[int]:
         """The slots that have keys."""
-        return [slot for slot, keys in enumerate(self._slots) if keys is not None]
+        return list(compress(range(SLOTS), self._slots))
 
     def clear(self) -> None:
         self._slots = [None] * SLOTS

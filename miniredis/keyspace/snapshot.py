@@ -15,6 +15,7 @@ from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.formats import rdb_file
 from miniredis.formats.codecs.set_codec import TYPE_EXPIRY
 from miniredis.formats.errors import FormatError
+from miniredis.formats.notes import NOTE_FIELD, NOTES
 from miniredis.formats.rdb_file import RdbReader, RdbWriter
 from miniredis.formats.rdb_versions import FIELD_EXPIRY_RDB_VERSION, RDB_VERSION, VALKEY_RDB_VERSION, rdb_version_of
 from miniredis.formats.registry import WITHOUT_LIMIT, module_type_name
@@ -218,6 +219,9 @@ class SnapshotLoader:
             elif event == rdb_file.AUX:
                 if reader.name == KEPT_KEY:
                     self._mark_as_kept(reader.text)
+                    continue
+                if reader.name == NOTE_FIELD:
+                    self._module_data.setdefault(NOTES, []).append([reader.text])
                     continue
                 self.aux[reader.name] = reader.text
                 if reader.name == REPLICATION_ID:

@@ -255,8 +255,10 @@ def psync(ctx: Context, argv: list[bytes]) -> object:
 def replconf(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 2 == 0:
         raise syntax_error()
-    replication = replication_of(ctx)
     session = session_of(ctx)
+    if len(argv) == 3 and (answer := engine_of(ctx).role.node_options.get(argv[1])) is not None:
+        return answer(session, argv[2])
+    replication = replication_of(ctx)
     replica: Replica | None = None
     for at in range(1, len(argv), 2):
         option = argv[at].lower()

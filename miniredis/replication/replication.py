@@ -416,6 +416,9 @@ class ServerReplication(Replication):
 
     # -- the interface
 
+    def is_leading(self) -> bool:
+        return not self.engine.role.is_replica and (self.group is None or self.group.commits is not None)
+
     def is_following(self) -> bool:
         return self.engine.role.is_replica
 

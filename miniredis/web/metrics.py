@@ -145,7 +145,7 @@ class ServerCollector(Collector):
         for database in self.engine.keyspace.databases:
             # Empty databases are included: a series that appears and disappears leaves gaps in charts.
             name = f"db{database.index}"
-            keys.add_metric([name], database.size())
+            keys.add_metric([name], database.size() - database.foreign_keys())
             expiring.add_metric([name], database.table.expiring())
             ttl.add_metric([name], database.average_ttl_ms / 1000)
             parts.add_metric([name], database.volatile_keys.size())

@@ -71,6 +71,9 @@ class MemoryReplication(Replication):
     def heard_ms(self) -> int:
         return self.heard
 
+    def replication_id(self) -> bytes:
+        return b"0" * 40
+
     def offset(self) -> int:
         return self.position
 

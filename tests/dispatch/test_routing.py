@@ -225,6 +225,6 @@ def test_a_key_of_a_lost_slot_is_redirected_before_it_is_deleted() -> None:
     first.view.assign(0, taker)
     first.world.routes_changed()
     assert first.call("GET", OURS).startswith(b"-MOVED 0 ")
-    first.world.drop_keys([0])
+    first.cluster.ownership.release(1 << 0, taker)
     first.server.advance(0.1)
     assert first.call("CLUSTER", "COUNTKEYSINSLOT", 0) == b":0\r\n"

@@ -360,6 +360,7 @@ class Node(MemoryServer):
         loader.reader.finish()
         while loader.run() != LOADED:
             pass
+        loader.replace_module_data()
         self.replication.take_origin(loader.aux)
         self.engine.effects.clear()
 

@@ -242,6 +242,12 @@ class BusLink(Link):
         if self.protocol is not None:
             self.protocol.drop()
 
+    def server_kind(self) -> bytes:
+        protocol = self.protocol
+        if protocol is None or protocol.writes_lines or not protocol.has_received:
+            return b""
+        return b"valkey" if protocol.dialect.is_valkey else b"redis"
+
     def unsent_bytes(self) -> int:
         return 0 if self.protocol is None else unsent_bytes(self.protocol.transport)
 

@@ -75,6 +75,10 @@ def _refuse_busy(cluster: Cluster, slots: set[int]) -> None:
     for export in cluster.migrations.exports():
         if slots & export.slots:
             raise error(b"I am already migrating slot %d." % min(slots & export.slots))
+    leaving = cluster.world.record.leaving()
+    for slot in sorted(slots) if leaving else ():
+        if leaving >> slot & 1:
+            raise error(b"I am already migrating slot %d." % slot)
 
 
 def _parse(cluster: Cluster, argv: list[bytes]) -> list[tuple[ClusterNode, set[int]]]:
@@ -177,6 +181,7 @@ def syncslots(ctx: Context, argv: list[bytes]) -> object:
         if [word.upper() for word in words[1:6:2]] != [b"SOURCE", b"NAME", b"SLOTSRANGE"]:
             raise syntax_error()
         migrations.establish(session, words[2], words[4], parse_ranges(words[6:]))
+        ctx.replay_nothing()  # it may have deleted old keys, which is logged already
         return OK
     if kind == b"REQUEST" and count >= 8 and count % 2 == 0:
         if [word.upper() for word in words[1:6:2]] != [b"NODE", b"NAME", b"SLOTSRANGE"]:
@@ -185,8 +190,8 @@ def syncslots(ctx: Context, argv: list[bytes]) -> object:
         _refuse_busy(cluster, slots)
         migrations.begin_export(node, slots, words[4])
         return OK
-    if kind == b"FINISH" and count == 2:
-        return migrations.finish(session, words[1])
+    if kind == b"FINISH" and count in (2, 4) and ctx.may_block:
+        return migrations.finish(session, *words[1:])
     if kind in FROM_VALKEY and count == 1:
         job = migrations.import_of(session)
         if job.on_valkey is None:
@@ -204,13 +209,15 @@ def _receive_announced_import(ctx: Context, kind: bytes, words: list[bytes]) -> 
     If the import fails, a Valkey expects its replicas to delete the keys; a Redis sends TRIMSLOTS.
     """
     if engine_of(ctx).config.flag("cluster-enabled"):
-        announced = cluster_of(ctx).migrations.announced
+        world = cluster_of(ctx).world
+        announced = world.announced
         if kind == b"ESTABLISH":
             announced[words[4]] = parse_ranges(words[6:])
         elif kind == b"FINISH":  # STATE state NAME name MESSAGE message
             slots = announced.pop(words[4], set())
             if words[2].upper() != b"SUCCESS":
                 trim_at_once(ctx, slots)
+        world.routes_changed()
     return OK
 
 

@@ -15,7 +15,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.lookup import type_name
 from miniredis.commands.scanning import ScanOptions
 from miniredis.datatypes.table import position_of
-from miniredis.keyspace.slots import SLOTS, key_slot
+from miniredis.keyspace.slots import LEAVING, OURS, REPLICATED, SLOTS, key_slot
 from miniredis.resp.errors import error, invalid_cursor
 
 if TYPE_CHECKING:
@@ -85,7 +85,7 @@ def scan_slots(cluster: Cluster, ctx: Context, cursor: ClusterCursor, argv: list
     found: list[bytes] = []
     index = ctx.db.slots
     assert index is not None
-    own = cluster.view.myself.head().slots
+    states = cluster.world.routing.states
     while len(found) < options.count:
         names = [key for key in index.some(slot, index.count(slot)) if position_of(key) >= position]
         wanted = options.count - len(found)
@@ -101,7 +101,7 @@ def scan_slots(cluster: Cluster, ctx: Context, cursor: ClusterCursor, argv: list
         slot += 1
         if only >= 0 or slot == SLOTS:
             return [b"0", _shown(ctx, options, found)]
-        if slot not in own:
+        if states[slot] not in (OURS, LEAVING, REPLICATED):
             break
     return [_cursor(slot, fingerprint if position else b"0"), _shown(ctx, options, found)]
 
@@ -123,7 +123,7 @@ def _pattern_of(argv: list[bytes]) -> bytes:
 
 def _shown(ctx: Context, options: ScanOptions, keys: list[bytes]) -> list[object]:
     found: list[object] = []
-    for key in options.matching(keys):
+    for key in options.matching(ctx.db.without_foreign(keys)):
         value = ctx.db.peek(key)
         if value is not None and (not options.type_name or type_name(value) == options.type_name):
             found.append(key)

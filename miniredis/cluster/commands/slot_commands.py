@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from miniredis.cluster.commands.arguments import cluster_of, node_argument, slot_argument
@@ -37,6 +38,7 @@ def _check(cluster: Cluster, wanted: list[int], adding: bool) -> None:
 def _change(cluster: Cluster, wanted: list[int], adding: bool) -> object:
     _check(cluster, wanted, adding)
     view = cluster.view
+    cluster.orders.set_owned(wanted, is_owned=adding)
     for slot in wanted:
         if adding:
             view.importing_from.pop(slot, None)
@@ -126,12 +128,7 @@ def flushslots(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
     if ctx.db.size() > 0:
         raise error(b"DB must be empty to perform CLUSTER FLUSHSLOTS.")
-    for slot in list(cluster.view.myself.slots):
-        cluster.view.unassign(slot)
-    cluster.view.save_later()
-    cluster.view.must_update = True
-    cluster.participant.settle()
-    return OK
+    return _change(cluster, list(cluster.view.myself.slots), adding=False)
 
 
 @group.command(
@@ -176,7 +173,7 @@ def setslot(ctx: Context, argv: list[bytes]) -> object:
     slot = slot_argument(argv[2])
     words = argv[3:]
     if session_of(ctx).gates & GATE_PRIMARY_LINK:
-        _follow_primary(cluster, slot, words)
+        cluster.orders.follow_primary(slot, words)
         return OK
     if view.myself.is_replica:
         raise error(b"Please use SETSLOT only with masters.")
@@ -184,41 +181,34 @@ def setslot(ctx: Context, argv: list[bytes]) -> object:
         parse_int(words[-1])
         words = words[:-2]
     action = words[0].upper()
+    orders = cluster.orders
     if action == b"STABLE" and len(words) == 1:
-        view.importing_from.pop(slot, None)
-        view.migrating_to.pop(slot, None)
+        change = partial(orders.stabilise, slot)
     elif action == b"MIGRATING" and len(words) == 2:
         if view.owners[slot] is not view.myself:
             raise error(b"I'm not the owner of hash slot %d" % slot)
-        view.migrating_to[slot] = _partner(cluster, words[1])
+        change = partial(orders.migrate, slot, _partner(cluster, words[1]))
     elif action == b"IMPORTING" and len(words) == 2:
         if view.owners[slot] is view.myself:
             raise error(b"I'm already the owner of hash slot %d" % slot)
-        view.importing_from[slot] = _partner(cluster, words[1])
+        change = partial(orders.import_from, slot, _partner(cluster, words[1]))
     elif action == b"NODE" and len(words) == 2:
         node = node_argument(cluster, words[1])
         if node.is_replica:
             raise error(b"Target node is not a master")
-        assign_slot(cluster, slot, node)
+        change = partial(orders.assign, slot, node)
     else:
         raise error(b"Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
+    # A source that forgets the new owner learns it again from that node, and its replicas may have left it already.
+    if action != b"NODE" or words[1] == view.myself.id:
+        cluster.reply_after_commit(session_of(ctx))
+    change()
+    orders.tell_valkey_replicas([b"CLUSTER", b"SETSLOT", argv[2], *words])
+    ctx.replay_nothing()
     view.routes_changed = view.must_update = True
     view.save_later()
     cluster.participant.settle()
     return OK
-
-
-def _follow_primary(cluster: Cluster, slot: int, words: list[bytes]) -> None:
-    """Apply a new slot owner on a replica: a primary of Valkey informs its replicas before it changes its own state.
-
-    Replicas ignore the states MIGRATING and IMPORTING.
-    """
-    node = cluster.view.find(words[1]) if words[0].upper() == b"NODE" and len(words) > 1 else None
-    if node is not None and node.is_primary:
-        cluster.view.assign(slot, node)
-        cluster.view.save_later()
-        cluster.view.must_update = True
-        cluster.participant.settle()
 
 
 def _partner(cluster: Cluster, name: bytes) -> ClusterNode:
@@ -228,23 +218,3 @@ def _partner(cluster: Cluster, name: bytes) -> ClusterNode:
     if node.is_replica:
         raise error(b"Target node is not a master")
     return node
-
-
-def assign_slot(cluster: Cluster, slot: int, node: ClusterNode) -> None:
-    """Assign a slot to a node; if it was moved to this node, take a new epoch."""
-    view = cluster.view
-    myself = view.myself
-    was_ours = view.owners[slot] is myself
-    keys = cluster.world.keys_in(slot)
-    if was_ours and node is not myself and keys:
-        raise error(b"Can't assign hashslot %d to a different node while I still hold keys for this hash slot." % slot)
-    if not keys:
-        view.migrating_to.pop(slot, None)
-    view.assign(slot, node)
-    if was_ours and node is not myself and not myself.slots and cluster.world.settings.allow_migration:
-        view.follow(node)
-    if node is myself and slot in view.importing_from:
-        del view.importing_from[slot]
-        if view.raise_own_epoch():
-            cluster.engine.log("notice", f"configEpoch set to {myself.config_epoch} after importing slot {slot}")
-        cluster.participant.announce_to(view.peers())

@@ -17,7 +17,7 @@ from typing import Final
 from twisted.python.failure import Failure
 
 from miniredis.cluster.local_node import LocalNode
-from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS, authentication
+from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
 from miniredis.cluster.migration.redis_fetch import RedisFetch
 from miniredis.cluster.migration.slot_import import ImportRequest
@@ -95,14 +95,14 @@ class ImportTask(ImportRequest):
         self.started_ms = self._now_ms()
         self.state = TaskState.CONNECTING
         port = source.port_by(self.cluster.engine.config.flag("tls-cluster"))
-        self._links.connect(source.ip, port, ANSWER_S).addCallbacks(self._ask, self._broken)
+        self._links.connect(source.ip, port, ANSWER_S).addCallbacks(self._ask, self._broken, callbackArgs=(source,))
 
-    def _ask(self, link: Target) -> None:
+    def _ask(self, link: Target, source: ClusterNode) -> None:
         if self.is_over:
             link.close()
             return
         self._link = link
-        link.ask([*authentication(self.cluster.engine.config), QUESTIONS[0]], ANSWER_S).addCallbacks(
+        link.ask([*self.cluster.login.commands(source), QUESTIONS[0]], ANSWER_S).addCallbacks(
             self._choose_protocol, self._broken
         )
 

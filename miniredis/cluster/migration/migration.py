@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING, Final
 
+from miniredis.cluster.ownership.record import mask_of
 from miniredis.cluster.protocol.ranges import Ranges, format_range, slots_in
 from miniredis.config.config import Config
 from miniredis.resp.replies import MapReply
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
 ANSWER_S: Final = 10.0
 #: The command that nodes use for slot migrations.
 SYNCSLOTS: Final = (b"CLUSTER", b"SYNCSLOTS")
+DEPOSED: Final = b"The primary of this shard has changed"
 
 
 class MigrationState(Enum):
@@ -32,14 +34,6 @@ class MigrationState(Enum):
     FAILED = b"failed"
     CANCELLED = b"cancelled"
 
-    def is_in_failover(self) -> bool:
-        """Whether the slots are being handed over, for which the source pauses writes."""
-        return self in (
-            MigrationState.FAILOVER_REQUESTED,
-            MigrationState.FAILOVER_PAUSED,
-            MigrationState.FAILOVER_GRANTED,
-        )
-
 
 class Migration:
     """A slot migration, on either side, as CLUSTER GETSLOTMIGRATIONS shows it."""
@@ -53,6 +47,8 @@ class Migration:
         self.target_id = target_id
         self.ranges = ranges
         self.slots = set(slots_in(ranges))
+        self.mask = mask_of(ranges)
+        self.term = cluster.world.term()
         self.state = MigrationState.CONNECTING
         self.message = b""
         self.is_over = False
@@ -64,6 +60,10 @@ class Migration:
 
     def _now_ms(self) -> int:
         return self.cluster.engine.time.wall_ms()
+
+    def is_in_term(self) -> bool:
+        """Whether this node has been the primary since the migration began, and no failover is under way."""
+        return self.cluster.world.term() == self.term and self.cluster.ownership.is_leading()
 
     def enter(self, state: MigrationState, message: bytes = b"") -> None:
         self.state = state

@@ -12,6 +12,7 @@ from abc import ABC, abstractmethod
 from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
 
+from miniredis.cluster.held_messages import when_confirmed
 from miniredis.cluster.migration.target_format import QUESTIONS, format_of
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
@@ -207,11 +208,32 @@ class Move:
         self._prefix = 0  # the number of commands before the first RESTORE
         self._sent: list[bytes] = []
         self._asks = False
+        self._has_new_role = False
+        self._first_term = self._term()
 
     def begin(self) -> Deferred[object]:
         self.engine.held_keys.hold(self.db_index, self.keys)
-        self._connect()
+        if self.engine.role.replication is not None:
+            self.engine.role.replication.on_role_changed.append(self._role_changed)
+        when_confirmed(self.engine, self._confirmed)
         return self.reply
+
+    def _role_changed(self) -> None:
+        self._has_new_role = True
+
+    def _term(self) -> bytes:
+        """With min-sync-replicas: the term in which this server is the primary; else empty."""
+        replication = self.engine.role.replication
+        if replication is None or self.engine.replying.reply_barrier is None or not replication.is_leading():
+            return b""
+        return replication.replication_id()
+
+    def _confirmed(self, is_confirmed: bool) -> None:
+        """A primary that was replaced must not send its stale values."""
+        if is_confirmed:
+            self._connect()
+        else:
+            self._end(error(b"The replicas have not confirmed this primary (min-sync-replicas)"))
 
     def _connect(self) -> None:
         request = self.request
@@ -304,6 +326,9 @@ class Move:
         else:
             target.credentials = [b"unknown"]
         if moved and not self.request.copies:
+            if self._has_new_role or self._term() != self._first_term:
+                self._end(error(b"The primary has changed during MIGRATE: the keys are on both servers"))
+                return
             self._remove(moved)
         if problem is not None:
             self._end(ReplyError(b"ERR Target instance replied with error: " + problem.message))
@@ -331,5 +356,7 @@ class Move:
 
     def _end(self, reply: object) -> None:
         self.engine.begin_turn()
+        if self.engine.role.replication is not None:
+            self.engine.role.replication.on_role_changed.remove(self._role_changed)
         self.reply.callback(reply)
         self.engine.held_keys.release(self.db_index, self.keys)

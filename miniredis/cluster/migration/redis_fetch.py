@@ -15,23 +15,13 @@ from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS
 from miniredis.cluster.migration.moving import Listener, NotConnected, NotSent, Replies, Target, TargetLinks
 from miniredis.cluster.migration.slot_import import Import, ImportRequest
 from miniredis.cluster.migration.slot_migration import Migrations
+from miniredis.dispatch.acl.acl import NODE
 from miniredis.dispatch.clients.connection import ClientConnection
-from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.environment import DelayedCall
-from miniredis.dispatch.gates import GATE_SLOT_READS
 from miniredis.resp.encoder import command_size
 from miniredis.resp.errors import ReplyError
 
-#: The user name for connections between nodes of Redis.
-INTERNAL: Final = b"internal connection"
 ACK_S: Final = 0.02
-
-
-def take_slots(session: Session) -> None:
-    """Allow a session to write to slots that are being imported."""
-    session.takes_slots = True
-    session.asking = True
-    session.gates |= GATE_SLOT_READS
 
 
 class Channel(Listener):
@@ -83,13 +73,12 @@ class RedisFetch:
         self._session = session = self.engine.own_session(ClientConnection())
         session.is_primary = True  # no limit or pause delays it
         session.context.may_block = False
-        take_slots(session)
         introduction = [*SYNCSLOTS, b"CONF", b"NODE-ID", self.cluster.view.myself.id]
         asked = link.ask([self._password(), introduction], ANSWER_S)
         asked.addCallbacks(self._start_stream, self._broken, callbackArgs=(link, [b"SYNC", task.name, *task.bounds()]))
 
     def _password(self) -> list[bytes]:
-        return [b"AUTH", INTERNAL, self.cluster.view.internal_secret]
+        return [b"AUTH", NODE, self.cluster.view.internal_secret]
 
     def _start_stream(self, replies: Replies, link: Target, words: list[bytes]) -> None:
         """Send the subcommand that starts the stream of this connection.

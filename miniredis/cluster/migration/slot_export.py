@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from twisted.internet.defer import Deferred, succeed
 from twisted.python.failure import Failure
 
-from miniredis.cluster.held_messages import when_confirmed
 from miniredis.cluster.local_node import LocalNode
-from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS, Migration, MigrationState, authentication
+from miniredis.cluster.migration.migration import (
+    ANSWER_S,
+    DEPOSED,
+    SYNCSLOTS,
+    Migration,
+    MigrationState,
+)
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
 from miniredis.cluster.migration.slot_feed import SlotFeed
 from miniredis.cluster.migration.target_format import QUESTIONS, format_of, kind_of, modules_of
+from miniredis.cluster.ownership.inquiries import is_refused, keeps_no_record, record_question
+from miniredis.cluster.ownership.record import Kind, Transfer, mask_of, parse_record
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.ranges import Ranges
 from miniredis.resp.errors import ReplyError
@@ -22,9 +30,6 @@ NO_LINKS: Final = b"this server cannot connect to others"
 
 class Delivery:
     """Sends the keys of an export in the protocol of another server (slot_senders.py)."""
-
-    #: Whether the target may take the slots.
-    is_granted = False
 
     def begin(self) -> None:
         raise NotImplementedError
@@ -63,7 +68,12 @@ class Export(Migration):
         self._exports = exports
         self.target: Target | None = None
         self._kind = b""  # the target's kind of server
-        self._is_handing_over = False
+        #: The target's shard, if it keeps a slot record.
+        self._shard_id = b""
+        #: Our offer, once it is in the record; whether the target was told of it; whether its answer is lost.
+        self.offer: Transfer | None = None
+        self.is_granted = False
+        self._is_in_doubt = False
         #: Fires when a Redis has replied with the name of its import task.
         self._task_named: Deferred[None] = succeed(None)
         #: The export has failed, and a Redis has not yet confirmed the end of its import task.
@@ -87,7 +97,7 @@ class Export(Migration):
             target.close()
             return
         self.target = target
-        asked = target.ask([*authentication(self.engine.config), *QUESTIONS], ANSWER_S)
+        asked = target.ask([*self.cluster.login.commands(self.node), record_question([]), *QUESTIONS], ANSWER_S)
         asked.addCallbacks(self._choose_protocol, self._broken)
 
     def _choose_protocol(self, replies: Replies) -> None:
@@ -95,10 +105,15 @@ class Export(Migration):
         self.engine.begin_turn()
         if self.is_over or self.target is None:
             return
-        replies = replies[-len(QUESTIONS) :]
+        record, *replies = replies[-len(QUESTIONS) - 1 :]
         self._kind, _ = kind_of(replies[0])
         if self._kind in (b"redis", b"valkey"):
             self.feed.form = format_of(replies)
+        elif isinstance(record, bytes):
+            self._shard_id = parse_record(record).shard_id
+        elif isinstance(record, ReplyError) and not keeps_no_record(record) and not is_refused(record):
+            self.fail(b"The target refused: " + record.message)
+            return
         if self._kind == b"redis":
             self.feed.modules = modules_of(replies[1])
         if self.sender is not None:
@@ -130,13 +145,13 @@ class Export(Migration):
     def _answered(self, replies: Replies) -> None:
         self.engine.begin_turn()
         self.acknowledged()
-        if self.is_over:
+        if not self.is_running():
             return
         for reply in replies:
             if isinstance(reply, ReplyError):
                 self.fail(b"The target refused: " + reply.message)
                 return
-        if self._is_handing_over:
+        if self.is_granted:
             self._target_owns_slots(replies[-1])
             return
         if self._kind == b"valkey":
@@ -179,51 +194,73 @@ class Export(Migration):
         if self.state == MigrationState.SNAPSHOTTING and feed.is_nearly_done():
             self.pause()
         if feed.is_empty():
-            when_confirmed(self.engine, self._hand_over)
+            self.grant(self._send_finish)
         else:
             self._ask(feed.take(is_asking=True))
 
-    def _hand_over(self, is_confirmed: bool) -> None:
-        """With min-sync-replicas, a primary that was replaced must not give away its stale keys."""
-        if self.is_over:
+    def grant(self, tell_target: Callable[[], None]) -> None:
+        """All keys are sent: offer the slots, and tell the target when the offer is committed."""
+        ownership, world = self.cluster.ownership, self.cluster.world
+        if not self.is_in_term():
+            self.fail(DEPOSED)
             return
-        if not is_confirmed:
-            self.fail(b"The replicas have not confirmed this primary (min-sync-replicas)")
-        elif not self.feed.is_empty():
-            self._send_some()
-        else:
-            self._is_handing_over = True
-            self.enter(MigrationState.FAILOVER_GRANTED)
-            self._ask([[*SYNCSLOTS, b"FINISH", self.name]])
+        record = ownership.current()
+        if self.mask & ~(record.owned & mask_of(self.cluster.view.myself.ranges)) or self.mask & record.leaving():
+            self.fail(b"The slots are another node's")
+            return
+
+        def committed(is_committed: bool) -> None:
+            if not is_committed or offer not in world.record.transfers:
+                self.fail(b"The replicas have not confirmed this primary (min-sync-replicas)")
+            elif self.is_running():
+                self.is_granted = True
+                tell_target()
+
+        name = b"%040x" % world.random.getrandbits(160) if self._shard_id else b""
+        offer = self.offer = Transfer(Kind.OFFER, self.mask, self._shard_id or self.node.shard_id, self.node.id, name)
+        ownership.in_handover |= self.mask
+        ownership.write(record.adding(offer))
+        self.feed.end()
+        self.enter(MigrationState.FAILOVER_GRANTED)
+        self._exports.resume_writes()  # the offer holds the commands on these slots
+        ownership.when_committed(committed)
+
+    def _send_finish(self) -> None:
+        assert self.offer is not None
+        receipt = [self.offer.name, self.cluster.view.myself.shard_id] if self.offer.name else []
+        self._ask([[*SYNCSLOTS, b"FINISH", self.name, *receipt]])
 
     def _target_owns_slots(self, reply: object) -> None:
-        """The target owns the slots from now on."""
         view = self.cluster.view
         epoch = reply if isinstance(reply, int) else 0
-        node = self.node
-        node.config_epoch = max(node.config_epoch, epoch)
+        self.node.config_epoch = max(self.node.config_epoch, epoch)
         view.current_epoch = max(view.current_epoch, epoch)
-        mine = [slot for slot in self.slots if view.owners[slot] is view.myself]
-        for slot in mine:
-            view.assign(slot, node)
-        view.save_later(sync=True)
-        view.must_update = True
-        if not view.myself.slots and self.cluster.world.settings.allow_migration:
-            view.follow(node)
         self.succeed()
-        self.cluster.world.drop_keys(mine)
 
     # -- end
 
+    def is_running(self) -> bool:
+        return not self.is_over and not self._is_in_doubt
+
     def has_lost_slots(self) -> bool:
         """Whether the bus has reported another owner of the slots."""
-        view = self.cluster.view
-        return all(view.owners[slot] is not view.myself for slot in self.slots)
+        return not self.mask & mask_of(self.cluster.view.myself.ranges)
 
     def succeed(self) -> None:
         self._end(MigrationState.SUCCESS)
-        self.cluster.participant.settle()
-        self._exports.resume_writes()
+        if self.is_in_term():
+            self.cluster.ownership.release(self.mask, self.node.head())
+
+    def tick(self) -> None:
+        """Notice a failover of either shard, and the end of a doubt."""
+        record = self.cluster.world.stored_record()
+        if self._is_in_doubt and not self.mask & record.slots(Kind.OFFER):
+            is_taken = not self.mask & record.owned
+            self._end(MigrationState.SUCCESS if is_taken else MigrationState.FAILED, b"" if is_taken else self.message)
+        elif self.cluster.world.term() != self.term:
+            self.fail(DEPOSED)
+        elif self.node.has_failed or self.node.is_replica:
+            self.fail(b"The target has failed or is no primary any more")
 
     def _flushed(self) -> None:
         self.fail(b"The database was flushed")
@@ -234,19 +271,29 @@ class Export(Migration):
         self.fail(b"The connection to the target broke")
 
     def fail(self, message: bytes, state: MigrationState = MigrationState.FAILED) -> None:
-        if self.is_over:
+        """End the export.  If the target may have taken the slots, its shard decides how (ownership/inquiries.py)."""
+        if not self.is_running():
             return
-        was_paused = self.state.is_in_failover()
-        may_be_taken = self._is_handing_over or (self.sender is not None and self.sender.is_granted)
+        if self.is_granted:
+            self._is_in_doubt = True
+            self.enter(self.state, message)
+            self.engine.log("warning", f"Slots wait until the shard of {self.node.id.decode()} says if it took them")
+            self._disconnect(state)
+            return
         self._end(state, message)
-        if was_paused and not may_be_taken:
-            self._exports.resume_writes()
-        # If the target was asked to take over the slots, writes stay paused until it is known whether it has, or until
-        # the pause times out.
+        if self.offer is not None and self.is_in_term():
+            self.cluster.ownership.withdraw(self.offer)
+        self._exports.resume_writes()
 
     def _end(self, state: MigrationState, message: bytes = b"") -> None:
         self.is_over = True
         self.enter(state, message)
+        if not self._is_in_doubt:
+            self._disconnect(state)
+
+    def _disconnect(self, state: MigrationState) -> None:
+        if self.offer is not None:
+            self.cluster.ownership.in_handover &= ~self.mask
         self.feed.end()
         if self.sender is not None:
             self.sender.close()

@@ -4,10 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from twisted.internet.defer import Deferred
+
 from miniredis.cluster.local_node import LocalNode
-from miniredis.cluster.migration.migration import Migration, MigrationState
+from miniredis.cluster.migration.migration import DEPOSED, Migration, MigrationState
+from miniredis.cluster.ownership.record import Transfer
 from miniredis.cluster.protocol.ranges import Ranges, slots_in
 from miniredis.dispatch.clients.session import Session
+from miniredis.resp.errors import error
+
+SHORTEST_STALL_MS = 1000
 
 
 class ImportRequest:
@@ -48,28 +54,71 @@ class Import(Migration):
         #: Runs the next SYNCSLOTS subcommand of a Valkey source; None until its first one.
         self.on_valkey: Callable[[bytes], None] | None = None
         self._began_bytes = session.bytes_in
+        self._generations = self._present_generations()
+        #: The slots are in the record: the import can no longer be cancelled.
+        self._is_taken = False
+        self._tick_ms = cluster.world.now_ms()
+        self._has_stalled = False
+        session.takes_slots = True
         self.enter(MigrationState.RECEIVE_SNAPSHOT)
+
+    def _present_generations(self) -> list[int]:
+        return [database.generation for database in self.cluster.engine.keyspace.databases]
+
+    def tick(self) -> None:
+        """Notice a failover, a flush, and a stall of this process."""
+        world = self.cluster.world
+        limit_ms = self.cluster.engine.config.int("cluster-slot-migration-write-pause-timeout") // 2
+        self._has_stalled |= world.now_ms() - self._tick_ms > max(limit_ms, SHORTEST_STALL_MS)
+        self._tick_ms = world.now_ms()
+        source = self.cluster.view.find(self.source_id)
+        if world.term() != self.term:
+            self.fail(DEPOSED)
+        elif self._present_generations() != self._generations:
+            self.fail(b"The database was flushed")
+        elif source is None or source.has_failed or source.is_replica:
+            self.fail(b"The source has failed or is no primary any more")
 
     def received_bytes(self) -> int:
         return self.session.bytes_in - self._began_bytes
 
-    def finish(self) -> int:
-        """Take over the slots; return the new config epoch."""
-        view = self.cluster.view
-        for slot in self.slots:
-            view.assign(slot, view.myself)
-        view.raise_own_epoch()
-        view.save_later(sync=True)
-        view.must_update = True
-        self._end(MigrationState.SUCCESS)
-        self.cluster.participant.settle()
-        self.cluster.participant.announce_to(view.peers())
-        return view.myself.config_epoch
+    def finish(self, receipt: Transfer | None = None) -> Deferred[object]:
+        """Take the slots; the result is the new config epoch or an error reply.
+
+        A source that wants no receipt serves the slots again after a timeout.
+        """
+        ownership, view = self.cluster.ownership, self.cluster.view
+        self.tick()
+        if not self.is_in_term() or view.may_be_replaced():
+            self.fail(DEPOSED)
+        elif receipt is None and self._has_stalled:
+            self.fail(b"This node has stalled, so the source may serve the slots again")
+        result: Deferred[object] = Deferred()
+        if self.is_over or self._is_taken:
+            result.callback(error(self.message or b"Unknown slot migration"))
+            return result
+
+        def committed(is_committed: bool) -> None:
+            ownership.in_handover &= ~self.mask
+            if is_committed:
+                ownership.claim(self.mask & self.cluster.world.record.owned)
+                self._end(MigrationState.SUCCESS)
+            else:
+                self._end(MigrationState.FAILED, b"The replicas have not confirmed the handover; it may still hold")
+            result.callback(view.myself.config_epoch if is_committed else error(self.message))
+
+        self._is_taken = True
+        record = ownership.current().taking(self.mask)
+        ownership.in_handover |= self.mask
+        ownership.write(record if receipt is None else record.adding(receipt))
+        ownership.when_committed(committed)
+        return result
 
     def fail(self, message: bytes) -> None:
-        if not self.is_over:
+        if not self.is_over and not self._is_taken:
             self._end(MigrationState.FAILED, message)
-            self.cluster.world.drop_keys(sorted(self.slots))
+            if self.is_in_term():
+                self.cluster.world.drop_keys(sorted(self.slots))
 
     def _end(self, state: MigrationState, message: bytes = b"") -> None:
         self.is_over = True
@@ -77,7 +126,9 @@ class Import(Migration):
         self.cluster.engine.stats.counters.slot_import_bytes += self.received_bytes()
         self.cluster.world.importing -= self.slots
         self.cluster.world.routes_changed()
-        if self.session.takes_slots:
+        self.session.takes_slots = False
+        if self.on_valkey is not None or state != MigrationState.SUCCESS:
+            # Keys that are still on their way must not replace those of a later import.
             self.session.close_after_output()
         if self.task is not None and state == MigrationState.SUCCESS:
             self.task.succeed()

@@ -5,13 +5,14 @@
 
 The source serves the slots until the end.  Keys to send are in a queue, slot after slot, and every key that is written
 meanwhile is added again; its value is read when it is sent.  When few keys are left, or the changed ones are no larger
-than slot-migration-max-failover-repl-bytes, writes are paused until the target has confirmed that it owns the slots.
-After an error before that the source keeps the slots, and the target deletes the received keys.
+than slot-migration-max-failover-repl-bytes, writes are paused until the target has them all.  After an error up to then
+the source keeps the slots, and the target deletes the received keys.  ownership/ownership.py explains the handover.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.migration.migration import Migration, MigrationState
@@ -20,6 +21,7 @@ from miniredis.cluster.migration.slot_export import NO_LINKS, Export, Exports
 from miniredis.cluster.migration.slot_feed import BATCH
 from miniredis.cluster.migration.slot_import import Import, ImportRequest
 from miniredis.cluster.migration.slot_senders import RedisSender, ValkeySender
+from miniredis.cluster.ownership.record import Kind, Transfer, mask_of
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.ranges import ranges_of
 from miniredis.dispatch.clients.session import Session
@@ -34,15 +36,25 @@ class Migrations(Exports):
         self.log: list[Migration] = []
         #: The node names that nodes of Redis have sent, by connection ID.
         self.callers: dict[int, bytes] = {}
-        #: Slots that our primary is importing, by the name of the migration.
-        self.announced: dict[bytes, set[int]] = {}
         #: The import task that waits for a migration with this name or these slots.
         self.find_request: Callable[[bytes, set[int]], ImportRequest | None] = lambda name, slots: None
         cluster.engine.role.node_secret = lambda: cluster.view.internal_secret
 
     def add(self, migration: Migration) -> None:
         self.log.insert(0, migration)
-        del self.log[max(self.cluster.engine.config.int("cluster-slot-migration-log-max-len"), 1) :]
+        most = max(self.cluster.engine.config.int("cluster-slot-migration-log-max-len"), 1)
+        self.log[most:] = [each for each in self.log[most:] if not each.is_over]
+
+    def tick(self) -> None:
+        for export in self.exports():
+            export.tick()
+        for job in self.imports():
+            job.tick()
+
+    def cancel_imports(self, slots: int) -> None:
+        for job in self.imports():
+            if job.mask & slots:
+                job.fail(b"The source has given up")
 
     def exports(self) -> list[Export]:
         return [each for each in self.log if isinstance(each, Export) and not each.is_over]
@@ -54,7 +66,7 @@ class Migrations(Exports):
         return ValkeySender(export, link)
 
     def resume_writes(self) -> None:
-        if not any(each.state.is_in_failover() for each in self.exports()):
+        if not any(each.state == MigrationState.FAILOVER_PAUSED for each in self.exports()):
             self.cluster.world.resume_writes(is_migration=True)
 
     def begin_export(self, node: ClusterNode, slots: set[int], name: bytes = b"") -> None:
@@ -106,11 +118,17 @@ class Migrations(Exports):
             raise error(b"Slots are not served by the source")
         if slots & self.cluster.world.importing:
             raise error(b"Slots are being imported already")
+        record, mask = self.cluster.ownership.current(), mask_of(ranges_of(slots))
+        if mask & (record.owned | record.slots(Kind.IMPORTING)):
+            raise error(b"An earlier migration of these slots has not ended")
         for slot in slots:
             while self.cluster.world.remove_keys(slot, BATCH):
                 pass
         job = Import(self.cluster, name, source_id, ranges_of(slots), session)
         self.cluster.world.importing |= slots
+        # A successor that lacks the end of an asynchronous stream must believe the bus that it has these slots.
+        given = record.given if self.cluster.world.is_synchronous() else record.given & ~mask
+        self.cluster.ownership.write(replace(record, copies=record.copies | mask, given=given))
         self.cluster.world.routes_changed()
         self.add(job)
         job.task = self.find_request(name, slots)
@@ -126,8 +144,9 @@ class Migrations(Exports):
                 return job
         raise error(b"Unknown slot migration")
 
-    def finish(self, session: Session, name: bytes) -> int:
+    def finish(self, session: Session, name: bytes, offer: bytes = b"", shard_id: bytes = b"") -> object:
+        """`offer` and `shard_id` come from a source that keeps a slot record."""
         job = self.import_of(session)
         if job.name != name:
             raise error(b"Unknown slot migration")
-        return job.finish()
+        return job.finish(Transfer(Kind.RECEIPT, job.mask, shard_id, job.source_id, offer) if offer else None)

@@ -38,7 +38,6 @@ class SlotSender(Delivery):
         self.engine = export.engine
         self.is_ready = False  # the target has received the snapshot, and waits for the pause of writes
         self.has_announced_end = False  # the target knows that writes are paused and all changes are sent
-        self.is_granted = False  # the target may take over the slots
         self._is_snapshot_sent = False
         self._next: DelayedCall | None = None
         self._selected = -1
@@ -52,14 +51,14 @@ class SlotSender(Delivery):
         """Run the next step, and schedule the one after it."""
         self._next = None
         export = self.export
-        if export.is_over:
+        if not export.is_running():
             return
         try:
             delay_s = self._step()
         except FormatError as problem:
             export.fail(b"The target cannot take a key: " + str(problem).encode())
             return
-        if not export.is_over:
+        if export.is_running():
             self._next = self.engine.time.call_later(delay_s, self.proceed)
 
     def _step(self) -> float:
@@ -68,7 +67,7 @@ class SlotSender(Delivery):
         feed = export.feed
         now_ms = self.engine.time.wall_ms()
         if export.has_lost_slots():
-            if self.is_granted:
+            if export.is_granted:
                 export.succeed()
             else:
                 export.fail(b"The slots are another node's")
@@ -80,7 +79,7 @@ class SlotSender(Delivery):
             export.fail(b"The target has not answered for too long")
             return 0
         self.keep_alive(now_ms)
-        if self.is_granted or self.is_full():
+        if export.offer is not None or self.is_full():
             return IDLE_S
         feed.gather()
         commands = feed.take(is_asking=False, selected=self._selected)
@@ -109,7 +108,7 @@ class SlotSender(Delivery):
         export = self.export
         if export.is_over:
             return
-        if self.is_granted:
+        if export.is_granted:
             # Its reply to a ping shows that it owns the slots; its next own ping may come later, and writes are paused.
             export.cluster.participant.ping(export.node)
         else:
@@ -186,9 +185,10 @@ class ValkeySender(SlotSender, Listener):
         if request == b"REQUEST-PAUSE":
             self.is_ready = True
         elif request == b"REQUEST-FAILOVER" and self.has_announced_end and export.paused_ms >= 0:
-            self.is_granted = True
-            export.enter(MigrationState.FAILOVER_GRANTED)
-            self._send(b"FAILOVER-GRANTED")
+            if not export.feed.is_empty():
+                export.fail(b"The target has not taken the slots in time")
+            elif export.offer is None and export.is_running():
+                export.grant(lambda: self._send(b"FAILOVER-GRANTED"))
 
     def lost(self) -> None:
         self.engine.begin_turn()
@@ -231,8 +231,9 @@ class RedisSender(SlotSender):
         self.session = self.main
 
     def all_sent(self) -> None:
-        self.is_granted = True
-        self.export.enter(MigrationState.FAILOVER_GRANTED)
+        self.export.grant(self._end_stream)
+
+    def _end_stream(self) -> None:
         self.send([[*SYNCSLOTS, b"STREAM-EOF"]])
 
     def acknowledged(self, offset: int) -> None:

@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.cluster.migration.migration import SYNCSLOTS, MigrationState
-from miniredis.cluster.migration.redis_fetch import take_slots
 from miniredis.cluster.migration.slot_import import Import
 from miniredis.dispatch.clients.session import REPLY_OFF
 from miniredis.resp.encoder import encode_command
@@ -25,7 +24,6 @@ class ValkeyImport:
         self.job = job
         self.session = session = job.session
         self.engine = job.cluster.engine
-        take_slots(session)
         session.set_reply_mode(REPLY_OFF)
         session.on_unsent = self._check
         self._keep_alive()

@@ -134,7 +134,7 @@ class Election:
             or not (primary.has_failed or is_manual)
             or (settings.no_failover and not is_manual)
             or (settings.no_failover_if_empty and not is_manual and world.offset() == 0)
-            or not primary.slots
+            or not (primary.slots or world.has_slot_record())
         ):
             self._reason = Obstacle.NONE
             return Action.NONE

@@ -99,6 +99,17 @@ class Environment:
     def keys_in(self, slot: int) -> int:
         return 0
 
+    def has_slot_record(self) -> bool:
+        """Whether the data says that our shard owns or moves slots.  A claim on the bus then deletes no key."""
+        return False
+
+    def is_moving_keys(self) -> bool:
+        """Whether a MIGRATE waits for its target, and will then delete keys."""
+        return False
+
+    def tick(self) -> None:
+        """Called at the end of each tick; unlike the other methods it may call the node."""
+
     def drop_keys(self, slots: list[int]) -> None:
         """Delete the keys of slots that another node owns now."""
 
@@ -110,9 +121,6 @@ class Environment:
 
     def published(self, channel: bytes, message: bytes, is_sharded: bool) -> None:
         """Deliver a message published by a client of another node."""
-
-    def node_joined(self, node: ClusterNode) -> None:
-        """Another node has become known."""
 
     def routes_changed(self) -> None:
         """Slots, roles or the state of the cluster have changed."""

@@ -162,8 +162,11 @@ class Heartbeats(Sender):
         if self._is_outdated(sender, header):
             return
         self.membership.take_description(sender, header)
+        was_our_replica = sender.primary is self.myself.head()
         if self.membership.take_role(sender, header):
             self.ping(sender)
+        if was_our_replica and sender.is_primary:
+            view.take_promotion(sender, header.slots)
         self._take_slots(sender, header)
         if self.myself.is_primary and sender.is_primary and header.config_epoch == self.myself.config_epoch:
             self._settle_collision(sender)

@@ -94,7 +94,6 @@ class Membership:
             view.world.log("debug", f"Handshake with node {node.id.decode()} completed.")
             view.save_later()
             view.must_update = view.routes_changed = True
-            view.world.node_joined(node)
         elif node.id != header.node_id:
             view.world.log(
                 "debug",
@@ -251,4 +250,3 @@ class Membership:
         node.ip, node.port, node.tls_port, node.bus_port = entry.ip, entry.port, entry.tls_port, entry.bus_port
         self.view.add(node)
         self.view.save_later()
-        self.view.world.node_joined(node)

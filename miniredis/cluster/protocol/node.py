@@ -162,6 +162,10 @@ class ClusterNode:
         """The primary of its shard: the node itself, or the primary it follows."""
         return self.primary if self.is_replica and self.primary is not None else self
 
+    def server_kind(self) -> bytes:
+        """b"redis" or b"valkey" if its frames have shown that; else empty."""
+        return self.link.server_kind() if self.link is not None else b""
+
     def working_replicas(self) -> int:
         return sum(1 for replica in self.replicas if not replica.has_failed)
 
@@ -185,6 +189,9 @@ class Link:
     def close(self) -> None:
         """Close the link; the node is not notified."""
         raise NotImplementedError
+
+    def server_kind(self) -> bytes:
+        return b""
 
     def unsent_bytes(self) -> int:
         return 0

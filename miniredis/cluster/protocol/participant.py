@@ -97,8 +97,11 @@ class Participant(Heartbeats):
                 node = view.find(node_id)
                 if node is None or node is view.myself or node.config_epoch >= epoch:
                     return
+                was_our_replica = node.primary is self.myself.head()
                 view.make_primary(node)
                 node.config_epoch = epoch
+                if was_our_replica:
+                    view.take_promotion(node, slots)
                 view.take_claims(node, epoch, slots)
             case StartFailover():
                 if self.manual.pause_primary(sender):
@@ -123,6 +126,7 @@ class Participant(Heartbeats):
             target = new_primary(view, now_ms)
             if target is not None:
                 self.follow(target)
+        self.world.tick()
         self.settle()
 
     def _seek_election(self) -> None:
@@ -229,7 +233,7 @@ class Participant(Heartbeats):
             view.current_epoch = view.last_vote_epoch = 0
             myself.config_epoch = 0
             view.rename(myself, self.membership.random_id())
-            myself.shard_id = self.membership.random_id()
+        myself.shard_id = self.membership.random_id()
         myself.flags = myself.flags & ~REPLICA | MYSELF | PRIMARY
         view.save_later(sync=True)
         view.update_state()

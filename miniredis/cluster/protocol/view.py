@@ -191,13 +191,15 @@ class ClusterView:
     def take_claims(self, sender: ClusterNode, config_epoch: int, claimed: Ranges) -> None:
         """Apply a primary's claims: it gets the slots that no node has claimed with the same or a later epoch.
 
-        A primary that loses all its slots becomes a replica of the node that took the last of them.
+        A primary that loses all its slots becomes a replica of the node that took the last of them.  With a slot
+        record, cluster/ownership checks the claim of another shard first.
         """
         if sender is self.myself:
             return
         head = self.myself.head()
         taken_of_ours = 0
         lost: list[int] = []
+        has_record = self.world.has_slot_record()
         for first, last in self._runs(claimed):
             owner = self.owners[first]
             if owner is sender:
@@ -208,7 +210,7 @@ class ClusterView:
                 continue  # it is being moved here: CLUSTER SETSLOT NODE will assign it
             if owner is not None and owner.config_epoch >= config_epoch and first not in self.unclaimed:
                 continue
-            if owner is self.myself:
+            if owner is self.myself and not has_record:
                 for slot in range(first, last + 1):
                     self.migrating_to.pop(slot, None)
                     if self.world.keys_in(slot):
@@ -224,6 +226,7 @@ class ClusterView:
         if (
             taken_of_ours
             and not head.slots
+            and (not has_record or sender.shard_id == self.myself.shard_id)
             and (self.world.settings.allow_migration or len(sender.slots) == taken_of_ours)
         ):
             self.world.log(
@@ -238,6 +241,16 @@ class ClusterView:
             self.follow(head.primary)
         elif lost:
             self.world.drop_keys(lost)
+
+    def take_promotion(self, node: ClusterNode, claimed: Ranges) -> None:
+        """A replica of our shard has become a primary: follow it, even if it has not heard of all our slots."""
+        head = self.myself.head()
+        is_successor = not head.slots or not head.slots.isdisjoint(slots_in(claimed))
+        if is_successor and node.config_epoch > head.config_epoch and node.shard_id == self.myself.shard_id:
+            self.take_claims(node, node.config_epoch, claimed)
+            if self.myself.primary is not node:
+                self.follow(node)
+                self.save_later(sync=True)
 
     def _runs(self, claimed: Ranges) -> Iterator[tuple[int, int]]:
         """Split a claim into ranges whose slots have the same result."""
@@ -316,6 +329,12 @@ class ClusterView:
             world.log("notice", f"Cluster state changed: {'ok' if up else 'fail'}")
             self.is_up = up
             self.routes_changed = True
+
+    def may_be_replaced(self) -> bool:
+        """Whether we have replicas, and have not heard of most primaries for so long that one may have been elected."""
+        now_ms = self.world.now_ms()
+        self.update_state()
+        return bool(self.myself.replicas) and self.minority_ms >= now_ms
 
     def _count(self, size: int, now_ms: int) -> None:
         """Update the number of primaries: it grows at once and shrinks after a delay.

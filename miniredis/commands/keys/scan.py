@@ -44,6 +44,7 @@ def scan(ctx: Context, argv: list[bytes]) -> object:
     options = ScanOptions(argv, 2, b"TYPE")
     db = ctx.db
     cursor, keys = db.table.scan(cursor, options.count)
+    keys = db.without_foreign(keys)
     if options.type_name is None:
         return scan_reply(cursor, cast("list[object]", db.without_expired(options.matching(keys))))
     found: list[object] = []
@@ -115,7 +116,7 @@ def keys_(ctx: Context, argv: list[bytes]) -> object:
         while cursor != 0:  # in steps, so that the names that do not match are never all in memory
             cursor, keys = db.table.scan(max(cursor, 0), STEP_KEYS)
             names += [key for key in keys if pattern.matches(key)]
-    return db.without_expired(names)
+    return db.without_expired(db.without_foreign(names))
 
 
 @group.command(
@@ -126,4 +127,15 @@ def keys_(ctx: Context, argv: list[bytes]) -> object:
     tips="request_policy:all_shards response_policy:special nondeterministic_output",
 )
 def randomkey(ctx: Context, argv: list[bytes]) -> object:
-    return ctx.db.random_key(ctx.keyspace.random)
+    db, random = ctx.db, ctx.keyspace.random
+    key = db.random_key(random)
+    index = db.slots
+    if key is None or index is None or not db.is_foreign(key):
+        return key
+    slots = [slot for slot in index.used() if slot not in db.foreign_slots]
+    while slots:
+        slot = slots.pop(random.randrange(len(slots)))
+        keys = db.without_expired(index.some(slot, STEP_KEYS))
+        if keys:
+            return keys[random.randrange(len(keys))]
+    return None

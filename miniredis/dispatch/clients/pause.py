@@ -149,6 +149,8 @@ class Pause(Rule):
             return None
         if self.writes_only and not self._may_write(session, command, argv):
             return None
+        if session.takes_slots and len(self._requests) == 1 and self.reason == FOR_SLOT_MIGRATION:
+            return None  # two nodes that send each other slots would wait for each other
         is_for_log = len(self._requests) == 1 and self.reason == FOR_FIRST_BASE
         if is_for_log and (self._admission.gates & GATE_REPLICA or command.name in (b"publish", b"spublish")):
             return None  # nothing here is promised to be in the log, and sentinels must not wait

@@ -37,7 +37,7 @@ def matching(db: Database, filters: list[LabelFilter]) -> list[tuple[bytes, Seri
         (each.name, [text for text in each.values if text is not None]) for each in filters if each.requires_values
     ]
     found: list[tuple[bytes, Series]] = []
-    for key in sorted(index.candidates(required)):
+    for key in sorted(db.without_foreign(index.candidates(required))):
         value = db.table.get(key)
         if isinstance(value, Series) and _passes(value, filters) and not db.is_expired(key):
             found.append((key, value))

@@ -12,6 +12,7 @@ from miniredis.cluster.commands.scanning import tag_of
 from miniredis.cluster.commands.slot_commands import group as slots
 from miniredis.keyspace.slots import key_slot
 from miniredis.testing.memory import MemoryServer
+from modules.searching_cluster import NodeLinks
 
 from cluster.harness import MemoryCluster, MemoryNode, alone, formed, nodes_of, quick_config
 
@@ -206,6 +207,7 @@ def test_a_node_deletes_the_keys_of_a_slot_it_has_lost() -> None:
     waiting.call(b"BLPOP", b"{06S}list", b"0")
     subscriber = first.server.connect()
     subscriber.call(b"SSUBSCRIBE", b"{06S}")
+    first.engine.parts.add(NodeLinks(first.joined))
     second.view.assign(0, second.view.myself)
     second.call("CLUSTER", "BUMPEPOCH")
     first.joined.run(2)

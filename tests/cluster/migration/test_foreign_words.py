@@ -266,8 +266,8 @@ def test_a_replica_of_valkey_follows_imports_by_the_log(outcome: bytes) -> None:
     for argv in ([*say, *words], [*say, b"ACK"], [b"SET", KEY % 1, b"v"], [*say, *end]):
         log.feed(encode_command(argv))
     LogReplay(pair.target.engine).run(log, 10)
-    assert pair.target.call("DBSIZE") == (b":1\r\n" if outcome == b"SUCCESS" else b":0\r\n")
-    assert pair.target.cluster.migrations.announced == {}
+    assert pair.target.call("CLUSTER", "COUNTKEYSINSLOT", 0) == (b":1\r\n" if outcome == b"SUCCESS" else b":0\r\n")
+    assert pair.target.world.announced == {}
 
 
 def test_writes_stay_paused_until_the_last_export_ends() -> None:

@@ -96,10 +96,10 @@ def test_an_import_without_an_answer_is_retried() -> None:
     fetching.begin()
     fetching.requests.answer()
     assert status(fetching.target)[0][b"state"] == b"wait-rdbchannel"
-    fetching.target.server.advance(10.1)
+    fetching.joined.run(10.1)
     assert status(fetching.target)[0][b"state"] == b"failed"
     fetching.source.engine.parts.add(fetching.transfers)
-    fetching.target.server.advance(1.1)
+    fetching.joined.run(1.1)
     fetching.finish()
     assert status(fetching.target)[0][b"state"] == b"completed"
 

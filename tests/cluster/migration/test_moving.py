@@ -64,6 +64,9 @@ class MemoryTarget(Target):
     def answer(self) -> None:
         assert self.pending is not None
         commands, deferred = self.pending
+        if self.client.is_closed:
+            self.fail()
+            return
         self.client.send(b"".join([encode_command(argv) for argv in commands]))
         self.parser.feed(self.client.received())
         # Anything after the replies belongs to `listen`.

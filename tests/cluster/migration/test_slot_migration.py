@@ -160,14 +160,20 @@ def test_paused_writes_continue_after_a_failed_migration() -> None:
     assert writer.received() == b":2\r\n"
 
 
-def test_writes_stay_paused_for_a_while_when_the_owner_is_unknown() -> None:
+def test_a_slot_is_not_served_until_the_target_says_that_it_has_not_taken_it() -> None:
     moving = Moving(0)
     moving.begin()
     moving.answer()
     moving.links.asked.pop().fail()
-    assert moving.source.engine.pause.is_on()
+    assert moving.source.call("SET", "b", "another slot") == OK
+    assert moving.source.call("SET", KEY % 1, "v") == b""
     moving.joined.run(11)
-    assert not moving.source.engine.pause.is_on()
+    assert moving.source.client.received().startswith(b"-TRYAGAIN")
+    assert moving.state(moving.source) == b"failover-granted"
+    assert moving.source.call("SET", KEY % 1, "v") == b""
+    moving.finish()
+    assert moving.source.client.received() == OK
+    assert moving.state(moving.source) == b"failed"
 
 
 def test_a_migration_to_an_unreachable_target_fails() -> None:

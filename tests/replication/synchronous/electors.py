@@ -36,7 +36,7 @@ DEPOSED_S = 2.0
 #: How long the operator gives a new primary.  Replicas try once a second, and one without its state file needs two
 #: tries: an operator who chooses anew every second lets no primary begin, except by luck.
 SETTLING_S = 4
-#: A slot stays so long with another shard.  No failover strikes until twice that has passed: it is a stated limit.
+#: A slot stays so long with another shard.
 VISIT_S = 1.0
 
 
@@ -340,6 +340,7 @@ class ClusterNodes(Elector):
         random = Random(server.engine.random.random())
         environment = EngineEnvironment(server.engine, random, lambda node: self._connect(server, node), save)
         cluster = self.clusters[server] = Cluster(server.engine, environment, server.files.nodes, server.number, 0)
+        environment.notes.texts = server.loaded_notes.texts
         cluster.view.started_ms -= 1500  # most of the wait of a new primary, which is of no interest here
         server.engine.parts.add(MigrationLinks(server))
         cluster.begin()
@@ -376,12 +377,11 @@ class ClusterNodes(Elector):
         host, slot = world.nodes[HOST, self.ports[0]], key_slot(b"list")
 
         def migrate(source: Server, target: Server) -> None:
+            if not source.is_up or source.is_paused:
+                return
             reply = source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", f"{target.number:040x}")
             world.counts["migrations"] += reply == b"+OK\r\n"
 
-        if any(each.is_paused for each in world.servers.values()) or world.cut:
-            return False
-        world.maintenance.calm_until_s = world.clock.seconds() + 2 * VISIT_S
         migrate(primary, host)
         world.clock.callLater(VISIT_S, migrate, host, primary)
         if self.chance.random() < 0.5:
@@ -420,7 +420,10 @@ class MigrationLinks(TargetLinks):
         self.server = server
 
     def connect(self, host: bytes, port: int, timeout_s: float) -> Deferred[Target]:
-        return succeed(MigrationTarget(self.server, port))
+        return succeed(MigrationTarget(self.server, port)) if self.server.is_up else Deferred()
+
+    def give_back(self, target: Target) -> None:
+        target.close()
 
 
 class MigrationTarget(Target, ConnectionUser):
@@ -428,7 +431,7 @@ class MigrationTarget(Target, ConnectionUser):
 
     def __init__(self, server: Server, port: int) -> None:
         super().__init__()
-        self.number = server.number
+        self.server, self.number = server, server.number
         self.reader = hiredis.Reader(replyError=lambda text: ReplyError(text.encode()))
         self.unsent: bytes | None = b""
         self.answer: Deferred[Replies] = Deferred()
@@ -440,6 +443,7 @@ class MigrationTarget(Target, ConnectionUser):
     def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[Replies]:
         self.answer, self.replies, self.expected = Deferred(), [], len(commands)
         data = b"".join(map(encode_command, commands))
+        self.server.clock.callLater(timeout_s, self._time_out, self.answer)
         if self.is_lost:
             self.link_lost("")
         elif self.unsent is None:
@@ -447,6 +451,11 @@ class MigrationTarget(Target, ConnectionUser):
         else:
             self.unsent = data
         return self.answer
+
+    def _time_out(self, answer: Deferred[Replies]) -> None:
+        if not answer.called:
+            self.close()
+            self.link_lost("")
 
     def close(self) -> None:
         self.link.close()
@@ -464,7 +473,7 @@ class MigrationTarget(Target, ConnectionUser):
 
     def link_lost(self, reason: str) -> None:
         self.is_lost = True
-        if not self.answer.called:
+        if not self.answer.called and self.expected and self.server.is_up:
             self.answer.errback(NotSent())
 
 
@@ -475,10 +484,23 @@ class BusLink(Link):
         super().__init__(node, round(server.clock.seconds() * 1000))
         self.server = server
         self.participant = nodes.clusters[server].participant
+        self.unread: list[Message] = []
         self.peer_ip = self.local_ip = HOST.encode()
 
     def send(self, message: Message) -> None:
-        self.server.clock.callLater(0.003, self.twin.receive, message)
+        if self.server.is_up:
+            self.twin.unread.append(message)
+            if len(self.twin.unread) == 1:
+                self.server.clock.callLater(0.003, self.twin.read)
+
+    def read(self) -> None:
+        """Frames wait in the socket of a paused server, which then acts on old news."""
+        if self.server.is_paused and self.server.is_up:
+            self.server.clock.callLater(TICK_S, self.read)
+            return
+        messages, self.unread = self.unread, []
+        for message in messages:
+            self.receive(message)
 
     def receive(self, message: Message) -> None:
         server = self.server
@@ -486,7 +508,7 @@ class BusLink(Link):
             if self.twin.is_up and self.twin.server.is_up:
                 self.twin.is_up = False
                 self.twin.participant.link_lost(self.twin)
-        elif not server.is_paused and not server.world.is_cut(server.number, self.twin.server.number):
+        elif not server.world.is_cut(server.number, self.twin.server.number):
             server.engine.begin_turn()
             self.participant.receive(self, message)
 

@@ -9,6 +9,7 @@ from enum import Enum, auto
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.formats import aof
+from miniredis.formats.notes import Notes
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
 from miniredis.resp.encoder import encode_command
 from replication.world import Node, World
@@ -103,6 +104,9 @@ class Server(Node):
         self.options = {name: value for name, value in options.items() if name != "replicaof"}
         self.storage.state, self.storage.boots = files.state, files.boots
         self.engine.process.rewrite_config = self._rewrite_config
+        #: What the files have for the cluster node, which is created later.
+        self.loaded_notes = Notes(lambda: None)
+        self.engine.keyspace.values.register_aux(self.loaded_notes)
         self.replication.prepare()
         if options.get("appendfsync") == "always" or options.get("appendonly") == "yes":
             self._load_log()
@@ -139,10 +143,12 @@ class Server(Node):
             loader.reader.finish()
             while loader.run() != LOADED:
                 pass
+            loader.replace_module_data()
         reader = aof.AofReader()
         reader.feed(self.files.log)
         reader.finish()
         session = engine.own_session(ClientConnection())
+        session.is_replaying = True
         while (event := reader.next_event()) != aof.END:
             command = engine.commands.look_up(reader.argv) if event == aof.COMMAND else None
             if command is not None and command.name not in (b"multi", b"exec"):

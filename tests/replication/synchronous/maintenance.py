@@ -25,8 +25,6 @@ class Maintenance:
         #: Whether a member has lost its state file or is gone, which can make an order necessary.
         self.has_lost_servers = False
         self.lost_for_good = 0
-        #: No fault strikes before this time.
-        self.calm_until_s = 0.0
         self._last_port = 7010
 
     def try_something(self) -> bool:

@@ -38,7 +38,7 @@ CLIENTS = 3
 SHAPES = ((3, 1), (3, 1), (3, 1), (2, 1), (3, 2), (4, 1), (4, 2), (5, 2))
 ELECTORS = (Operator,) * 6 + (Sentinels, ClusterNodes)
 #: After these errors a write has certainly not happened.
-REFUSALS = ("NOREPLICAS", "MASTERDOWN", "READONLY", "LOADING", "EXECABORT", "MOVED", "CLUSTERDOWN")
+REFUSALS = ("NOREPLICAS", "MASTERDOWN", "READONLY", "LOADING", "EXECABORT", "MOVED", "CLUSTERDOWN", "TRYAGAIN")
 
 
 @dataclass
@@ -196,9 +196,6 @@ class Simulation(World):
     def strike(self) -> None:
         if self.is_over:
             return
-        if self.clock.seconds() < self.maintenance.calm_until_s:
-            self.clock.callLater(self.maintenance.calm_until_s - self.clock.seconds() + 0.01, self.strike)
-            return
         if self.is_on and self.maintenance.try_something():
             self.clock.callLater(self.faults.uniform(0, 0.6), self.strike)
             return
@@ -305,7 +302,6 @@ class Simulation(World):
     # -- the end
 
     def finish(self) -> list[str]:
-        self.run(max(self.maintenance.calm_until_s - self.clock.seconds(), 0))
         self.is_over = True
         self.heal()
         lacking = {each for each in self.servers.values() if self.is_on and self.lacks_data(each)}

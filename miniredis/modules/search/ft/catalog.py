@@ -38,8 +38,10 @@ class Catalog(IndexedKeys):
         self.on_new_index: Callable[[Entry], None] | None = None
         #: Called with an index that may have new, empty fields.
         self.on_new_fields: Callable[[Entry], None] | None = None
-        #: Called when the module is unloaded.
-        self.on_stop: Callable[[], None] | None = None
+        #: Called when a flush has deleted all definitions.
+        self.on_flush: Callable[[], None] | None = None
+        #: Grows whenever a definition may have changed.
+        self.changes: int = 0
         #: The dictionaries of FT.SPELLCHECK.
         self.dictionaries: dict[bytes, set[bytes]] = {}
         #: Whether there has been an index since the server started.
@@ -48,6 +50,9 @@ class Catalog(IndexedKeys):
         self.answers_node = False
         #: The key patterns of that node's client, if they are limited.
         self.client_patterns: list[KeyPattern] | None = None
+        #: The versions that it has sent with a change, and whether it has sent a whole definition instead.
+        self.sent_versions: tuple[int, int] | None = None
+        self.is_merging = False
         self.memory = MemoryTotal(engine.keyspace.memory.reporters)
         self.cursors = ResultCursors(engine, self.memory)
         self._listener = KeyListener(self)
@@ -117,6 +122,7 @@ class Catalog(IndexedKeys):
 
     def drop(self, entry: Entry) -> None:
         """Delete an index and its aliases."""
+        self.changes += 1
         del self.entries[entry.definition.name]
         self.indexer.remove_prefixes(entry)
         for alias in entry.aliases:
@@ -176,8 +182,11 @@ class Catalog(IndexedKeys):
         self.memory.dictionaries = 0
         self._drop_all()
         self.stop_following()
+        if self.on_flush is not None:
+            self.on_flush()
 
     def _drop_all(self) -> None:
+        self.changes += 1
         for entry in list(self.entries.values()):
             self.drop(entry)
 

@@ -112,26 +112,33 @@ def definition_words(definition: Definition) -> list[bytes]:
     return [*words, b"INDEXALL", b"ENABLE"] if definition.indexes_all else words
 
 
-def _creation_commands(definition: Definition) -> list[list[bytes]]:
-    commands = [[b"FT.CREATE", definition.name, *definition_words(definition), b"SCHEMA"]]
-    for field in definition.fields:
-        if field.number > 0 and field.path.upper() in _OPTIONS:
-            commands.append([b"FT.ALTER", definition.name, b"SCHEMA", b"ADD"])
-        commands[-1] += field_words(field, definition.on_json)
+def creation_commands(name: bytes, options: list[bytes], fields: list[list[bytes]]) -> list[list[bytes]]:
+    """The commands that create an index from the results of `definition_words` and `field_words`."""
+    commands = [[b"FT.CREATE", name, *options, b"SCHEMA"]]
+    for number, words in enumerate(fields):
+        if number > 0 and words[0].upper() in _OPTIONS:
+            commands.append([b"FT.ALTER", name, b"SCHEMA", b"ADD"])
+        commands[-1] += words
     return commands
+
+
+def synonym_commands(name: bytes, synonyms: list[tuple[bytes, bytes]]) -> list[list[bytes]]:
+    """The commands that add these pairs of group and word to an index."""
+    updates = [[b"FT.SYNUPDATE", name, group, b"SKIPINITIALSCAN", word] for group, word in synonyms]
+    if updates:
+        del updates[-1][3]  # the last one scans the documents again, with all synonyms
+    return updates
 
 
 def definition_commands(catalog: Catalog) -> list[list[bytes]]:
     """The commands that create all indexes with their aliases and synonyms, and all dictionaries."""
     commands: list[list[bytes]] = []
     for name, entry in catalog.entries.items():
-        commands += _creation_commands(entry.definition)
+        definition = entry.definition
+        fields = [field_words(field, definition.on_json) for field in definition.fields]
+        commands += creation_commands(name, definition_words(definition), fields)
         commands += [[b"FT.ALIASADD", alias, name] for alias in entry.aliases]
-        updates: list[list[bytes]] = []
-        for word, groups in entry.definition.synonyms.items():
-            updates += [[b"FT.SYNUPDATE", name, group, b"SKIPINITIALSCAN", word] for group in groups]
-        if updates:
-            del updates[-1][3]  # the last one scans the documents again, with all synonyms
-        commands += updates
+        synonyms = [(group, word) for word, groups in definition.synonyms.items() for group in groups]
+        commands += synonym_commands(name, synonyms)
     commands += [[b"FT.DICTADD", name, *sorted(terms)] for name, terms in catalog.dictionaries.items()]
     return commands

@@ -49,6 +49,8 @@ class Entry:
         #: A document that is being indexed in steps, and the keys that have changed since: they wait for it.
         self.long_document: LongDocument | None = None
         self.changed_keys: OrderedDict[bytes, None] = OrderedDict()
+        #: Slots that the shard has gained or lost; their keys join `changed_keys` whenever that is empty.
+        self.changed_slots: set[int] = set()
         self.deadlines = Deadlines(definition)
         self.definition = definition
         self.filter = DocumentFilter(definition.filter) if definition.filter else None
@@ -118,6 +120,7 @@ class Entry:
     def forget_changes(self) -> None:
         self.long_document = None
         self.changed_keys.clear()
+        self.changed_slots.clear()
         self.deadlines = Deadlines(self.definition)
 
     def share_indexed(self) -> float:
@@ -212,6 +215,21 @@ class Indexer:
                     self._index_or_log(entry, new)
             self._note_change(entry)
 
+    def slots_changed(self, slots: set[int]) -> None:
+        """Index the keys of slots that have become this shard's, and remove those of others; queries wait for that."""
+        for entry in self.entries.values():
+            entry.changed_slots.update(slots)
+            self._queue_slot(entry)
+            if entry.is_behind():
+                self._fill_later()
+
+    def _queue_slot(self, entry: Entry) -> None:
+        by_slot = self.engine.keyspace.databases[0].slots
+        while by_slot is not None and entry.changed_slots and not entry.changed_keys and entry.restoring is None:
+            slot = entry.changed_slots.pop()
+            for key in by_slot.some(slot, by_slot.count(slot)):
+                entry.changed_keys[key] = None
+
     def _index_or_log(self, entry: Entry, key: bytes) -> None:
         """Index a key; a long document only in part."""
         self._begin_to_index(entry, key)
@@ -245,7 +263,9 @@ class Indexer:
             document = entry.long_document
             if document is None:
                 key = entry.changed_keys.popitem(last=False)[0] if entry.changed_keys else entry.deadlines.take_due()
-                self._begin_to_index(entry, key)
+                self._queue_slot(entry)
+                if entry.definition.covers(key):
+                    self._begin_to_index(entry, key)
             else:
                 try:
                     if not advance(document.steps):
@@ -300,6 +320,7 @@ class Indexer:
             if monotonic_ns() >= end_ns:
                 return
         entry.restoring = None
+        self._queue_slot(entry)
         self._note_change(entry)
         if entry.current_index.documents.size() < self.engine.keyspace.databases[0].size():
             self.rebuild([entry])

@@ -10,6 +10,7 @@ from struct import pack
 
 import pytest
 
+from miniredis.modules.search.ft.coordinator.convergence import convergence_of
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.resp.reply_parser import ReplyParser
 from modules.search.ft.test_search import Recorded
@@ -101,7 +102,10 @@ def test_each_node_logs_definition_changes_and_deleted_documents() -> None:
     assert made.ask(*words, node=0) == b"+OK\r\n"
     assert made.ask(b"FT.DROPINDEX", b"i", b"DD", node=1) == b"+OK\r\n"
     for sink in sinks:
-        assert [argv for argv in sink.commands if argv[0] != b"HSET"][:2] == [words, [b"FT.DROPINDEX", b"i"]]
+        assert [argv for argv in sink.commands if argv[0] not in (b"HSET", b"PING")][:2] == [
+            words,
+            [b"FT.DROPINDEX", b"i"],
+        ]
     assert [b"DEL", b"k"] in [argv for sink in sinks for argv in sink.commands]
 
 
@@ -354,7 +358,7 @@ def test_a_new_node_receives_all_index_definitions() -> None:
     late = made.nodes[1]
     catalog = catalog_of(late.client.session.context)
     catalog.flushed()
-    catalog.dictionaries.clear()
+    convergence_of(catalog).versions.forget_all()
     catalog.had_any = False
     assert made.ask(*b"FT.SEARCH a car NOCONTENT".split(), node=0).startswith(b"*3\r\n:2\r\n")
     assert made.ask(b"FT.DICTDUMP", b"d", node=1) == b"*1\r\n$3\r\none\r\n"

@@ -20,9 +20,10 @@ from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.execution.top_k import Hit, Order, TopK
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
+from miniredis.modules.search.ft.coordinator.requests import READ
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s
 from miniredis.modules.search.ft.coordinator.shard_rows import placed_rows
-from miniredis.modules.search.ft.coordinator.shards import READ, Here, Shard
+from miniredis.modules.search.ft.coordinator.shards import Here, Shard
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import query_tree
 from miniredis.modules.search.ft.searching import options_of

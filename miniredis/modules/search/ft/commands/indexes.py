@@ -31,8 +31,8 @@ from miniredis.modules.search.ft.commands.spelling import corrections
 from miniredis.modules.search.ft.commands.suggestion_commands import SuggestionValue, suggestions
 from miniredis.modules.search.ft.commands.word_commands import words
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards, on_all_primaries
+from miniredis.modules.search.ft.coordinator.convergence import convergence_of
 from miniredis.modules.search.ft.coordinator.info_merging import merged_info
-from miniredis.modules.search.ft.coordinator.new_nodes import watch_new_nodes
 from miniredis.modules.search.ft.coordinator.shards import shards_of
 from miniredis.modules.search.ft.formatting import short_text
 from miniredis.modules.search.ft.index_access import catalog_of, demand_access, find_alias, find_index, readable_index
@@ -414,7 +414,7 @@ def _start(server: ModuleServer) -> None:
         _watch(server, entry)
 
     catalog.watch = watch
-    catalog.on_stop = watch_new_nodes(catalog)
+    convergence_of(catalog)
     server.state = catalog
     server.engine.parts.add(catalog)
     add_sections(catalog)
@@ -431,8 +431,8 @@ def _start(server: ModuleServer) -> None:
 def _stop(server: ModuleServer) -> None:
     catalog = server.state
     assert isinstance(catalog, Catalog)
-    if catalog.on_stop is not None:
-        catalog.on_stop()
+    if (convergence := convergence_of(catalog)) is not None:
+        convergence.stop()
     for name in ("ft_index0", "scdtype00"):
         del server.engine.keyspace.values.module_aux[name]
     server.engine.storage.index_files.clear()

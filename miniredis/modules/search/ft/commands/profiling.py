@@ -20,8 +20,9 @@ from miniredis.modules.search.ft.commands.hybrid_branches import LocalBranches
 from miniredis.modules.search.ft.commands.hybrid_request import parse_hybrid
 from miniredis.modules.search.ft.coordinator.aggregate_merging import merged_aggregation
 from miniredis.modules.search.ft.coordinator.broadcast import parsed
+from miniredis.modules.search.ft.coordinator.requests import ANSWER_S, READ
 from miniredis.modules.search.ft.coordinator.search_merging import merged_search
-from miniredis.modules.search.ft.coordinator.shards import ANSWER_S, READ, Shard, demand_waiting, shards_of
+from miniredis.modules.search.ft.coordinator.shards import Shard, demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import format_score, short_text
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.query_parsing import open_query

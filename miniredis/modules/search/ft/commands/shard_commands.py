@@ -7,21 +7,25 @@ from typing import Final
 
 from twisted.internet.defer import Deferred
 
+from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import WRITE, Command, CommandCode, CommandGroup
 from miniredis.dispatch.acl.acl_users import KeyPattern
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.modules.search.ft.commands.hybrid import shard_hybrid
 from miniredis.modules.search.ft.coordinator.aggregate_merging import shard_aggregation
+from miniredis.modules.search.ft.coordinator.broadcast import VERSION
+from miniredis.modules.search.ft.coordinator.convergence import MERGE, NO_DEFINITIONS, SUMMARY, convergence_of
+from miniredis.modules.search.ft.coordinator.requests import CHANGE, PATTERNS, READ
 from miniredis.modules.search.ft.coordinator.search_merging import shard_search
-from miniredis.modules.search.ft.coordinator.shards import CHANGE, NO_DEFINITIONS, PATTERNS, READ
-from miniredis.modules.search.ft.index_access import catalog_of
+from miniredis.modules.search.ft.coordinator.versions import DICTIONARY, KINDS, ROW_WORDS, Rows, Versions, name_of
+from miniredis.modules.search.ft.index_access import catalog_of, demand_access, find_index
 from miniredis.modules.search.ft.scheduler import in_pieces
-from miniredis.modules.search.index.definition import ArgumentReader
+from miniredis.modules.search.index.definition import ArgumentReader, parse_definition
 from miniredis.resp.drawn import PIECE_ITEMS
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments
-from miniredis.resp.replies import Preencoded
+from miniredis.resp.replies import OK, Preencoded
 
 for_nodes = CommandGroup("module")
 
@@ -85,8 +89,10 @@ def _run_for_node(
 )
 def ft_shard(ctx: Context, argv: list[bytes]) -> object:
     patterns, argv = _split_rights(argv)
-    command = _parse_request(ctx, argv, writes=False)
     catalog = catalog_of(ctx)
+    if argv == [SUMMARY] and (convergence := convergence_of(catalog)) is not None:
+        return [word for pair in convergence.versions.summary().items() for word in pair]
+    command = _parse_request(ctx, argv, writes=False)
     if not catalog.had_any and not catalog.dictionaries:
         raise ReplyError(NO_DEFINITIONS + b" This node has joined after the indexes were made")
     resp = ctx.resp
@@ -117,8 +123,55 @@ def _written(reply: object) -> object:
 )
 def ft_change(ctx: Context, argv: list[bytes]) -> object:
     patterns, argv = _split_rights(argv)
+    catalog = catalog_of(ctx)
+    try:
+        if argv[0] == MERGE and len(argv) >= 3 and (convergence := convergence_of(catalog)) is not None:
+            catalog.is_merging = True
+            return _merge(ctx, convergence.versions, argv)
+        if argv[0] == VERSION and len(argv) > 3:
+            catalog.sent_versions = _version(argv[1]), _version(argv[2])
+            argv = argv[3:]
+        return _run_change(ctx, argv, patterns)
+    finally:
+        catalog.sent_versions, catalog.is_merging = None, False
+
+
+def _run_change(ctx: Context, argv: list[bytes], patterns: list[KeyPattern] | None) -> object:
     command = _parse_request(ctx, argv, writes=True)
+    dirty, logged = ctx.effects.dirty, len(ctx.effects.replay or ())
     reply = _run_for_node(ctx, command, command.run, argv, patterns)
-    if ctx.effects.replay is None:
+    if ctx.effects.dirty != dirty and len(ctx.effects.replay or ()) == logged:
         ctx.replay_as(argv)
     return reply
+
+
+def _version(word: bytes) -> int:
+    version = parse_int(word)
+    if not 0 <= version < 1 << 62:
+        raise syntax_error()
+    return version
+
+
+def _merge(ctx: Context, versions: Versions, argv: list[bytes]) -> object:
+    item, version = argv[1], _version(argv[2])
+    words = ArgumentReader(argv, 3)
+    rows: Rows = []
+    while words.left():
+        rows.append(tuple(words.several(MERGE)))
+    if not item.startswith(KINDS) or not all(row and 0 < ROW_WORDS.get(row[0], 0) <= len(row) for row in rows):
+        raise syntax_error()
+    if not item.startswith(DICTIONARY):
+        find_index(ctx, argv, name_of(item))  # checks the user's rights
+    commands = versions.merging(item, version, rows)
+    if commands is None or (not commands and version == versions.of(item)):
+        return OK
+    for command in commands:
+        # An index that is dropped to be replaced must not stay dropped: all nodes would take it for deleted.
+        _parse_request(ctx, command, writes=True)
+        if command[0] == b"FT.CREATE":
+            demand_access(ctx, argv, parse_definition(command[1], command[2:]))
+    for command in commands:
+        _run_change(ctx, command, None)
+    ctx.dirty(1)
+    ctx.replay_as(versions.put(item, version))
+    return OK

@@ -3,29 +3,34 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Final
 
 from twisted.internet.defer import Deferred, DeferredList
 from twisted.python.failure import Failure
 
 from miniredis.cluster.migration.moving import NotConnected, NotSent
-from miniredis.cluster.protocol.node import FAIL
+from miniredis.cluster.protocol.node import FAIL, ClusterNode
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode
-from miniredis.dispatch.contexts import engine_of
-from miniredis.modules.search.ft.coordinator.shards import (
+from miniredis.modules.search.ft.coordinator.convergence import Convergence, convergence_of
+from miniredis.modules.search.ft.coordinator.requests import (
     ANSWER_S,
     CHANGE,
     READ,
-    NoAnswer,
     ask_for_client,
     client_rights,
-    demand_waiting,
-    other_primaries,
-    shards_of,
+    is_unknown,
 )
+from miniredis.modules.search.ft.coordinator.shards import NoAnswer, demand_waiting, other_primaries, shards_of
+from miniredis.modules.search.ft.coordinator.versions import ALIAS, DICTIONARY, Versions
+from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
+from miniredis.resp.replies import OK
 from miniredis.resp.reply_parser import ReplyParser
+
+#: May precede a change for another node, with the versions of its item before and after it.
+VERSION: Final = b"VERSION"
 
 #: Merges replies: (context, request, own reply, RESP3 replies of all shards) -> reply.
 Merge = Callable[[Context, list[bytes], object, list[object]], object]
@@ -35,28 +40,35 @@ def on_all_primaries(code: CommandCode) -> CommandCode:
     """Make a command that changes definitions run here and then on every other primary, which replicates it."""
 
     def spread(ctx: Context, argv: list[bytes]) -> object:
+        catalog = catalog_of(ctx)
+        catalog.changes += 1
+        convergence = convergence_of(catalog)
+        if convergence is None or ctx.client.is_replaying or catalog.is_merging:
+            return code(ctx, argv)
+        versions = convergence.versions
         others = other_primaries(ctx)
         if not others:
-            return code(ctx, argv)
+            return _change(ctx, code, argv, versions)
         demand_waiting(ctx, argv)
         for node in others:
             if node.flags & FAIL:
                 raise ReplyError(b"CLUSTERDOWN %s:%d does not answer: nothing was changed" % (node.ip, node.port))
-        reply = code(ctx, argv)
+        item = versions.item_of(argv)
+        before = versions.of(item)
+        reply = _change(ctx, code, argv, versions)
+        words = [VERSION, b"%d" % before, b"%d" % versions.of(item)]
         rights = client_rights(ctx, argv)
-        engine = engine_of(ctx)
-        asked = [
-            Deferred.fromCoroutine(ask_for_client(engine, node, [CHANGE, *argv], ANSWER_S, rights)) for node in others
-        ]
+        asked = [Deferred.fromCoroutine(_send_change(convergence, node, words, argv, rights)) for node in others]
 
         def confirm(results: list[tuple[bool, object]]) -> object:
             for (succeeded, result), node in zip(results, others, strict=True):
-                if isinstance(result, ReplyError):
-                    return result
                 if not succeeded:
                     _demand_silence(result)
+                if isinstance(result, ReplyError) and node.slots:
+                    return result
+                if not succeeded and node.slots:
                     return ReplyError(
-                        b"CLUSTERDOWN %s:%d does not answer: the change has reached only other nodes"
+                        b"CLUSTERDOWN %s:%d does not answer: the change has reached only other nodes so far"
                         % (node.ip, node.port)
                     )
             return reply
@@ -64,6 +76,48 @@ def on_all_primaries(code: CommandCode) -> CommandCode:
         return DeferredList(asked, consumeErrors=True).addCallback(confirm)
 
     return spread
+
+
+def _change(ctx: Context, code: CommandCode, argv: list[bytes], versions: Versions) -> object:
+    """Run a change here, and give its item the version that it needs or that another node has chosen."""
+    item, sent = versions.item_of(argv), versions.catalog.sent_versions
+    version, has_existed, dirty = versions.of(item), versions.exists(item), ctx.effects.dirty
+    if sent is not None and sent[0] != version >= sent[1] and not item.startswith(DICTIONARY):
+        return OK  # this change or a later one has arrived already
+    reply = code(ctx, argv)
+    only_grows = versions.exists(item) == has_existed and not item.startswith(ALIAS) and b"DEL" not in argv[0].upper()
+    if ctx.effects.dirty == dirty or only_grows:
+        return reply
+    if _deletes_documents(argv):
+        versions.dropping[item] = versions.world.now_ms() + int(ANSWER_S * 1000)
+    else:
+        versions.dropping.pop(item, None)
+    if sent is None:
+        version = versions.after(version)
+    elif sent[0] == version or not has_existed:
+        # Otherwise this node has missed a change, and keeps its version until it gets the whole item.
+        version = max(version, sent[1])
+    if ctx.effects.replay is None:
+        ctx.replay_as(argv)
+    ctx.replay_as(versions.put(item, version))
+    return reply
+
+
+def _deletes_documents(argv: list[bytes]) -> bool:
+    command, option = argv[0].upper(), b"".join(argv[2:]).upper()
+    return b"DROP" in command and (option == b"DD" or (not option and b"INDEX" not in command))
+
+
+async def _send_change(
+    convergence: Convergence, node: ClusterNode, versions: list[bytes], argv: list[bytes], rights: list[bytes]
+) -> object:
+    engine = convergence.catalog.engine
+    reply = await ask_for_client(engine, node, [CHANGE, *versions, *argv], ANSWER_S, rights)
+    if is_unknown(reply, VERSION):
+        return await ask_for_client(engine, node, [CHANGE, *argv], ANSWER_S, rights)
+    if isinstance(reply, ReplyError) and reply.code().startswith(b"SEARCH_") and await convergence.update(node) is True:
+        return OK  # the command did not fit the definitions that the node had
+    return reply
 
 
 def _demand_silence(failure: object) -> None:

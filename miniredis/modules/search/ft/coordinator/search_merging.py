@@ -17,7 +17,8 @@ from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS,
 from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
 from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.execution.top_k import place_of
-from miniredis.modules.search.ft.coordinator.shards import READ, NoAnswer, Shard
+from miniredis.modules.search.ft.coordinator.requests import READ
+from miniredis.modules.search.ft.coordinator.shards import NoAnswer, Shard
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import SearchRequest, demand_expandable, parse_request

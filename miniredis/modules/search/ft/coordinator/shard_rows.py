@@ -12,8 +12,9 @@ from miniredis.modules.search.aggregation.pipeline import RowSource
 from miniredis.modules.search.aggregation.wire_values import rows_from_wire
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.display_values import with_display
+from miniredis.modules.search.ft.coordinator.requests import READ
 from miniredis.modules.search.ft.coordinator.search_merging import Answers
-from miniredis.modules.search.ft.coordinator.shards import READ, Here, NoAnswer, Shard
+from miniredis.modules.search.ft.coordinator.shards import Here, NoAnswer, Shard
 from miniredis.modules.search.ft.result_cursors import RemoteRows
 from miniredis.resp.errors import ReplyError
 

@@ -1,0 +1,1 @@
+"""Which shard owns a slot: the replicated record, and how two shards hand slots over."""

@@ -1,0 +1,79 @@
+"""Requests of the search module to one other node."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.cluster.migration.migration import authentication
+from miniredis.cluster.migration.moving import NotConnected, NotSent, Target, TargetLinks
+from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, PFAIL, ClusterNode
+from miniredis.commands.context import Context
+from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.dispatch.executor import Engine
+from miniredis.resp.errors import ReplyError
+
+#: Commands that a node runs for another one, on its own documents only.
+READ: Final = b"_FT.SHARD"
+CHANGE: Final = b"_FT.CHANGE"
+#: May follow them, with a count and that many pairs of access bits and a key pattern: the rights of the client.
+PATTERNS: Final = b"KEYPATTERNS"
+#: Timeouts for connecting, and for requests that need little time.
+CONNECT_S: Final = 2.0
+ANSWER_S: Final = 10.0
+
+
+def client_rights(ctx: Context, argv: list[bytes]) -> list[bytes]:
+    """The words that tell other nodes which keys the client may access; none if it may access all."""
+    patterns = engine_of(ctx).acl.key_patterns_for(session_of(ctx), argv)
+    if patterns is None:
+        return []
+    pairs = [word for each in patterns for word in (b"%d" % each.access, each.pattern)]
+    return [PATTERNS, b"%d" % len(pairs), *pairs]
+
+
+async def ask_for_client(
+    engine: Engine, node: ClusterNode, argv: list[bytes], timeout_s: float, rights: list[bytes]
+) -> object:
+    """Send a request with the rights of a client; without them to a node of a release that does not know them."""
+    if rights:
+        reply = await ask_node(engine, node, [argv[0], *rights, *argv[1:]], timeout_s)
+        if not is_unknown(reply, PATTERNS):
+            return reply
+    return await ask_node(engine, node, argv, timeout_s)
+
+
+async def ask_node(engine: Engine, node: ClusterNode, argv: list[bytes], timeout_s: float) -> object:
+    """Send one command to a node and return its reply.  Raises `NotConnected` or `NotSent`."""
+    links = engine.parts.find(TargetLinks)
+    if links is None:
+        raise NotConnected
+    greeting = authentication(engine.config)
+    credentials = greeting[0][1:] if greeting else []
+    # Connections to other nodes use TLS if the cluster bus does.
+    port = node.port_by(engine.config.flag("tls-cluster"))
+    while True:
+        target: Target = await links.connect_as(node.ip, port, min(CONNECT_S, timeout_s), credentials)
+        try:
+            if target.credentials != credentials or (target.is_reused and argv[0] == CHANGE):
+                # A change must not be sent twice: check first that the reused connection is alive.
+                [answer] = await target.ask(greeting or [[b"PING"]], timeout_s)
+                if isinstance(answer, ReplyError):
+                    target.close()
+                    return answer
+                target.credentials = credentials
+            [reply] = await target.ask([argv], timeout_s)
+        except NotSent:
+            if target.is_reused:
+                continue
+            raise
+        links.give_back(target)
+        return reply
+
+
+def answers(node: ClusterNode) -> bool:
+    return not node.flags & (FAIL | PFAIL | HANDSHAKE | NOADDR)
+
+
+def is_unknown(reply: object, word: bytes) -> bool:
+    """Whether a node of an earlier release has taken this word for a command."""
+    return isinstance(reply, ReplyError) and reply.message.startswith(b"ERR unknown command '%s'" % word)
