@@ -206,8 +206,8 @@ class ClusterView:
                 if self.unclaimed:
                     self.unclaimed.difference_update(range(first, last + 1))
                 continue
-            if first in self.importing_from:
-                continue  # it is being moved here: CLUSTER SETSLOT NODE will assign it
+            if first in self.importing_from and owner is not None and owner.shard_id != sender.shard_id:
+                continue  # it is being moved here: only a failover and CLUSTER SETSLOT NODE change its owner
             if owner is not None and owner.config_epoch >= config_epoch and first not in self.unclaimed:
                 continue
             if owner is self.myself and not has_record:

@@ -2,7 +2,7 @@
 
 A *step* is any change of a record, of a migration's state, or of a node's view of the slot.  One seed decides the size
 of the shards, how the slot moves, and at which steps which server stalls, crashes, is cut off or is replaced.  The
-clients' history must be linearizable.  In the end all nodes agree on one owner, and no other shard has keys of the slot.
+clients' history must be linearizable.  In the end all nodes agree on one owner, and no other shard has its keys.
 
     python tests/cluster/ownership/simulation.py FIRST LAST      (with PYTHONPATH=.:tests)
 """
@@ -246,22 +246,22 @@ class Simulation(Shards):
 
     # -- the operator
 
-    def order(self, shard: int, command: str) -> bool:
-        server = self.primary(shard)
+    def order(self, port: int, command: str) -> bool:
+        server = self.servers[port]
         return server.is_up and not server.is_paused and Client(server).call(command)[:1] in (b"+", b"$")
 
     def try_to_move(self, way: str, to: int) -> None:
         source, target = self.primary(1 - to).number, self.primary(to).number
         if way == "migrateslots":
-            self.order(1 - to, f"CLUSTER MIGRATESLOTS SLOTSRANGE {SLOT} {SLOT} NODE {node_id(target)}")
+            self.order(source, f"CLUSTER MIGRATESLOTS SLOTSRANGE {SLOT} {SLOT} NODE {node_id(target)}")
         elif way == "import":
-            self.order(to, f"CLUSTER MIGRATION IMPORT {SLOT} {SLOT}")
+            self.order(target, f"CLUSTER MIGRATION IMPORT {SLOT} {SLOT}")
         else:
             orders = [
-                (to, f"CLUSTER SETSLOT {SLOT} IMPORTING {node_id(source)}"),
-                (1 - to, f"CLUSTER SETSLOT {SLOT} MIGRATING {node_id(target)}"),
-                *[(1 - to, f"MIGRATE {HOST} {target} {key} 0 5000 REPLACE") for key in KEYS],
-                *[(shard, f"CLUSTER SETSLOT {SLOT} NODE {node_id(target)}") for shard in (to, 1 - to)],
+                (target, f"CLUSTER SETSLOT {SLOT} IMPORTING {node_id(source)}"),
+                (source, f"CLUSTER SETSLOT {SLOT} MIGRATING {node_id(target)}"),
+                *[(source, f"MIGRATE {HOST} {target} {key} 0 5000 REPLACE") for key in KEYS],
+                *[(port, f"CLUSTER SETSLOT {SLOT} NODE {node_id(target)}") for port in (target, source)],
             ]
             while self.orders_done < len(orders) and self.order(*orders[self.orders_done]):
                 self.orders_done += 1

@@ -419,7 +419,12 @@ def _start(server: ModuleServer) -> None:
     server.engine.parts.add(catalog)
     add_sections(catalog)
     terms = TermFile(catalog)
-    catalog.on_new_index = terms.hold_back
+
+    def begin_index(entry: Entry) -> None:
+        convergence_of(catalog)
+        terms.hold_back(entry)
+
+    catalog.on_new_index = begin_index
     server.engine.storage.index_files.append(terms)
     graphs = GraphFile(catalog)
     catalog.on_new_fields = graphs.hold_back
