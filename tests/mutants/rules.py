@@ -2,6 +2,13 @@
 
 from __future__ import annotations
 
+from miniredis.cluster.cluster import Cluster
+from miniredis.cluster.migration.slot_export import Export
+from miniredis.cluster.migration.slot_import import Import
+from miniredis.cluster.migration.slot_migration import Migrations
+from miniredis.cluster.ownership.inquiries import Inquiries
+from miniredis.cluster.ownership.ownership import Ownership
+from miniredis.cluster.ownership.record import SlotRecord
 from miniredis.cluster.protocol.elections import Election, Voter
 from miniredis.cluster.protocol.failures import FailureDetector
 from miniredis.cluster.protocol.view import ClusterView
@@ -32,6 +39,17 @@ SUBJECTS = {
         [
             *(Voter.vote_for, Voter._refusal, Election.voted, Election.step, Election._own_rank),
             *(ClusterView.quorum, FailureDetector.reports, FailureDetector.judge),
+        ],
+    ),
+    "handover": (
+        ["tests/cluster/ownership/test_handover_rules.py"],
+        [
+            *(SlotRecord.stable, SlotRecord.taking, SlotRecord.giving, SlotRecord.find, ClusterView.take_promotion),
+            *(Export.grant, Export.fail, Import.finish, Migrations.cancel_imports, Cluster.reply_after_commit),
+            *(Ownership.is_leading, Ownership.current, Ownership.when_committed, Ownership.release),
+            *(Ownership.disputed, Ownership._wrong_claims, Ownership._correct_claims, Ownership.is_predecessor),
+            *(Inquiries.answer, Inquiries._ask, Inquiries._open, Inquiries._is_gone, Inquiries._decide_transfer),
+            *(Inquiries._decide_dispute, Inquiries._has_fresh_claims),
         ],
     ),
     "sentinels": (

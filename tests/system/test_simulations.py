@@ -22,6 +22,7 @@ SIMULATIONS = {
     "replication": ("replication.simulation", "simulate", 50, 1000),
     "sentinel": ("sentinel.simulation", "run", 50, 1000),
     "min-sync-replicas": ("replication.synchronous.simulation", "run_seed", 40, 500),
+    "slots": ("cluster.ownership.simulation", "run_seed", 15, 540),
 }
 FIRST_FIXED = 1000  # the interpreted tests have those from 0 on
 CODE = """

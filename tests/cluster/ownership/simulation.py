@@ -75,11 +75,18 @@ class Shards(World):
         for port in (*self.shards[0], *self.shards[1]):
             self.start(port, self.elector.first_files(port))
         self.run_until(self.is_calm)
+        for server in self.servers.values():
+            if server.replication.group is not None:
+                server.replication.group._next_attempt_ms = 0  # a new member would put off a planned failover
 
     def start(self, port: int, files: Files) -> Server:
         server = self.servers[port] = Server(self, port, files, self.options)
         self.elector.started(server)
         return server
+
+    def delay(self) -> float:
+        """Never 0, so that a test can stop between two messages."""
+        return super().delay() or 0.001
 
     def cluster(self, server: Server) -> Cluster:
         return self.elector.clusters[server]

@@ -1,0 +1,148 @@
+"""Slots move between simulated shards that replicate."""
+
+from __future__ import annotations
+
+import pytest
+
+from miniredis.cluster.ownership.record import Kind
+from miniredis.dispatch.replay import LogReplay
+from miniredis.formats.aof import AofReader
+from miniredis.resp.encoder import encode_command
+from miniredis.testing.memory import MemoryServer
+from replication.synchronous.machines import HOST, Client, Restart
+
+from cluster.ownership.simulation import Shards, node_id, run_seed
+
+OK = b"+OK\r\n"
+pytestmark = pytest.mark.medium
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [3, 4, 18, 23])
+def test_histories_are_linearizable(seed, count):
+    assert run_seed(seed)["acknowledged"]
+    count("seeds", 1)
+
+
+@pytest.mark.parametrize("needed", ["0", "1"])
+def test_a_successor_of_the_source_waits_for_a_stalled_target(needed):
+    world = Shards(min_sync_replicas=needed, cluster_replica_no_failover="yes", is_growing=True)
+    (source, heir), target = world.members(0), world.primary(1)
+    assert Client(source).call("SET {06S}a 1") == OK
+    world.migrate(to=1)
+    world.step_until(lambda: world.cluster(source).migrations.log[0].offer)
+    target.is_paused = True
+    world.run(0.2)
+    heir.call("CLUSTER", "FAILOVER")
+    world.run(3)
+    assert Client(heir).call("INCR {06S}a").startswith(b"-TRYAGAIN")
+    target.is_paused = False
+    world.run_until(lambda: world.is_only_with(0) or world.is_only_with(1))
+    assert Client(world.servers[world.owners().pop()]).call("INCR {06S}a") == b":2\r\n"
+
+
+def test_a_shard_without_slots_replaces_a_primary_that_dies_as_it_takes_its_first():
+    world = Shards(size=3, is_growing=True)
+    target, *replicas = world.members(1)
+    assert Client(world.primary(0)).call("SET {06S}a 1") == OK
+    world.migrate(to=1)
+    world.step_until(lambda: world.cluster(replicas[0]).world.record.of_kind(Kind.RECEIPT))
+    target.end(Restart.CRASH)
+    world.run_until(lambda: world.owners() in ({7012}, {7013}) and world.elector.is_ready())
+    assert Client(world.primary(1)).call("INCR {06S}a") == b":2\r\n"
+
+
+@pytest.mark.parametrize("needed", ["0", "1"])
+def test_a_reshard_continues_after_planned_failovers_of_both_shards(needed):
+    world = Shards(min_sync_replicas=needed)
+    source, target = Client(world.primary(0)), Client(world.primary(1))
+    assert source.call("MSET {06S}a 1 {06S}b 1") == OK
+    assert target.call(f"CLUSTER SETSLOT 0 IMPORTING {node_id(7001)}") == OK
+    assert source.call(f"CLUSTER SETSLOT 0 MIGRATING {node_id(7011)}") == OK
+    assert source.call(f"MIGRATE {HOST} 7011 {{06S}}a 0 1000") == OK
+    for port in (7002, 7012):
+        world.servers[port].call("CLUSTER", "FAILOVER")
+        world.run(2)
+    assert Client(world.servers[7002]).call("INCR {06S}a") == b"-ASK 0 10.0.0.1:7012\r\n"
+    assert Client(world.servers[7012]).call("ASKING", "INCR {06S}a") == OK + b":2\r\n"
+
+
+LISTINGS = (
+    *("DBSIZE", "KEYS *", "SCAN 0 COUNT 100", "SCAN 0 COUNT 100 TYPE hash", "RANDOMKEY", "INFO keyspace"),
+    *("TS.QUERYINDEX a=b", "TS.MGET FILTER a=b", "_FT.SHARD FT.SEARCH i * NOCONTENT", "_FT.SHARD FT.TAGVALS i t"),
+    "_FT.SHARD FT.MGET i {06S}h",
+)
+
+
+def test_no_command_sees_copies_of_another_shard_and_a_successor_deletes_them():
+    world = Shards(min_sync_replicas="0", cluster_node_timeout="20000")
+    source, (target, heir) = world.primary(0), world.members(1)
+    for command in ("FT.CREATE i SCHEMA t TAG", "HSET {06S}h t x", "TS.CREATE {06S}s LABELS a b"):
+        assert not Client(source).call(command).startswith(b"-")
+
+    def listings(server):
+        return [Client(server).call(command) for command in LISTINGS]
+
+    empty = listings(target)
+    world.migrate(to=1)
+    world.step_until(lambda: world.cluster(target).world.keys_in(0))
+    source.is_paused = True
+    world.run(0.2)
+    assert world.cluster(heir).world.keys_in(0) == 2
+    assert listings(target) == listings(heir) == empty
+    assert b"-MOVED" in Client(target).call("ASKING", "EXISTS {06S}h")
+    files = target.end(Restart.CRASH)
+    heir.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    source.is_paused = False
+    target = world.start(target.number, files)
+    world.run_until(
+        lambda: world.is_calm() and world.is_only_with(0) and not world.cluster(source).migrations.exports()
+    )
+    assert world.migrate(to=1) == OK
+    world.cluster(source).world.drop_keys = lambda slots: None  # as if there were many to delete
+    world.step_until(lambda: world.cluster(source).world.record.copies)
+    assert world.cluster(source).world.keys_in(0) == 2
+    assert listings(source) == empty
+    world.run(0.2)
+    for server in (heir, target):
+        assert all(now != before for now, before in zip(listings(server), empty, strict=True))
+
+
+def test_the_rights_of_a_replica_suffice_for_nodes_but_not_for_other_clients():
+    world = Shards(min_sync_replicas="0")
+    for server in world.servers.values():
+        server.call("ACL", "SETUSER", "copier", "on", ">word", "+psync", "+replconf", "+ping")
+        server.call("CONFIG", "SET", "masteruser", "copier", "masterauth", "word")
+    source, target = world.primary(0), world.primary(1)
+    source.call("SET", "{06S}a", 1)
+    target.call("CLUSTER", "MIGRATION", "IMPORT", 0, 0)
+    world.run_until(lambda: world.is_only_with(1))
+    client = Client(target)
+    assert client.call("AUTH copier word") == OK
+    cluster = world.cluster(source)
+    for_another = cluster.login.commands(cluster.view.find(node_id(7101).encode()))[-1][-1]
+    for value in (b"unknown", node_id(7001).encode() + b" wrong", for_another):
+        reply = client.port.call(b"REPLCONF", b"node-login", value)
+        world.run(0.1)
+        assert b"not that of a known node" in reply + client.received()
+        assert client.call("GET {06S}a").startswith(b"-NOPERM")
+
+
+def test_notes_come_from_logs_and_snapshots_but_not_from_clients():
+    world = Shards(min_sync_replicas="0")
+    server = world.primary(0)
+    notes = world.cluster(server).world.notes
+    notes.put(b"a name\nwith two lines", b"text")
+    texts, commands, snapshot = dict(notes.texts), notes.commands(), server.save()
+    notes.replace([])
+    server.call(*commands[0])
+    assert notes.texts == {}
+    for engine in (server.engine, MemoryServer().engine):
+        log, replay = AofReader(), LogReplay(engine)
+        log.feed(b"".join(map(encode_command, [*commands, [b"PING", b"no note"]])))
+        replay.run(log, 10)
+        assert (notes.texts, replay.failures) == (texts, 0)
+    notes.replace([])
+    server.load(snapshot)
+    assert notes.texts == texts
+    world.add(7200).load(snapshot)
