@@ -81,6 +81,16 @@ REASONS = {
         'else "our state cannot be saved"',
     ],
     "An age of one node timeout is within every limit.": ["Election.step: if age_ms >= settings.node_timeout_ms:"],
+    "A name of either length is never drawn twice.": [
+        f'Export.grant: name = b"%040x" % world.random.getrandbits( {bits}) if self._shard_id else b""'
+        for bits in (159, 161)
+    ],
+    "The annotation of a local variable is not evaluated.": [
+        "Ownership.disputed: found: dict[ClusterNode & None, int] = {}"
+    ],
+    "A node that loses this change in a crash sees the promotion again.": [
+        "ClusterView.take_promotion: self.save_later(sync=False)"
+    ],
     "The check only saves time.": ["FailureDetector.reports: never if not node.failure_reports:"],
     "Only a count above 0 is used.": ["check_objectively_down: agreeing = -1"],
 }

@@ -20,7 +20,8 @@ what replication/synchronous/group.py says: every later primary of the shard has
    It deletes them only if the claimant's committed record has the slots; otherwise it claims them with a new epoch.
 6. *Key by key.*  MIGRATING and IMPORTING are in the record, and SETSLOT replies after the commit.  MIGRATE sends only
    committed values and deletes what the target has committed, and ASK waits for the commit of that deletion.  So a key
-   is written at the target only when no primary of the source's shard can have it any more.
+   is written at the target only when no primary of the source's shard can have it any more.  A MIGRATE that fails may
+   leave a copy there, which counts if a client deletes the key before MIGRATE is repeated.
 7. *Copies.*  Keys of an unfinished import or of a slot that was given up are named in the record, so every node of the
    shard hides them, and any primary deletes them.
 

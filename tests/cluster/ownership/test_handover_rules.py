@@ -11,6 +11,7 @@ from miniredis.cluster.ownership.inquiries import GRACE_MS, record_question
 from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, parse_record
 from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_SYNC
+from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.resp.errors import ReplyError
 
 from cluster.harness import MemoryCluster
@@ -85,9 +86,10 @@ class Shard:
             return "kept" if self.world.keys_in(0) else "deleted"
         return {b"": "held", b"$1\r\nv\r\n": "served"}.get(reply, reply.decode())
 
-    def grant(self) -> Export:
+    def grant(self, shard_id: bytes = THEY) -> Export:
         self.told = []
         export = Export(self.cluster, b"job", self.other, ((0, 0),), self.cluster.migrations)
+        export._shard_id = shard_id
         self.cluster.migrations.add(export)
         export.grant(lambda: self.told.append(True))
         return export
@@ -128,7 +130,8 @@ def test_the_target_hears_of_an_offer_after_its_commit_and_no_timer_ends_it():
     assert (shard.state(), export.is_over, export.message) == ("held", False, b"no answer")
     with pytest.raises(ReplyError, match="TRYAGAIN"):
         shard.cluster.orders.stabilise(0)
-    shard.inquire(theirs(owned=0b1))
+    assert export.offer.name
+    shard.inquire(theirs(replace(export.offer, kind=Kind.RECEIPT)))
     export.tick()
     assert (shard.state(), export.state.value) == ("deleted", b"success")
 
@@ -256,6 +259,22 @@ def test_migrate_setslot_and_ask_wait_for_commits():
     assert shard.node.participant.header().is_paused
 
 
+class UnwrittenLog(LogBuffer):
+    def settle(self) -> None:
+        """The test releases it."""
+
+
+def test_without_a_group_an_offer_waits_for_the_log():
+    shard = Shard()
+    engine, log = shard.node.engine, UnwrittenLog()
+    engine.replying.reply_barrier, engine.replying.log_buffer = None, log
+    engine.delivery.log_sinks.append(log)
+    assert shard.grant(shard_id=b"").offer == replace(OFFER, name=b"")
+    assert not shard.told
+    log.release(log.appended)
+    assert shard.told
+
+
 # -- the target
 
 
@@ -267,7 +286,7 @@ def test_the_target_claims_and_answers_after_the_commit(is_committed):
     shard.node.server.advance(6)
     job.finish(receipt).addCallback(results.append)
     job.fail(b"too late")
-    assert isinstance(job.finish(receipt).result, ReplyError)
+    assert job.finish(receipt).result.message == b"ERR Unknown slot migration"
     assert (shard.world.record.owned, shard.world.record.transfers) == (0b111, (receipt,))
     assert (shard.view.owners[2], results, job.is_over, shard.ownership.disputed()) == (shard.other, [], False, {})
     shard.lose_on_the_bus()
@@ -350,6 +369,26 @@ def test_keys_are_deleted_only_for_a_claim_that_its_record_confirms(ours, reply,
     assert shard.state() == state
     assert shard.view.myself.slots == ({0, 1} if state == "served" else {1})
     assert (shard.view.myself.config_epoch > 9) == (state == "served")
+
+
+def test_an_answer_decides_only_a_dispute_that_has_not_changed_since_the_question():
+    shard = Shard(replace(RECEIPT, slots=0b10))
+    for change in (
+        shard.lose_on_the_bus,
+        lambda: shard.ownership.write(shard.world.record.taking(1 << 9)),
+        lambda: shard.ownership.claim(0b1),
+    ):
+        shard.ask()
+        change()
+        shard.answer(theirs(Transfer(Kind.OFFER, 0b10, WE, WE, b"name"), owned=0b1))
+        shard.inquiries.tick()
+        assert (shard.world.record.given, shard.links.asked) == (0, [])
+
+
+def test_a_slot_that_the_record_has_never_had_is_taken_from_the_bus():
+    shard = Shard()
+    shard.view.assign(9, shard.view.myself)
+    assert shard.ownership.current().owned == 1 << 9 | 0b11
 
 
 def test_slots_are_claimed_again_only_by_a_confirmed_and_unchanged_record():

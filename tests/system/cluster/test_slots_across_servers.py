@@ -163,3 +163,25 @@ def test_redis_cli_reshards_under_load(mixed: Mixed) -> None:
         until(lambda: load.done > done + 100, "no load")
     assert load.errors == []
     assert load.lost(client(mixed)) == []
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("kinds", [("", "valkey"), ("valkey", "")], ids=["to valkey", "from valkey"])
+def test_setslot_reaches_a_replica_of_the_other_kind(kinds: tuple[str, str]) -> None:
+    nodes = Nodes([NodeProcess(reference=kind) for kind in (kinds[0], "", "")], 0)
+    source, target, _ = nodes.processes
+    heir = NodeProcess(reference=kinds[1])
+    nodes.processes.append(heir)
+    try:
+        heir.wait_ready()
+        run_cli(
+            "--cluster", "add-node", heir.address, source.address, "--cluster-slave", "--cluster-master-id", source.id()
+        )
+        until(lambda: "state=online" in source.cli("INFO", "replication"), "no sync")
+        until(lambda: all("slave" in node.cli("CLUSTER", "NODES") for node in nodes.processes), "no replica")
+        assert target.cli("CLUSTER", "SETSLOT", "0", "IMPORTING", source.id()).strip() == "OK"
+        assert source.cli("CLUSTER", "SETSLOT", "0", "MIGRATING", target.id()).strip() == "OK"
+        assert heir.cli("CLUSTER", "FAILOVER").strip() == "OK"
+        until(lambda: heir.cli("GET", "{06S}moved").strip() == f"ASK 0 {target.address}", "no redirection", 20)
+    finally:
+        nodes.remove()

@@ -87,7 +87,7 @@ class Versions:
     def items(self) -> list[bytes]:
         """All items, the deleted ones too; indexes come before their aliases."""
         catalog = self.catalog
-        tables = zip(KINDS, (catalog.entries, catalog.aliases, catalog.dictionaries), strict=True)
+        tables = zip(KINDS, ([*catalog.entries], [*catalog.aliases], [*catalog.dictionaries]), strict=True)
         found = [kind + name for kind, table in tables for name in table]
         return [*found, *[item for item in self.world.notes.texts if item.startswith(KINDS) and not self.exists(item)]]
 
