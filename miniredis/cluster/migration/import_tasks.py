@@ -17,8 +17,9 @@ from typing import Final
 from twisted.python.failure import Failure
 
 from miniredis.cluster.local_node import LocalNode
-from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS
+from miniredis.cluster.migration.migration import SYNCSLOTS
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
+from miniredis.cluster.migration.node_login import ANSWER_S
 from miniredis.cluster.migration.redis_fetch import RedisFetch
 from miniredis.cluster.migration.slot_import import ImportRequest
 from miniredis.cluster.migration.slot_migration import Migrations

@@ -1,4 +1,4 @@
-"""Common parts of both sides of a slot migration: its state, and the login to the other node."""
+"""Common parts of both sides of a slot migration."""
 
 from __future__ import annotations
 
@@ -7,14 +7,11 @@ from typing import TYPE_CHECKING, Final
 
 from miniredis.cluster.ownership.record import mask_of
 from miniredis.cluster.protocol.ranges import Ranges, format_range, slots_in
-from miniredis.config.config import Config
 from miniredis.resp.replies import MapReply
 
 if TYPE_CHECKING:
     from miniredis.cluster.local_node import LocalNode
 
-#: The timeout for a reply of the other node.
-ANSWER_S: Final = 10.0
 #: The command that nodes use for slot migrations.
 SYNCSLOTS: Final = (b"CLUSTER", b"SYNCSLOTS")
 DEPOSED: Final = b"The primary of this shard has changed"
@@ -85,12 +82,3 @@ class Migration:
                 b"message", self.message, b"cow_size", 0, b"remaining_repl_size", 0,
             ]
         )  # fmt: skip
-
-
-def authentication(config: Config) -> list[list[bytes]]:
-    """The AUTH command with the credentials of replication, if there are any; sent first to another node."""
-    password = config.text("masterauth")
-    if not password:
-        return []
-    user = config.text("masteruser")
-    return [[b"AUTH", user, password] if user else [b"AUTH", password]]

@@ -14,10 +14,10 @@ from typing import Final
 from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
 
-from miniredis.cluster.migration.migration import ANSWER_S, authentication
 from miniredis.cluster.migration.moving import NotConnected, NotSent, TargetLinks
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.view import ClusterView
+from miniredis.config.config import Config
 from miniredis.dispatch.acl.acl import NODE
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
@@ -25,9 +25,20 @@ from miniredis.dispatch.gates import GATE_ACL
 from miniredis.resp.errors import error
 from miniredis.resp.replies import OK
 
+#: The timeout for a reply of the other node.
+ANSWER_S: Final = 10.0
 LOGIN_OPTION: Final = b"node-login"
 TOKEN_OPTION: Final = b"node-token"
 NO_NODE: Final = b"The connection is not that of a known node"
+
+
+def authentication(config: Config) -> list[list[bytes]]:
+    """The AUTH command with the credentials of replication, if there are any; sent first to another node."""
+    password = config.text("masterauth")
+    if not password:
+        return []
+    user = config.text("masteruser")
+    return [[b"AUTH", user, password] if user else [b"AUTH", password]]
 
 
 def ask_once(engine: Engine, node: ClusterNode, argv: list[bytes], done: Callable[[object], None]) -> None:

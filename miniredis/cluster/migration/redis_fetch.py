@@ -11,8 +11,9 @@ from typing import Final
 
 from twisted.python.failure import Failure
 
-from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS
+from miniredis.cluster.migration.migration import SYNCSLOTS
 from miniredis.cluster.migration.moving import Listener, NotConnected, NotSent, Replies, Target, TargetLinks
+from miniredis.cluster.migration.node_login import ANSWER_S
 from miniredis.cluster.migration.slot_import import Import, ImportRequest
 from miniredis.cluster.migration.slot_migration import Migrations
 from miniredis.dispatch.acl.acl import NODE

@@ -9,14 +9,9 @@ from twisted.internet.defer import Deferred, succeed
 from twisted.python.failure import Failure
 
 from miniredis.cluster.local_node import LocalNode
-from miniredis.cluster.migration.migration import (
-    ANSWER_S,
-    DEPOSED,
-    SYNCSLOTS,
-    Migration,
-    MigrationState,
-)
+from miniredis.cluster.migration.migration import DEPOSED, SYNCSLOTS, Migration, MigrationState
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
+from miniredis.cluster.migration.node_login import ANSWER_S
 from miniredis.cluster.migration.slot_feed import SlotFeed
 from miniredis.cluster.migration.target_format import QUESTIONS, format_of, kind_of, modules_of
 from miniredis.cluster.ownership.inquiries import is_refused, keeps_no_record, record_question

@@ -247,12 +247,26 @@ class Ownership:
                 self.view.unassign(slot)
             self.claim(missing)
 
+    def _stronger_rival(self) -> ClusterNode | None:
+        """Another primary of our shard while we claim no slot, so that the bus cannot decide between us."""
+        myself, replication = self.view.myself, self.engine.role.replication
+        is_candidate = replication is not None and not replication.is_leading()
+        if myself.slots or not (is_candidate or self.world.record.shard_id):
+            return None
+        for node in self.view.peers():
+            is_rival = node.is_primary and node.shard_id == myself.shard_id and not node.has_failed
+            if is_rival and (node.config_epoch > myself.config_epoch or (is_candidate and node.slots)):
+                return node
+        return None
+
     def _follow_successor(self) -> None:
         """Follow the shard's new primary, even if the old one is left with slots that it alone has heard of."""
         myself, record = self.view.myself, self.world.record
         head = myself.head()
         if head is not myself and head.primary not in (None, myself):
             self.participant.follow(head.head())
+        elif head is myself and (rival := self._stronger_rival()) is not None:
+            self.participant.follow(rival)
         elif head is myself or head.has_failed:
             for node, slots in self.disputed().items():
                 if node is None or node.shard_id != myself.shard_id or self.is_predecessor(node):

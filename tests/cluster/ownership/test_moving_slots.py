@@ -18,7 +18,7 @@ pytestmark = pytest.mark.medium
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [3, 4, 18, 23])
+@pytest.mark.parametrize("seed", [3, 4, 23, 160])
 def test_histories_are_linearizable(seed, count):
     assert run_seed(seed)["acknowledged"]
     count("seeds", 1)

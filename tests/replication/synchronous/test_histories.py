@@ -115,7 +115,7 @@ def test_a_replaced_primary_does_not_hand_its_stale_slot_to_another_shard():
     slot = key_slot(b"list")
     assert old.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", f"{7101:040x}") == b"+OK\r\n"
     world.run(2)
-    assert b"have not confirmed this primary" in old.call("CLUSTER", "GETSLOTMIGRATIONS")
+    assert b"have not confirmed this primary" in Client(old).call("CLUSTER GETSLOTMIGRATIONS")
     assert world.elector.other_owners() == []
 
 
@@ -142,7 +142,7 @@ def test_a_node_finds_the_keys_of_a_slot_after_a_full_synchronisation_beside_its
     primary.call("DEBUG", "CHANGE-REPL-ID")
     world.run(0.1)
     world.run_until(primary.is_leading)
-    assert replica.call("CLUSTER", "COUNTKEYSINSLOT", key_slot(b"list")) == b":1\r\n"
+    assert Client(replica).call(f"CLUSTER COUNTKEYSINSLOT {key_slot(b'list')}") == b":1\r\n"
 
 
 @pytest.mark.slow

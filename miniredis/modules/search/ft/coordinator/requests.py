@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.cluster.migration.migration import authentication
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Target, TargetLinks
+from miniredis.cluster.migration.node_login import authentication
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, PFAIL, ClusterNode
 from miniredis.commands.context import Context
 from miniredis.dispatch.contexts import engine_of, session_of
