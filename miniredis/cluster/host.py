@@ -104,6 +104,7 @@ class EngineEnvironment(Environment):
 
     def tick(self) -> None:
         self.held.tick()
+        self._repeat_forgetting()
         self._join_shard_of_record()
         if self._show_marks():
             self.routes_changed()
@@ -222,6 +223,13 @@ class EngineEnvironment(Environment):
     def node_forgotten(self, node: ClusterNode) -> None:
         if self.engine.role.replication is not None:
             self.engine.role.replication.forget_node(node.id, node.ip, [node.port, node.tls_port])
+
+    def _repeat_forgetting(self) -> None:
+        """A group keeps a member that is connected, and `redis-cli --cluster del-node` resets a node afterwards."""
+        view, replication = self.view, self.engine.role.replication
+        if view is not None and replication is not None and replication.is_leading():
+            for node_id, _ in view.forgotten():
+                replication.forget_node(node_id, b"", [])
 
     def promote(self) -> None:
         self._followed = None

@@ -379,6 +379,8 @@ class SyncGroup:
         running = {self.ledger.me(), *(self.commits.findings() if self.commits is not None else ())}
         if members <= running:
             return False
+        if members <= self.ledger.forgotten - self.ledger.dropped.keys():
+            return True
         self.ledger.forgotten |= members - running - self.ledger.dropped.keys()
         self.ledger.dropped = {name: address for name, address in self.ledger.dropped.items() if name not in members}
         self.ledger.save()

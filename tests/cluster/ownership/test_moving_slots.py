@@ -146,3 +146,15 @@ def test_notes_come_from_logs_and_snapshots_but_not_from_clients():
     server.load(snapshot)
     assert notes.texts == texts
     world.add(7200).load(snapshot)
+
+
+def test_del_node_takes_a_replica_out_of_its_group_although_it_is_still_connected():
+    world = Shards(size=3)
+    primary, _, removed = world.members(0)
+    for server in world.nodes.values():
+        server.call("CLUSTER", "FORGET", node_id(removed.number))
+    world.run(0.3)
+    removed.call("CLUSTER", "RESET", "SOFT")
+    world.run(2)
+    assert primary.info("sync_members") == f"{HOST}:7001,{HOST}:7002"
+    assert primary.problem() == ""

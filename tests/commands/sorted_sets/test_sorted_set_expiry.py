@@ -6,7 +6,6 @@ from random import Random
 
 import pytest
 
-from miniredis.cluster.migration.redis_fetch import take_slots
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.member_expiry import encode_expiries, expiry_command
@@ -212,7 +211,7 @@ def test_a_client_cannot_send_the_range_that_logs_an_expiry(server, client, call
 
 def test_a_node_that_sends_slots_can_send_that_range(server, client) -> None:
     client.run("ZADD z 1 a")
-    take_slots(client.session)
+    client.session.takes_slots = True
     client(*expiry_command(b"z", b"a", LATER))
     assert value_of(server).expiries() == {b"a": LATER}
 
