@@ -2,6 +2,13 @@
 
 from __future__ import annotations
 
+from miniredis.cluster.cluster import Cluster
+from miniredis.cluster.migration.slot_export import Export
+from miniredis.cluster.migration.slot_import import Import
+from miniredis.cluster.migration.slot_migration import Migrations
+from miniredis.cluster.ownership.inquiries import Inquiries
+from miniredis.cluster.ownership.ownership import Ownership
+from miniredis.cluster.ownership.record import SlotRecord
 from miniredis.cluster.protocol.elections import Election, Voter
 from miniredis.cluster.protocol.failures import FailureDetector
 from miniredis.cluster.protocol.view import ClusterView
@@ -34,6 +41,17 @@ SUBJECTS = {
             *(ClusterView.quorum, FailureDetector.reports, FailureDetector.judge),
         ],
     ),
+    "handover": (
+        ["tests/cluster/ownership/test_handover_rules.py"],
+        [
+            *(SlotRecord.stable, SlotRecord.taking, SlotRecord.giving, SlotRecord.find, ClusterView.take_promotion),
+            *(Export.grant, Export.fail, Import.finish, Migrations.cancel_imports, Cluster.reply_after_commit),
+            *(Ownership.is_leading, Ownership.current, Ownership.when_committed, Ownership.release),
+            *(Ownership.disputed, Ownership._wrong_claims, Ownership._correct_claims, Ownership.is_predecessor),
+            *(Inquiries.answer, Inquiries._ask, Inquiries._open, Inquiries._is_gone, Inquiries._decide_transfer),
+            *(Inquiries._decide_dispute, Inquiries._has_fresh_claims),
+        ],
+    ),
     "sentinels": (
         ["tests/sentinel/test_quorum_rules.py"],
         [
@@ -63,6 +81,16 @@ REASONS = {
         'else "our state cannot be saved"',
     ],
     "An age of one node timeout is within every limit.": ["Election.step: if age_ms >= settings.node_timeout_ms:"],
+    "A name of either length is never drawn twice.": [
+        f'Export.grant: name = b"%040x" % world.random.getrandbits( {bits}) if self._shard_id else b""'
+        for bits in (159, 161)
+    ],
+    "The annotation of a local variable is not evaluated.": [
+        "Ownership.disputed: found: dict[ClusterNode & None, int] = {}"
+    ],
+    "A node that loses this change in a crash sees the promotion again.": [
+        "ClusterView.take_promotion: self.save_later(sync=False)"
+    ],
     "The check only saves time.": ["FailureDetector.reports: never if not node.failure_reports:"],
     "Only a count above 0 is used.": ["check_objectively_down: agreeing = -1"],
 }

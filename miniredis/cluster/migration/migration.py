@@ -1,21 +1,20 @@
-"""Common parts of both sides of a slot migration: its state, and the login to the other node."""
+"""Common parts of both sides of a slot migration."""
 
 from __future__ import annotations
 
 from enum import Enum
 from typing import TYPE_CHECKING, Final
 
+from miniredis.cluster.ownership.record import mask_of
 from miniredis.cluster.protocol.ranges import Ranges, format_range, slots_in
-from miniredis.config.config import Config
 from miniredis.resp.replies import MapReply
 
 if TYPE_CHECKING:
     from miniredis.cluster.local_node import LocalNode
 
-#: The timeout for a reply of the other node.
-ANSWER_S: Final = 10.0
 #: The command that nodes use for slot migrations.
 SYNCSLOTS: Final = (b"CLUSTER", b"SYNCSLOTS")
+DEPOSED: Final = b"The primary of this shard has changed"
 
 
 class MigrationState(Enum):
@@ -32,14 +31,6 @@ class MigrationState(Enum):
     FAILED = b"failed"
     CANCELLED = b"cancelled"
 
-    def is_in_failover(self) -> bool:
-        """Whether the slots are being handed over, for which the source pauses writes."""
-        return self in (
-            MigrationState.FAILOVER_REQUESTED,
-            MigrationState.FAILOVER_PAUSED,
-            MigrationState.FAILOVER_GRANTED,
-        )
-
 
 class Migration:
     """A slot migration, on either side, as CLUSTER GETSLOTMIGRATIONS shows it."""
@@ -53,6 +44,8 @@ class Migration:
         self.target_id = target_id
         self.ranges = ranges
         self.slots = set(slots_in(ranges))
+        self.mask = mask_of(ranges)
+        self.term = cluster.world.term()
         self.state = MigrationState.CONNECTING
         self.message = b""
         self.is_over = False
@@ -64,6 +57,10 @@ class Migration:
 
     def _now_ms(self) -> int:
         return self.cluster.engine.time.wall_ms()
+
+    def is_in_term(self) -> bool:
+        """Whether this node has been the primary since the migration began, and no failover is under way."""
+        return self.cluster.world.term() == self.term and self.cluster.ownership.is_leading()
 
     def enter(self, state: MigrationState, message: bytes = b"") -> None:
         self.state = state
@@ -85,12 +82,3 @@ class Migration:
                 b"message", self.message, b"cow_size", 0, b"remaining_repl_size", 0,
             ]
         )  # fmt: skip
-
-
-def authentication(config: Config) -> list[list[bytes]]:
-    """The AUTH command with the credentials of replication, if there are any; sent first to another node."""
-    password = config.text("masterauth")
-    if not password:
-        return []
-    user = config.text("masteruser")
-    return [[b"AUTH", user, password] if user else [b"AUTH", password]]
