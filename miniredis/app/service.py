@@ -35,6 +35,7 @@ from miniredis.operating_system.free_memory import available_bytes
 from miniredis.persistence.child import Child, may_fork, start_silent_child
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.service import PersistenceService
+from miniredis.persistence.start_files import follow_folder
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.replication.service import ReplicationService
 from miniredis.server.clock import monotonic_ns
@@ -78,6 +79,7 @@ class MiniRedisService(OrderedService):
         self.reactor = reactor
         self._log = Logger(namespace="miniredis")
         source = source or TimeSource(_read_wall_us, monotonic_ns, reactor.callLater, real_time.clock.sleep)
+        notes = [] if config.sentinel else follow_folder(config)
         engine = build_engine(config, source, random or SystemRandom(), self.log)
         super().__init__(engine)
         engine.log.write_event = self.log_event
@@ -94,6 +96,7 @@ class MiniRedisService(OrderedService):
         self.inherited = Inherited()
         self.factory = SessionFactory(engine, partial(reactor.callLater, 0), partial(refusal, engine))
         self._add_children(disk)
+        self.on_ready += [partial(self.log, level, text) for level, text in notes]
 
     def _add_children(self, disk: Disk | None) -> None:
         engine, reactor, figures = self.engine, self.reactor, ProcessFigures()

@@ -70,6 +70,8 @@ class Config:
         self._applies: dict[str, list[Apply]] = {}
         #: For each directive that collects lines, the lines that gave its value, for error messages.
         self._given: dict[str, list[Line]] = {}
+        #: The names that were given a value, even if it is the default.
+        self.chosen: set[str] = set()
         #: Lines that may belong to a module: see `may_be_of_module`.
         self.unclaimed: list[Line] = []
         #: Adds the directives of built-in modules when one of them, or the list of all, is first needed.
@@ -149,6 +151,7 @@ class Config:
             self._report_without_effect(new)
 
     def _note_given(self, directives: list[Directive]) -> None:
+        self.chosen.update([directive.name for directive in directives])
         self.note_without_effect([directive.name for directive in directives if not directive.used])
 
     # Typed access
@@ -326,6 +329,7 @@ class Config:
         self._change(self._named[name], tuple(tuple(words) for words in lines))
 
     def _change(self, directive: Directive, value: object) -> None:
+        self.chosen.add(directive.name)
         if value != self._values[directive.name]:
             self._given.pop(directive.name, None)
             self._values[directive.name] = value

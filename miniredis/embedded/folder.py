@@ -142,12 +142,16 @@ class Folder:
     def note_orderly_end(self) -> None:
         self.remove("serving")
 
+    def may_be_served(self) -> bool:
+        """Whether a server runs or was killed.  This takes no lock."""
+        return os.path.exists(self.file("serving"))
+
     def was_server_killed(self) -> bool:
         """Whether the latest server has ended without a chance to save, and no other runs."""
-        if not os.path.exists(self.file("serving")) or (lock := self.lock_server()) is None:
+        if not self.may_be_served() or (lock := self.lock_server()) is None:
             return False
         try:
-            return os.path.exists(self.file("serving"))
+            return self.may_be_served()
         finally:
             os.close(lock)
 

@@ -17,6 +17,7 @@ log is then displaced: it writes nothing more, and its owner begins a new one.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
@@ -33,6 +34,8 @@ COVER_BYTES: Final = 2048
 #: The rest gets a checksum when there are no writes, as long as all checksums are at most 1/25 of the file.
 MAX_CHECKSUMS: Final = 25
 DISPLACED: Final = "another program has replaced, changed or deleted its files"
+_LAST_MARK: Final = re.compile(rb"\n#HISTORY:end:\d+\r?\n(\*2\r\n\$4\r\nPING\r\n\$\d+\r\n#CRC64:[0-9a-f:]+\r\n)?\Z")
+_LAST_MARK_BYTES: Final = 128
 #: The path of a file, the end of its last checksum, and its size.
 LogEnd = tuple[str, int, int]
 
@@ -80,6 +83,8 @@ class AofLog(LogBuffer):
         self._marks: bytes = b""
         self._marked_s: int = -1  # the time of the last mark; -1 if the next one is a `begin`
         self._has_commands_since_mark: bool = False
+        #: The file ends with an `end` mark, which holds until the next write: so a program that only reads adds none.
+        self._is_at_rest: bool = False
         self._written: int = 0  # the part of `appended` that was written
         self._synced: int = 0
         self._is_syncing: bool = False
@@ -98,6 +103,9 @@ class AofLog(LogBuffer):
         self._crc = crc
         self._checksum_bytes = size // MAX_CHECKSUMS
         self.forget_database()
+        if size and self.config.int("aof-history-seconds"):
+            last = self.disk.read_part(path, max(size - _LAST_MARK_BYTES, 0), _LAST_MARK_BYTES)
+            self._is_at_rest = _LAST_MARK.search(last) is not None
         self._mark_time()
 
     def switch(self, path: str) -> None:
@@ -259,7 +267,7 @@ class AofLog(LogBuffer):
             return True
         data = self.take()
         if data:
-            self._mark_time()
+            self.resume_marks()
             self._has_commands_since_mark = True
         head = self._marks + self._stamp() if data else self._marks
         text = head + data if head else data
@@ -351,14 +359,25 @@ class AofLog(LogBuffer):
             if self._marked_s >= 0:
                 self._mark(MARK_END)
         elif self._marked_s < 0:
-            self._mark(MARK_BEGIN)
+            if not self._is_at_rest:
+                self._mark(MARK_BEGIN)
         elif self._marked_s != self.unix_s():
             self._mark(MARK_TIME)
 
-    def end_marks(self) -> None:
-        """Write the collected commands and add a last time mark for this file, if it has marks."""
+    def resume_marks(self) -> None:
+        self._is_at_rest = False
+        self._mark_time()
+
+    def end_marks(self, is_at_rest: bool = True) -> None:
+        """Write the collected commands and add a last time mark for this file, if it has marks.
+
+        Only `end` says that the data stays as it is, which is not so when the log is turned off.
+        """
+        if self._is_at_rest and not self.is_empty():
+            self.resume_marks()
         if self._marked_s >= 0 and self._write() and self._marked_s >= 0:
-            self._mark(MARK_END)
+            self._mark(MARK_END if is_at_rest else MARK_TIME)
+            self._marked_s = -1
 
     def _mark(self, kind: bytes) -> None:
         now_s = self.unix_s()

@@ -104,8 +104,26 @@ class Disk:
         """Raise OSError if this is not a directory that can be entered."""
         os.stat(os.path.join(path, "."))
 
-    def make_folder(self, path: str) -> None:
-        os.makedirs(path, 0o755, exist_ok=True)
+    def make_folder(self, path: str, mode: int = 0o755) -> None:
+        """Also makes its parents.  The name of each new one is on disk afterwards."""
+        path = os.path.abspath(path)
+        if not os.path.isdir(path):
+            if not self.exists(parent := os.path.dirname(path)) and parent != path:
+                self.make_folder(parent)
+            os.makedirs(path, mode, exist_ok=True)
+            try:
+                with suppress(PermissionError):  # the parent cannot be read
+                    self.sync_folder(parent)
+            except OSError:
+                os.rmdir(path)  # or the next call would take it for synced
+                raise
+
+    def remove_folder(self, path: str) -> None:
+        """Delete a directory with its files, if it exists."""
+        if self.exists(path):
+            for name in self.list(path):
+                self.unlink(os.path.join(path, name))
+            os.rmdir(path)
 
     def sync_folder(self, path: str) -> None:
         """Wait until the names in a directory are on disk."""
@@ -160,11 +178,15 @@ class Disk:
                 self.sync(descriptor)
             finally:
                 self.close(descriptor)
-            self.rename(temporary, path)
+            self.put_in_place(temporary, path)
         except OSError:
             with suppress(OSError):
                 self.unlink(temporary)
             raise
+
+    def put_in_place(self, temporary: str, path: str) -> None:
+        """Give a synced file or directory its name, and wait until that is on disk."""
+        self.rename(temporary, path)
         self.sync_folder(os.path.dirname(path) or ".")
 
     def read_file(self, path: str) -> bytes:

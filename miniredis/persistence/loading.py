@@ -177,6 +177,9 @@ class Loading:
             return remedies.cut(file.manifest)
         return remedies.without_log(file.manifest)
 
+    def has_read_all(self) -> bool:
+        return self._place >= len(self.files)
+
     def _is_done(self) -> bool:
         """Whether all files are read and modules have built their indexes; does one step of that."""
         modules = self.engine.keyspace.values.module_aux.values()

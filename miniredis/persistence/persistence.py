@@ -153,6 +153,8 @@ class Persistence(Rewriting):
             except OSError as problem:
                 raise inaccessible(problem, self.files.folder()) from None
         self.checkpoints.load_uses()
+        if not self.checkpoints.is_passive:
+            engine.config.follow(["aof-history-seconds", "appendonly"], self.history.warn_without_log)
 
     def _set_aside_unread(self) -> None:
         start = self._start_files
@@ -170,7 +172,9 @@ class Persistence(Rewriting):
                 self._set_aside_unread()
         if loaded and loaded[0].copy_path:
             base = self._base_from_snapshot(loaded[0].copy_path)
-            files.save(files.with_base(base, files.manifest.next_increment_sequence()))
+            manifest = files.with_base(base, files.manifest.next_increment_sequence())
+            self.history.before_commit(manifest, continues=False)()
+            files.save(manifest)
         files.begin_folder()
         for name in files.delete_strays():
             self.engine.log("notice", f"Removed {name}, which an interrupted rewrite left")
@@ -216,8 +220,7 @@ class Persistence(Rewriting):
             disk.make_folder(files.folder())
             copy = os.path.join(kept, os.path.basename(copy))
         base = files.next_base(is_rdb=True)
-        disk.rename(copy, files.path(base.name))
-        disk.sync_folder(files.folder())
+        disk.put_in_place(copy, files.path(base.name))
         base.size = disk.size(files.path(base.name))
         return base
 
@@ -527,6 +530,8 @@ class Persistence(Rewriting):
         assert log is not None
         self.kill_rewrite()
         is_ours = self.check_files()
+        log.resume_marks()
+        log.end_marks(is_at_rest=False)
         log.close()
         if is_ours:
             self.files.note_known()

@@ -10,7 +10,6 @@ A checkpoint (checkpoints/checkpoints.py) takes the same steps with another writ
 from __future__ import annotations
 
 import errno
-import os
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
@@ -333,6 +332,7 @@ class Rewriting:
             try:
                 if problem is not None:
                     raise problem
+                log.resume_marks()
                 log.end_marks()
                 log.write_out(with_checksum=True)
                 size = log.size
@@ -388,10 +388,12 @@ class Rewriting:
         if unsaved is not None:
             manifest.increments.append(unsaved)
         write = files.writing(manifest)
+        is_logged = unsaved is None and self.log is not None and not self.log.sync_errors
+        keep = self.history.before_commit(manifest, is_logged and self._is_checkpoint and not self.wants_compaction)
 
         def work() -> None:
-            disk.rename(temporary, path)
-            disk.sync_folder(os.path.dirname(path))
+            disk.put_in_place(temporary, path)
+            keep()
             write()
 
         self._begin_step(work, lambda problem: self._base_is_in_place(child, manifest, problem))

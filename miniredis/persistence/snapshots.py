@@ -162,12 +162,11 @@ class Snapshots:
         try:
             if self.disk.is_file(path) and not self.is_known(path):
                 self.disk.set_aside(path)
-            self.disk.rename(temporary, path)
+            self.disk.put_in_place(temporary, path)
         except OSError:
             with suppress(OSError):
                 self.disk.unlink(temporary)
             raise
-        self.disk.sync_folder(os.path.dirname(path) or ".")
 
     def is_known(self, path: str) -> bool:
         """Whether this file was loaded or written here."""

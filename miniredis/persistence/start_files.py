@@ -21,9 +21,8 @@ another one.  So either the log still has exactly that STATE, or it has recorded
 its server wrote or loaded, and has only grown since (`AofFiles.note_snapshot`).
 
 `Persistence.plan_load` locks the log if it is on (log_lock.py), and calls `StartFiles.choose`, which gets the log's
-files from its manifest (aof_files.py).  Nothing changes that choice later: loading.py reads the files in order, and
-on_demand/loader.py may only postpone the base.  A file that cannot be loaded ends the start, with the advice of
-remedies.py.
+files from its manifest (aof_files.py).  Nothing changes that choice later: loading.py reads the files in order.  A file
+that cannot be loaded ends the start, with the advice of remedies.py.
 """
 
 from __future__ import annotations
@@ -31,8 +30,11 @@ from __future__ import annotations
 import os
 from typing import Final
 
+from miniredis.config.config import Config
+from miniredis.config.values import Refused
 from miniredis.dispatch.executor import Engine
-from miniredis.embedded.folder import PRIVATE_FOLDER
+from miniredis.embedded.description import LIMITS, NEED_LOG, DamagedSettings, read_settings, word_of
+from miniredis.embedded.folder import PRIVATE_FOLDER, Folder
 from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import parse_manifest
@@ -44,6 +46,27 @@ from miniredis.persistence.snapshots import LOG_STATE, Snapshots
 
 #: The aux fields of an RDB file are within this number of bytes.
 HEAD_BYTES: Final = 1 << 16
+
+
+def follow_folder(config: Config) -> list[tuple[str, str]]:
+    """Take the settings that `dir` remembers, unless they were given.  Returns levels and lines for the log."""
+    folder, taken = Folder(os.path.abspath(config.string("dir"))), []
+    refuses_log = "appendonly" in config.chosen and not config.flag("appendonly")
+    try:
+        settings = read_settings(folder)
+        for name in settings:
+            if name not in config.chosen and not (refuses_log and name in LIMITS):
+                config.assign(name, word_of(settings, name).encode("utf-8", "surrogateescape"))
+                taken.append(name)
+    except (DamagedSettings, OSError, Refused, UnicodeError) as problem:
+        return [("warning", f"The settings that {folder.path} remembers cannot be used: {problem}")]
+    if any(config.int(name) for name in taken if name in NEED_LOG):
+        for name in ("appendonly", "aof-checkpoints"):
+            if name not in config.chosen:
+                config.assign(name, b"yes")
+                taken.append(name)
+    shown = ", ".join(f"{name} {os.fsdecode(config.render(name))}" for name in taken)
+    return [("notice", f"As the folder remembers: {shown}")] if taken else []
 
 
 class StartFiles:

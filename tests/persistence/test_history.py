@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from miniredis.app.programs.restore import main as restore_program
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.history import archive, restore, show
 from miniredis.persistence.history.timeline import Timeline
@@ -198,7 +199,7 @@ def test_the_last_snapshot_matches_the_log(tmp_path: Path) -> None:
 def test_a_crash_or_error_at_each_step_of_keeping_loses_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, crashes: bool
 ) -> None:
-    monkeypatch.setattr(archive, "STEP_BYTES", 150)
+    monkeypatch.setattr("miniredis.persistence.moment.STEP_BYTES", 150)
     story = Story(tmp_path, aof_disable_auto_gc="yes")
     story.second("SET a 1", "FLUSHALL", "SET b 2")
     story.rewrite()
@@ -290,3 +291,136 @@ def test_mistakes(tmp_path: Path) -> None:
         assert story.restored("--to", text) is None
     assert restore.parse_time("10 Minutes ago", 1000) == 400
     assert restore.parse_time(show.shown_time(START_S), 0) == START_S
+
+
+@pytest.mark.parametrize(
+    ("text", "before_s"),
+    [("now", 0), ("5 min ago", 300), ("5m ago", 300), ("2 hrs ago", 7200), ("an hour ago", 3600), ("3 s ago", 3),
+     ("yesterday", 86400), ("2023-11-14 22:13:00 UTC", 20), ("2023-11-14 23:13 +0100", 20),
+     ("yesterday 22:13 utc", 86420), ("9:13:20Z", 13 * 3600)],
+)  # fmt: skip
+def test_forms_of_time(text: str, before_s: int) -> None:
+    assert restore.parse_time(text, START_S) == START_S - before_s
+
+
+def with_segments(root: Path, **options: str) -> Story:
+    story = Story(root, hot_memory="10mb", **options)
+    story.second(*[f"SET k{number} {os.urandom(500).hex()}" for number in range(20)])
+    story.server.checkpoint()
+    return story
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("options", [{}, {"aof_history_dir": "../far", "appendfilename": "x.y"}])
+def test_every_moment_across_checkpoints_and_merges(tmp_path: Path, options: dict[str, str]) -> None:
+    story = with_segments(tmp_path, **options)
+    for step, line in enumerate(["DEL k1", "SWAPDB 0 1", "APPEND k2 x", "SWAPDB 0 1", "DEL k3", "FLUSHDB"] * 2):
+        story.second(line, f"RPUSH list {step}")
+        if step % 5 == 1:
+            story.run("BGREWRITEAOF")
+        story.server.checkpoint()
+        if step % 4 == 2:
+            story.start()
+    story.start(hot_memory="0")
+    story.second()
+    story.rewrite()
+    assert story.reachable() == list(range(1, 15))
+    assert (len(story.timeline().flushes), story.timeline().problems) == (2, [])
+
+
+def test_checkpoints_add_only_their_commands_until_the_generation_is_old(tmp_path: Path) -> None:
+    story = with_segments(tmp_path, aof_history_seconds="8")
+
+    def kept() -> int:
+        return sum(len(data) for path, data in story.files().items() if "appendonlydir.history" in path.parts)
+
+    before = kept()
+    for step in range(18):
+        story.second(f"SET k{step} {'x' * 1000}")
+        story.server.checkpoint()
+        assert step > 6 or kept() - before < 1400 * (step + 1)
+    story.server.persistence.poll()
+    assert story.timeline().spans() == [(START_S + 10, START_S + 19)]
+
+
+def test_a_change_that_the_log_lacks_begins_a_generation(tmp_path: Path) -> None:
+    story = with_segments(tmp_path)
+    story.server.engine.keyspace.databases[0].set_key(b"unlogged", b"1")
+    for hook in story.server.engine.storage.on_unlogged_change:
+        hook()
+    for _ in range(2):
+        story.server.checkpoint()
+        story.second()
+    assert story.reachable() == [1, 2, 3]
+
+
+def test_checkpoints_during_the_reading_hide_no_flush(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    story, read, left = with_segments(tmp_path), Timeline._read_increment, [1, 2, 3, 4]
+    story.second("SELECT 1", "SET a 1", "FLUSHDB")
+
+    def interrupted(*arguments):
+        if left and left.pop():
+            story.second()
+            story.server.checkpoint()
+        return read(*arguments)
+
+    monkeypatch.setattr(Timeline, "_read_increment", interrupted)
+    timeline = story.timeline()
+    assert (len(timeline.flushes), timeline.problems, timeline.spans()) == (1, [], [(START_S + 1, story.now_s)])
+
+
+def test_a_reader_writes_nothing_and_a_stopped_log_reaches_the_present(tmp_path: Path) -> None:
+    story = Story(tmp_path)
+    story.second()
+    story.server.persistence.stop(True)
+    before = story.files()
+    story.start()
+    story.second("GET a")
+    assert story.server.persistence.is_snapshot_current()
+    story.server.persistence.stop(False)
+    assert (story.files(), story.reachable()) == (before, [1, 2])
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_the_present_is_out_of_reach_without_the_log(tmp_path: Path, restarts: bool) -> None:
+    story = Story(tmp_path)
+    story.second()
+    if restarts:
+        story.server.persistence.stop(True)
+        story.start(appendonly="no")
+    story.second("CONFIG SET appendonly no", "SET a 1")
+    story.server.persistence.stop(restarts)
+    assert story.server.said("no history is kept")
+    assert story.reachable() == [1]
+
+
+def test_a_copy_of_a_folder_neither_mixes_nor_deletes_histories(tmp_path: Path) -> None:
+    story, copy = [Story(tmp_path / name, aof_history_dir=str(tmp_path / "far")) for name in "ab"]
+    story.second()
+    story.rewrite()
+    shutil.rmtree(copy.folder)
+    shutil.copytree(story.folder, copy.folder)
+    copy.now_s, copy.digests = story.now_s, dict(story.digests)
+    copy.start(aof_history_seconds="1")
+    for each in (copy, story):
+        each.second(f"SET owner {each.root.name}")
+        each.second()
+        each.rewrite()
+    assert story.reachable() == copy.reachable() == [1, 2, 3]
+
+
+@pytest.mark.parametrize("begin", [Story, with_segments])
+def test_expired_keys_are_counted_or_get_their_time_back(tmp_path: Path, capsys, begin) -> None:
+    story = begin(tmp_path)
+    story.run("SET a 1 EX 5000", "SET b 1 EX 5000", "PERSIST b", "HSET h f 1", "HEXPIRE h 5000 FIELDS 1 f")
+    if begin is with_segments:
+        story.server.checkpoint()
+    story.second("SET gone 1 PX 5", "SELECT 2", "SET c 1 EX 5000", "RENAME c d")
+    words = [str(story.folder), "--to", f"@{story.now_s}"]
+    assert restore_program([*words, str(tmp_path / "plain")]) == 0
+    assert "expired since, and are gone: 2" in capsys.readouterr().out
+    assert restore_program([*words, "--shift-expiries", str(tmp_path / "shifted")]) == 0
+    client = DiskServer(tmp_path / "shifted", appendonly="yes").load().client()
+    assert [client.run("TTL b"), client.run("TTL gone")] == [b":-1\r\n", b":-2\r\n"]
+    left = [client.run("TTL a"), client.run("HTTL h FIELDS 1 f"), client.run("SELECT 2") and client.run("TTL d")]
+    assert all(4000 < int(reply.split(b":")[1]) <= 5000 for reply in left)

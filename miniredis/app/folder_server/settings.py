@@ -7,9 +7,7 @@ refused if a process that is still there gave another value, since that process 
 
 from __future__ import annotations
 
-import json
 import os
-from binascii import crc32
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import Final
@@ -18,6 +16,7 @@ from miniredis.app.programs.help import hint_for
 from miniredis.config.config import NAMED, Config, SetFailed
 from miniredis.config.reader import ConfigError, Line, printable
 from miniredis.embedded.channel import LOOPBACK, Launch
+from miniredis.embedded.description import REMEMBERED, SETTINGS_FILE, DamagedSettings, read_settings, settings_text
 from miniredis.embedded.folder import LOG_FILE, Folder
 from miniredis.embedded.keywords import NO_SNAPSHOT, WITHHELD, Directives
 
@@ -32,22 +31,6 @@ DEFAULTS: Final[Directives] = {
     "auto-aof-rewrite-min-size": [["8mb"]],
 }
 SECRET_BYTES: Final = 24
-#: The keywords that tell where the data is and how much of it and of its history is kept.  None of them runs code,
-#: opens a port or names another place, since a folder may come from somebody else.
-REMEMBERED: Final = (
-    "databases",
-    "dbfilename",
-    "appendfilename",
-    "appenddirname",
-    "maxmemory",
-    "maxmemory-policy",
-    "hot-memory",
-    "maxdisk",
-    "aof-history-seconds",
-)
-SETTINGS_FILE: Final = "settings.json"
-#: The entry of that file that covers the others.  A file that was written by hand needs none.
-CHECKSUM: Final = "checksum"
 #: Keeps the loopback ports' password, and the files of running processes, out of a repository.
 GIT_IGNORE: Final = f"*\n!{SETTINGS_FILE}\n"
 
@@ -126,32 +109,17 @@ class Settings:
         lasting = self._remembered | {name: lines for name, lines in kept.items() if name in REMEMBERED}
         if lasting != self._remembered:
             with suppress(OSError):
-                self.folder.write(SETTINGS_FILE, json.dumps({**lasting, CHECKSUM: _checksum(lasting)}), is_lasting=True)
+                self.folder.write(SETTINGS_FILE, settings_text(lasting), is_lasting=True)
                 self._remembered = lasting
 
 
 def remembered(folder: Folder) -> Directives:
     """The keywords that the folder remembers.  Raises `Unusable` and `OSError`."""
-    path = folder.file(SETTINGS_FILE)
-    if not os.path.exists(path):
-        return {}
     try:
-        stored = json.loads(folder.read(SETTINGS_FILE))
-        if CHECKSUM in stored and stored.pop(CHECKSUM) != _checksum(stored):
-            raise Unusable("its checksum is wrong")
-        found = {name: lines for name, lines in stored.items() if name in REMEMBERED}
-        _configuration(found)
-    except (ValueError, TypeError, AttributeError, RecursionError, Unusable) as problem:
-        raise Unusable(
-            f"{path} is damaged. Delete it, and give again those of these keywords that the database had: "
-            + ", ".join(name.replace("-", "_") for name in REMEMBERED)
-        ) from problem
+        _configuration(found := read_settings(folder))
+    except (DamagedSettings, ValueError, TypeError, AttributeError, Unusable) as problem:
+        raise Unusable(str(DamagedSettings(folder))) from problem
     return found
-
-
-def _checksum(directives: Directives) -> list[list[str]]:
-    """In the form of a directive, which is what other readers of the file expect."""
-    return [[f"{crc32(json.dumps(directives, sort_keys=True).encode()):08x}"]]
 
 
 def _configuration(directives: Directives) -> Config:

@@ -139,8 +139,7 @@ class Backup:
 
     def _put_base_in_place(self, temporary: str) -> None:
         """Runs in the child or a thread."""
-        self.disk.rename(temporary, temporary.removesuffix(".tmp"))
-        self.disk.sync_folder(os.path.dirname(temporary))
+        self.disk.put_in_place(temporary, temporary.removesuffix(".tmp"))
 
     def poll(self) -> None:
         """Called ten times per second."""

@@ -62,6 +62,7 @@ class AofReport:
     stamp_offset: int = -1  # the start of the commands written after the given time
     first_time_s: int = -1  # the earliest time that the file notes
     has_stamps: bool = False
+    has_expiries: bool = False  # False only if no key has one
     commands: int = 0
 
 
@@ -88,7 +89,7 @@ def check_aof(path: str, until_s: int = -1, disk: Disk | None = None) -> AofRepo
     try:
         if disk.read_part(path, 0, CHUNK).startswith(MAGICS) or path.endswith(".base.rdb"):
             snapshot = check_rdb(path, disk)
-            report.text_start = snapshot.size
+            report.text_start, report.has_expiries = snapshot.size, snapshot.expiring > 0
             with suppress(KeyError, ValueError):
                 report.first_time_s = int(snapshot.aux["ctime"])
         text_end = max(disk.size_without_zeros(path, report.size), report.text_start)
@@ -119,9 +120,15 @@ def _events(reader: AofReader, path: str, disk: Disk) -> Iterator[tuple[int, int
             reader.finish()
 
 
+def _may_set_expiry(argv: list[bytes]) -> bool:
+    name = argv[0].upper()
+    return b"PXAT" in argv or b"EXPIRE" in name or (name.startswith(b"RESTORE") and argv[2:3] != [b"0"])
+
+
 def _note(report: AofReport, reader: AofReader, event: int, start: int, until_s: int) -> None:
     if event == aof.COMMAND:
         report.commands += 1
+        report.has_expiries = report.has_expiries or _may_set_expiry(reader.argv)
     elif event == aof.TIMESTAMP:
         report.has_stamps = True
         if report.first_time_s < 0:
@@ -301,12 +308,11 @@ class LogCheck:
                 target.flush()
                 disk.sync(target.fileno())
             kept = disk.set_aside(path)
-            disk.rename(temporary, path)
+            disk.put_in_place(temporary, path)
         except OSError:
             with suppress(OSError):
                 disk.unlink(temporary)
             raise
-        disk.sync_folder(self._folder or ".")
         self._say(f"{path}: its checksums are renewed; the earlier file is kept in {kept}")
 
     # -- going back in time

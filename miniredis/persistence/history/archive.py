@@ -1,10 +1,15 @@
-"""The append-only files that rewrites have replaced.  A generation is a base with the increments that follow it.
+"""The append-only files that rewrites and checkpoints have replaced.
+
+A generation is the base and segments of one moment, as hard links, with the increments that follow them.
 
     appendonlydir.history/appendonly.aof/
-      1700000000-7-0123456789abcdef/    a generation: when it was replaced, its last increment, a fingerprint
-      elsewhere                         further folders with generations (aof-history-dir), one on each line
+      current/                          the generation to which each checkpoint adds only the increments it replaces
+      1700000000-7-0123456789abcdef/    a complete one: when it was replaced, its last increment, a fingerprint
+      elsewhere                         the paths of further folders (aof-history-dir), and of our generations in them
 
-A generation gets its name when it is complete, and loses it before it is deleted.  Methods raise OSError.
+A generation is complete after a whole rewrite, when its increments outweigh the data, or when it is as old as the
+history is long.  It loses its name before it is deleted.  A copy of the data folder has another identity, so it moves
+its generations to another place, and deletes none of the original's.  Methods raise OSError.
 """
 
 from __future__ import annotations
@@ -13,52 +18,56 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 
-from miniredis.formats.manifest import BASE, INCREMENT, Manifest, ManifestEntry
+from miniredis.embedded.description import AUX_BYTES, identity
+from miniredis.formats.errors import FormatError
+from miniredis.formats.manifest import (
+    BASE,
+    INCREMENT,
+    SEGMENT_SUFFIX,
+    SWAPS_SUFFIX,
+    Manifest,
+    ManifestEntry,
+    parse_manifest,
+)
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.log_state import fingerprint
+from miniredis.persistence.moment import copy_in_steps, hold, path_in
 
 #: The manifest of a generation.
 CONTENTS: Final = "contents.manifest"
 ELSEWHERE: Final = "elsewhere"
 INCOMPLETE: Final = ".tmp"
-#: The most that one step copies: the log's syncs may wait behind it.
-STEP_BYTES: Final = 4 << 20
+CURRENT: Final = "current"
+#: A generation is complete when its increments have so many times the bytes with which the next would begin.
+OUTWEIGHS: Final = 2
 _NAME: Final = re.compile(r"([0-9]+)-([0-9]+)-([0-9a-f]{16})")
+#: The end of the name of a place, with the identity of its owner.  Those of release 0.4 have none.
+_OWNER: Final = re.compile(r"-of-(\w+)-(\w{8})\Z")
+_PROGRESS: Final = re.compile(rb"#KEPT:([0-9]{1,18}):([0-9]{1,18}):([0-9a-f]*)\n")
 
 
-def replaced_generations(manifest: Manifest) -> list[Manifest]:
-    """The generations that a manifest lists as history, oldest first."""
-    found: list[Manifest] = []
-    for entry in manifest.history:
-        if not entry.name.endswith(b".incr.aof"):
-            found.append(Manifest())
-            found[-1].base = ManifestEntry(entry.name, entry.sequence, BASE)
-        elif found:
-            found[-1].increments.append(ManifestEntry(entry.name, entry.sequence, INCREMENT))
-    return [generation for generation in found if generation.increments]
+@dataclass
+class Contents:
+    files: Manifest
+    #: When the first and the last increment were added.
+    first_s: int = 0
+    last_s: int = 0
+    #: The fingerprint of the base whose increments may be added next.
+    next_base: str = ""
+
+    def format(self) -> bytes:
+        return f"#KEPT:{self.first_s}:{self.last_s}:{self.next_base}\n".encode() + self.files.format(checksum=True)
 
 
-def path_in(folder: str, entry: ManifestEntry) -> str:
-    return os.path.join(folder, os.path.basename(os.fsdecode(entry.name)))
-
-
-def copy_in_steps(disk: Disk, source: str, target: str, size: int) -> Iterator[None]:
-    """Copy the first `size` bytes of a file and sync them.  No file is open between the steps."""
-    disk.close(disk.open_new(target))
-    for offset in range(0, size, STEP_BYTES):
-        wanted = min(STEP_BYTES, size - offset)
-        part = disk.read_part(source, offset, wanted)
-        if len(part) != wanted:
-            raise OSError(0, "The file has become shorter", source)
-        descriptor = disk.open_append(target)
-        try:
-            disk.write_all(descriptor, part)
-            disk.sync(descriptor)
-        finally:
-            disk.close(descriptor)
-        yield
+def read_contents(disk: Disk, folder: str) -> Contents:
+    """Raises FormatError too."""
+    text = disk.read_file(os.path.join(folder, CONTENTS))
+    if found := _PROGRESS.match(text):
+        return Contents(parse_manifest(text[found.end() :]), int(found[1]), int(found[2]), found[3].decode())
+    return Contents(parse_manifest(text))
 
 
 class Archive:
@@ -68,105 +77,167 @@ class Archive:
         self.disk: Disk = disk
         self.log_folder, name = os.path.split(manifest_path)
         self.home: str = os.path.join(self.log_folder + ".history", name.removesuffix(".manifest"))
+        self.current: str = os.path.join(self.home, CURRENT)
 
-    def other_places(self) -> list[str]:
+    # -- reading
+
+    def _elsewhere(self) -> list[str]:
         path = os.path.join(self.home, ELSEWHERE)
         return [os.fsdecode(line) for line in self.disk.read_file(path).splitlines()] if self.disk.exists(path) else []
 
+    def other_places(self) -> list[str]:
+        return [path for path in self._elsewhere() if not _NAME.fullmatch(os.path.basename(path))]
+
     def generations(self, place: str) -> list[str]:
-        """The names of the generations in this folder, oldest first."""
-        return sorted(filter(_NAME.fullmatch, self._names(place)), key=age_order)
+        """The names of our complete generations in this folder, oldest first."""
+        names = sorted(filter(_NAME.fullmatch, self._names(place)), key=age_order)
+        if place == self.home or not _OWNER.search(place):
+            return names
+        ours = set(self._elsewhere())
+        return [name for name in names if os.path.join(place, name) in ours]
 
     def _names(self, place: str) -> list[str]:
         return self.disk.list(place) if self.disk.exists(place) else []
 
-    def fingerprint_of(self, generation: Manifest) -> str:
-        """The end of the name of a generation that is still in the log's folder; empty if it lacks a file."""
-        paths = [path_in(self.log_folder, entry) for entry in generation.files()]
-        if not all(map(self.disk.exists, paths)):
-            return ""
-        return "".join(f"{fingerprint(self.disk, path, self.disk.size(path)):08x}" for path in (paths[0], paths[-1]))
+    def has_current(self) -> bool:
+        return self.disk.exists(os.path.join(self.current, CONTENTS))
+
+    def has_whole_base(self, generation: Manifest) -> bool:
+        """False for the base of a checkpoint, which has no keys."""
+        if generation.base is None or generation.segments:
+            return not generation.segments
+        return b"\xfa\x0acheckpoint" not in self.disk.read_part(path_in(self.log_folder, generation.base), 0, AUX_BYTES)
+
+    def replaced(self, manifest: Manifest) -> list[Manifest]:
+        """The whole generations that a manifest lists as history, and that are still there, oldest first."""
+        found: list[Manifest] = []
+        for entry in manifest.history:
+            if entry.name.endswith(b".incr.aof"):
+                for generation in found[-1:]:
+                    generation.increments.append(ManifestEntry(entry.name, entry.sequence, INCREMENT))
+            elif not entry.name.endswith((SEGMENT_SUFFIX, SWAPS_SUFFIX)):
+                found.append(Manifest())
+                found[-1].base = ManifestEntry(entry.name, entry.sequence, BASE)
+        there = [each for each in found if all(self.disk.exists(path_in(self.log_folder, f)) for f in each.files())]
+        return [each for each in there if each.increments and self.has_whole_base(each)]
+
+    def _fingerprint(self, folder: str, *entries: ManifestEntry) -> str:
+        """Empty for a missing file."""
+        paths = filter(self.disk.exists, [path_in(folder, entry) for entry in entries])
+        return "".join(f"{fingerprint(self.disk, path, self.disk.size(path)):08x}" for path in paths)
+
+    def _is_in_current(self, entry: ManifestEntry, contents: Contents) -> bool:
+        is_listed = any(each.name == entry.name for each in contents.files.increments)
+        return is_listed and self._fingerprint(self.current, entry) == self._fingerprint(self.log_folder, entry)
+
+    def _read_current(self) -> Contents | None:
+        if not self.has_current():
+            return None
+        with suppress(FormatError):
+            if (contents := read_contents(self.disk, self.current)).files.increments:
+                return contents
+        self.disk.set_aside(self.current)  # damage must not stop checkpoints
+        return None
+
+    # -- keeping
 
     def keep(self, manifest: Manifest, now_s: int) -> None:
         """Keep what this manifest lists as history, so that the caller can delete it.  May be repeated."""
-        disk = self.disk
-        for generation in replaced_generations(manifest):
-            ending = self.fingerprint_of(generation)
-            if not ending or any(name.endswith(ending) for name in self.generations(self.home)):
-                continue  # a server was stopped after it had kept these files
-            folder = os.path.join(self.home, f"{now_s}-{generation.increments[-1].sequence}-{ending}")
-            temporary = self._begin(folder)
-            for entry in generation.files():
-                source, target = path_in(self.log_folder, entry), path_in(temporary, entry)
-                entry.size = disk.size(source)
-                try:
-                    disk.link(source, target)
-                except OSError:  # a file system without hard links
-                    for _ in copy_in_steps(disk, source, target, entry.size):
-                        pass
-            disk.replace(os.path.join(temporary, CONTENTS), generation.format(checksum=True))
-            self._complete(folder)
+        for generation in self.replaced(manifest):
+            last, contents = generation.increments[-1], self._read_current()
+            ending = self._fingerprint(self.log_folder, generation.files()[0], last)
+            if any(name.endswith(ending) for name in self.generations(self.home)):
+                continue
+            if contents is None or not contents.next_base or not self._is_in_current(last, contents):
+                self.add(generation, now_s)
+
+    def add(self, old: Manifest, now_s: int, following: Manifest | None = None, oldest_s: int = 0) -> None:
+        """Keep files of the log.  `following` is the manifest that continues them, if any.  May be repeated."""
+        disk, contents, added = self.disk, self._read_current(), old.increments
+        if contents is not None and self._is_in_current(added[0], contents):  # the last commit has failed
+            added = [entry for entry in added if entry.sequence > contents.files.increments[-1].sequence]
+        elif contents is None or contents.next_base != self._fingerprint(self.log_folder, old.files()[0]):
+            self.complete_current()
+            disk.remove_folder(self.current)
+            disk.make_folder(self.current)
+            contents = Contents(Manifest(), now_s)
+            contents.files.segments = hold(disk, self.log_folder, old.segments, self.current)
+            if old.base is not None:
+                (contents.files.base,) = hold(disk, self.log_folder, [old.base], self.current)
+        contents.files.increments += hold(disk, self.log_folder, added, self.current)
+        contents.last_s, contents.next_base = now_s, ""
+        logged = sum(entry.size for entry in contents.files.increments)
+        if following and contents.first_s > oldest_s and logged < OUTWEIGHS * sum(f.size for f in following.segments):
+            contents.next_base = self._fingerprint(self.log_folder, following.files()[0])
+        disk.sync_folder(self.current)
+        disk.replace(os.path.join(self.current, CONTENTS), contents.format())
+        if not contents.next_base:
+            self.complete_current()
+
+    def complete_current(self) -> None:
+        if (contents := self._read_current()) is not None:
+            files = contents.files.files()
+            ending = self._fingerprint(self.current, files[0], files[-1]).zfill(16)
+            folder = os.path.join(self.home, f"{contents.last_s}-{files[-1].sequence}-{ending}")
+            if self.disk.exists(folder):
+                self._delete(folder)
+            self.disk.put_in_place(self.current, folder)
+
+    # -- tidying
 
     def tidy(self, oldest_s: int, other_folder: str) -> Iterator[None]:
         """Delete generations that were replaced before `oldest_s`, and move the rest to `other_folder`, if given."""
+        disk = self.disk
+        if (contents := self._read_current()) is not None and contents.last_s < oldest_s:
+            self.complete_current()
         self._delete_old(self.home, oldest_s)
-        if not other_folder or not self.disk.exists(self.home):
+        if not other_folder or not disk.exists(self.home):
             return
         place = self._place_in(other_folder)
-        self._delete_old(place, oldest_s)
+        for each in self.other_places():
+            if each == place or (os.path.dirname(each) == other_folder and not _OWNER.search(each)):
+                self._delete_old(each, oldest_s)
         for name in self.generations(self.home):
             source, target = os.path.join(self.home, name), os.path.join(place, name)
-            if not self.disk.exists(target):
-                temporary = self._begin(target)
-                for file in self.disk.list(source):
+            if not disk.exists(target):
+                disk.make_folder(temporary := target + INCOMPLETE)
+                for file in disk.list(source):
                     path = os.path.join(source, file)
-                    yield from copy_in_steps(self.disk, path, os.path.join(temporary, file), self.disk.size(path))
-                self._complete(target)
+                    yield from copy_in_steps(disk, path, os.path.join(temporary, file), disk.size(path))
+                disk.sync_folder(temporary)
+                disk.rename(temporary, target)
+            disk.sync_folder(place)
+            self._note_elsewhere(target, place)
             self._delete(source)
 
     def _place_in(self, other_folder: str) -> str:
         """Our own folder within one that other servers may use too."""
-        places = self.other_places()
-        place = next((each for each in places if os.path.dirname(each) == other_folder), "")
-        if not place:
-            place = os.path.join(other_folder, f"{os.path.basename(self.home)}-{os.urandom(6).hex()}")
-            os.makedirs(place, 0o700)
-            lines = [os.fsencode(each) + b"\n" for each in (*places, place)]
-            self.disk.replace(os.path.join(self.home, ELSEWHERE), b"".join(lines))
-        os.makedirs(place, 0o700, exist_ok=True)
+        ours = identity(self.home)
+        for place in self.other_places():
+            owner = _OWNER.search(place)
+            if os.path.dirname(place) == other_folder and owner and set(owner.groups()) & set(ours):
+                self.disk.make_folder(place, 0o700)
+                return place
+        place = os.path.join(other_folder, "-".join([os.path.basename(self.home), os.urandom(6).hex(), "of", *ours]))
+        self.disk.make_folder(place, 0o700)
+        self._note_elsewhere(place, place)
         return place
 
-    def _begin(self, folder: str) -> str:
-        self._remove(folder + INCOMPLETE)
-        self.disk.make_folder(folder + INCOMPLETE)
-        return folder + INCOMPLETE
-
-    def _complete(self, folder: str) -> None:
-        self.disk.sync_folder(folder + INCOMPLETE)
-        self.disk.rename(folder + INCOMPLETE, folder)
-        self.disk.sync_folder(os.path.dirname(folder))
-        for _ in range(2):  # these may be new too
-            folder = os.path.dirname(folder)
-            with suppress(PermissionError):
-                self.disk.sync_folder(os.path.dirname(folder))
+    def _note_elsewhere(self, path: str, place: str) -> None:
+        paths = [each for each in self._elsewhere() if os.path.dirname(each) != place or self.disk.exists(each)]
+        self.disk.replace(os.path.join(self.home, ELSEWHERE), os.fsencode("\n".join([*paths, path, ""])))
 
     def _delete_old(self, place: str, oldest_s: int) -> None:
         for name in self._names(place):
             if name.endswith(INCOMPLETE) and _NAME.fullmatch(name.removesuffix(INCOMPLETE)):
-                self._remove(os.path.join(place, name))
+                self.disk.remove_folder(os.path.join(place, name))
         for name in self.generations(place):
             if age_order(name)[0] < oldest_s:
                 self._delete(os.path.join(place, name))
 
     def _delete(self, folder: str) -> None:
-        self.disk.rename(folder, folder + INCOMPLETE)
-        self._remove(folder + INCOMPLETE)
-
-    def _remove(self, folder: str) -> None:
-        if self.disk.exists(folder):
-            for name in self.disk.list(folder):
-                self.disk.unlink(os.path.join(folder, name))
-            os.rmdir(folder)
+        self.disk.put_in_place(folder, folder + INCOMPLETE)
+        self.disk.remove_folder(folder + INCOMPLETE)
 
 
 def age_order(name: str) -> tuple[int, int]:

@@ -8,6 +8,7 @@ from threading import Lock
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
+from miniredis.formats.manifest import Manifest
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.disk import InThread
 from miniredis.persistence.history.archive import Archive
@@ -27,6 +28,35 @@ class Keeper:
         self._steps: Iterator[None] | None = None
         self._is_busy: bool = False
         self._next_ns: int = 0
+        #: The sequence of the last increment that lacks a change.
+        self._incomplete: int = 0
+        engine.storage.on_unlogged_change.append(self._note_unlogged_change)
+
+    def _note_unlogged_change(self) -> None:
+        self._incomplete = self._files.manifest.next_increment_sequence() - 1
+
+    def warn_without_log(self) -> None:
+        if self._engine.config.int("aof-history-seconds") and not self._engine.config.flag("appendonly"):
+            self._engine.log("warning", "aof-history-seconds needs appendonly yes: no history is kept")
+
+    def before_commit(self, new: Manifest, continues: bool) -> Callable[[], None]:
+        """A function for the thread that keeps what the new base replaces, since segments are deleted at any time.
+
+        `continues`: the replaced increments lead to exactly the data of the new base and segments.
+        """
+        seconds, old = self._engine.config.int("aof-history-seconds"), self._files.manifest.copy()
+        old.increments = [entry for entry in old.increments if entry not in new.increments]
+        if not seconds or not old.increments:
+            return lambda: None
+        archive, now_s = self._archive(), self._engine.keyspace.now_ms // 1000
+        following = new if continues and old.increments[0].sequence > self._incomplete else None
+
+        def work() -> None:
+            with self._lock:
+                if following is not None or not archive.has_whole_base(old):
+                    archive.add(old, now_s, following, now_s - seconds)
+
+        return work
 
     def before(self, delete: Callable[[], None]) -> Callable[[], None]:
         """A function for the thread that keeps the manifest's history, and only then calls `delete`."""

@@ -9,49 +9,69 @@ import sys
 import tempfile
 import time
 from argparse import ArgumentParser, Namespace
-from collections.abc import Sequence
-from datetime import datetime
+from collections.abc import Callable, Sequence
+from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Final
 
+from miniredis.embedded.description import FILE_NAMES
+from miniredis.embedded.keywords import Directives
 from miniredis.formats.manifest import BASE, INCREMENT, Manifest, ManifestEntry
 from miniredis.persistence.checks.check_aof import check_aof
 from miniredis.persistence.disk import Disk
-from miniredis.persistence.history.archive import copy_in_steps, path_in
 from miniredis.persistence.history.show import (
     ATTEMPTS,
     PATH_HELP,
     HistoryError,
     find_manifest,
     read_timeline,
+    settings_of,
     shown_flush,
     shown_spans,
     shown_time,
 )
 from miniredis.persistence.history.timeline import Point, Timeline
+from miniredis.persistence.moment import pass_on_settings, path_in, take_file
 
-TIME_FORMS: Final = '"10 minutes ago", "2030-01-31 14:05:00" (local, unless a zone follows) or @UNIX-SECONDS'
-UNITS_S: Final = {"second": 1, "minute": 60, "hour": 3600, "day": 86400, "week": 604800}
+TIME_FORMS: Final = (
+    '"10 minutes ago", "yesterday 14:05", "2030-01-31 14:05:00" (local, unless a zone follows) or @UNIX-SECONDS'
+)
+UNITS_S: Final = {"second": 1, "minute": 60, "hour": 3600, "hr": 3600, "day": 86400, "week": 604800}
 #: The new folder has the default names, so that a server without configuration loads it.
-LOG_FOLDER: Final = "appendonlydir"
-PREFIX: Final = b"appendonly.aof"
+LOG_FOLDER: Final = FILE_NAMES["appenddirname"]
+PREFIX: Final = FILE_NAMES["appendfilename"].encode()
+
+#: Gets a restored folder, its moment, the present and whether to shift expiries; returns a sentence for the user.
+ReviewExpiries = Callable[[str, int, int, bool], str]
 
 
 def parse_time(text: str, now_s: int) -> int:
     """Raises HistoryError."""
     text = text.strip()
-    if found := re.fullmatch(rf"([0-9]{{1,12}}) *({'|'.join(UNITS_S)})s? +ago", text.lower()):
-        return now_s - int(found[1]) * UNITS_S[found[2]]
+    if text.lower() == "now":
+        return now_s
+    if found := re.fullmatch(r"([0-9]{1,12}|an? ) *([a-z]+?)s? +ago", text.lower()):
+        for unit, seconds in UNITS_S.items():
+            if found[2] in (unit, unit[0], unit[:3]) and not text.lower().endswith("ms ago"):
+                return now_s - (int(found[1]) if found[1].isdigit() else 1) * seconds
     if re.fullmatch("@[0-9]{1,18}", text):
         return int(text[1:])
     try:
-        return int(datetime.fromisoformat(text).timestamp())
+        plain = re.sub(r"(?i) *(UTC|GMT|Z)$", "+00:00", re.sub(r" +(?=[+-][0-9:]+$)", "", text))
+        if found := re.fullmatch(r"(?i)(?=.)(today|yesterday|) *(?:at +)?([0-9]{1,2}:.+)?", plain):
+            clock = datetime.fromisoformat("2000-01-01 " + re.sub(r"^(?=.:)", "0", found[2] or "00:00")).timetz()
+            day = datetime.fromtimestamp(now_s, clock.tzinfo) - timedelta(days=found[1].lower() == "yesterday")
+            return int((datetime.combine(day, clock) if found[2] else day).timestamp())
+        return int(datetime.fromisoformat(plain).timestamp())
     except (ValueError, OverflowError, OSError):
         raise HistoryError(f"{text!r} is not a time. Write {TIME_FORMS}") from None
 
 
-def write_folder(disk: Disk, point: Point, new: str) -> None:
-    """Create a private folder with the log up to this point, or nothing.  Raises HistoryError, OSError."""
+def write_folder(disk: Disk, point: Point, new: str, settings: Directives, review: Callable[[str, bool], None]) -> None:
+    """Create a private folder with the log up to this point, or nothing.  Raises HistoryError, OSError.
+
+    `review` gets the folder before it has its name, and whether any key may have an expiry.
+    """
     parent, name = os.path.split(new)
     disk.make_folder(parent)
     temporary = tempfile.mkdtemp(".tmp", f"{name}.", parent)
@@ -62,32 +82,38 @@ def write_folder(disk: Disk, point: Point, new: str) -> None:
         if (base := point.generation.base) is not None:
             form = b"rdb" if base.name.endswith(b".rdb") else b"aof"
             manifest.base = ManifestEntry(b"%b.1.base.%b" % (PREFIX, form), 1, BASE)
-        for number in range(1, point.increment + 2):
+        for entry in point.generation.segments:
+            own_name = b".".join([PREFIX, *entry.name.split(b".")[-3:]])
+            manifest.segments.append(ManifestEntry(own_name, entry.sequence, INCREMENT))
+        for _ in range(point.increment + 1):
+            number = manifest.next_increment_sequence()
             manifest.increments.append(ManifestEntry(b"%b.%d.incr.aof" % (PREFIX, number), number, INCREMENT))
+        has_expiries = False
         for old, entry in zip(point.generation.files(), manifest.files(), strict=False):
             source, is_last = path_in(point.folder, old), entry is manifest.increments[-1]
             size = point.offset if is_last else max(disk.size(source), old.size)
-            for _ in copy_in_steps(disk, source, path_in(folder, entry), size):
-                pass
-            if problem := check_aof(path_in(folder, entry)).problem:
-                raise HistoryError(f"{source} is damaged: {problem}")
+            take_file(disk, source, path_in(folder, entry), links=False, size=size)
+            report = check_aof(path_in(folder, entry))
+            if report.problem:
+                raise HistoryError(f"{source} is damaged: {report.problem}")
+            has_expiries = has_expiries or report.has_expiries
             entry.size = -1 if is_last else size
         disk.replace(os.path.join(folder, PREFIX.decode() + ".manifest"), manifest.format(checksum=True))
-        disk.sync_folder(temporary)
-        disk.rename(temporary, new)
+        pass_on_settings(disk, settings, temporary)
+        review(temporary, has_expiries)
+        disk.put_in_place(temporary, new)
     finally:
         shutil.rmtree(temporary, ignore_errors=True)
-    disk.sync_folder(parent)
 
 
-def _choose(timeline: Timeline, options: Namespace, now_s: int) -> tuple[Point, str]:
-    """The point that the options mean, and words for it."""
+def _choose(timeline: Timeline, options: Namespace, now_s: int) -> tuple[Point, int | None, str]:
+    """The point that the options mean, its time, and words for it."""
     if options.to is not None:
         moment_s = parse_time(options.to, now_s)
         point = timeline.point_at(moment_s)
         if point is None:
             raise HistoryError(f"{shown_time(moment_s)} is out of reach. {shown_spans(timeline)}")
-        return point, f"of {shown_time(moment_s)}"
+        return point, moment_s, f"of {shown_time(moment_s)}"
     flushes = timeline.flushes
     if not flushes:
         raise HistoryError(f"the history has no flush. {shown_spans(timeline)}")
@@ -96,10 +122,13 @@ def _choose(timeline: Timeline, options: Namespace, now_s: int) -> tuple[Point, 
     number = len(flushes) if options.before_flush else options.before_flush_number
     if not 1 <= number <= len(flushes):
         raise HistoryError(f"the flushes have the numbers 1 to {len(flushes)}")
-    return flushes[number - 1].point, f"from before {shown_flush(flushes[number - 1])}"
+    flush = flushes[number - 1]
+    if flush.time_s is None and options.shift_expiries:
+        raise HistoryError("the time of that flush is unknown, so expiries cannot be shifted")
+    return flush.point, flush.time_s, f"from before {shown_flush(flush)}"
 
 
-def _restore(options: Namespace, now_s: int) -> str:
+def _restore(options: Namespace, now_s: int, review_expiries: ReviewExpiries | None) -> str:
     manifest_path, new = find_manifest(options.path), os.path.abspath(options.new)
     if os.path.lexists(new):
         raise HistoryError(f"{new} exists. Name a new folder")
@@ -108,20 +137,27 @@ def _restore(options: Namespace, now_s: int) -> str:
         raise HistoryError(f"{new} is inside {old}. Name a folder outside it")
     if options.to is not None:
         parse_time(options.to, now_s)  # before the slow part
-    attempts = ATTEMPTS
+    settings = settings_of(os.path.dirname(os.path.dirname(manifest_path)))
+    attempts, notes = ATTEMPTS, []
+
+    def review(folder: str, has_expiries: bool) -> None:
+        if review_expiries is not None and (has_expiries or options.shift_expiries):
+            notes.append(review_expiries(folder, moment_s or 0, now_s, options.shift_expiries))
+
     while True:
-        point, words = _choose(read_timeline(manifest_path, now_s), options, now_s)
+        point, moment_s, words = _choose(read_timeline(manifest_path, now_s), options, now_s)
         try:
-            write_folder(Disk(), point, new)
+            write_folder(Disk(), point, new, settings, review)
         except FileNotFoundError:  # a server may have moved the files
             attempts -= 1
             if not attempts:
                 raise
         else:
-            return f"{new} has the data {words}."
+            return "\n".join([f"{new} has the data {words}.", *filter(None, notes)])
 
 
-def main(words: Sequence[str]) -> int:
+def main(words: Sequence[str], review_expiries: ReviewExpiries | None = None) -> int:
+    """app/programs/restore.py passes `review_expiries`, which needs a whole engine."""
     parser = ArgumentParser(
         "miniredis restore", description="Write the data of an earlier time to a new folder. PATH is only read."
     )
@@ -131,9 +167,10 @@ def main(words: Sequence[str]) -> int:
     when.add_argument("--to", metavar="TIME", help=TIME_FORMS)
     when.add_argument("--before-flush", action="store_true", help="just before the last FLUSHALL or FLUSHDB")
     when.add_argument("--before-flush-number", metavar="N", type=int, help="before a flush of miniredis history")
+    parser.add_argument("--shift-expiries", action="store_true", help="give keys the time to live that they had then")
     options = parser.parse_args(words)
     try:
-        print(_restore(options, int(time.time())))
+        print(_restore(options, int(time.time()), review_expiries))
     except (HistoryError, OSError) as problem:
         print(f"miniredis restore: {problem}", file=sys.stderr)
         return 1

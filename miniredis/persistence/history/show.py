@@ -11,6 +11,9 @@ from datetime import UTC, datetime
 from glob import escape, glob
 from typing import Final
 
+from miniredis.embedded.description import DamagedSettings, file_name, read_settings
+from miniredis.embedded.folder import Folder
+from miniredis.embedded.keywords import Directives
 from miniredis.formats.errors import FormatError
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.history.timeline import Flush, Timeline
@@ -24,6 +27,14 @@ class HistoryError(Exception):
     """The message says why nothing was done."""
 
 
+def settings_of(folder: str) -> Directives:
+    try:
+        return read_settings(Folder(folder))
+    except (DamagedSettings, OSError) as problem:
+        print(f"Left out: {problem}", file=sys.stderr)
+        return {}
+
+
 def find_manifest(path: str) -> str:
     """The absolute path of the manifest that a user means.  Raises HistoryError."""
     if not os.path.exists(path):
@@ -31,6 +42,10 @@ def find_manifest(path: str) -> str:
     path = os.path.abspath(path)
     if os.path.isfile(path) and path.endswith(".manifest"):
         return path
+    if settings := settings_of(path):
+        named = os.path.join(path, file_name(settings, "appenddirname"), file_name(settings, "appendfilename"))
+        if os.path.isfile(named + ".manifest"):
+            return named + ".manifest"
     found = glob(os.path.join(escape(path), "*.manifest")) or [
         each
         for each in glob(os.path.join(escape(path), "*", "*.manifest"))

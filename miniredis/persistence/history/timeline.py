@@ -8,16 +8,25 @@ time is unknown, and those moments are out of reach.
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from dataclasses import dataclass
+from typing import Final
 
+from miniredis.embedded.description import AUX_BYTES, is_written_without_log
+from miniredis.embedded.folder import Folder
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import Manifest, parse_manifest
 from miniredis.persistence.disk import Disk
-from miniredis.persistence.history.archive import CONTENTS, Archive, age_order, path_in, replaced_generations
+from miniredis.persistence.history.archive import Archive, age_order, read_contents
 from miniredis.persistence.loading import CHUNK
 from miniredis.persistence.log_lock import LOCK_SUFFIX, is_locked
+from miniredis.persistence.log_state import fingerprint
+from miniredis.persistence.moment import path_in
+
+#: How often reading goes on with a newer manifest, because a server has replaced files.
+ROUNDS: Final = 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,20 +71,53 @@ class Timeline:
         self._has_ended: bool = False
         self._has_commands: bool = False
         self._undated: list[Flush] = []
-        archive = Archive(disk, manifest_path)
-        # In the order in which a server moves files, so that none is missed.
-        manifest = parse_manifest(disk.read_file(manifest_path))
-        replaced = [(archive.fingerprint_of(each), each) for each in replaced_generations(manifest)]
-        kept = self._kept(archive)
-        for folder in kept:
-            self._read_kept(folder)
-        for ending, generation in replaced:
-            if ending and not any(folder.endswith(ending) for folder in kept):
-                self._read(archive.log_folder, generation)
-        end = self._read(archive.log_folder, manifest)
-        is_running = is_locked(manifest_path.removesuffix(".manifest") + LOCK_SUFFIX)
-        if end is not None and is_running and not self._has_ended and not self._has_commands:
+        #: The complete generations and the increments that were read.  After a crash an increment may be in two places.
+        self._seen: set[object] = set()
+        self._manifest_path = manifest_path
+        self._rounds = ROUNDS
+        while True:
+            self._manifest = disk.read_file(manifest_path)
+            try:
+                end = self._read_all(Archive(disk, manifest_path))
+                break
+            except FileNotFoundError as problem:
+                if not self._is_moved(problem):
+                    raise
+                self._rounds -= 1
+        if end is not None and not self._has_commands and self._is_present():
             self._add_stretch(now_s, end)
+
+    def _read_all(self, archive: Archive) -> Point | None:
+        # In the order in which a server moves files, so that none is missed.
+        manifest = parse_manifest(self._manifest)
+        replaced, had_current = archive.replaced(manifest), archive.has_current()
+        for folder in self._kept(archive):
+            if folder not in self._seen:
+                self._read_kept(folder)
+                self._seen.add(folder)
+        if had_current:
+            self._read_kept(archive.current)
+        for generation in replaced:
+            self._read(archive.log_folder, generation)
+        return self._read(archive.log_folder, manifest)
+
+    def _is_moved(self, problem: Exception) -> bool:
+        is_missing = isinstance(problem, FileNotFoundError) and self._rounds > 0
+        return is_missing and self._disk.read_file(self._manifest_path) != self._manifest
+
+    def _is_present(self) -> bool:
+        """Whether the end of the log has the present data: its server runs, or has stopped and none ran without it."""
+        if is_locked(self._manifest_path.removesuffix(".manifest") + LOCK_SUFFIX):
+            return True
+        disk, folder = self._disk, Folder(os.path.dirname(os.path.dirname(self._manifest_path)))
+        if not self._has_ended or folder.may_be_served():
+            return False
+        with suppress(OSError):
+            paths = filter(disk.is_file, [os.path.join(folder.path, name) for name in disk.list(folder.path)])
+            logged_ns = disk.identity(self._manifest_path)[2]
+            newer = [path for path in paths if disk.identity(path)[2] >= logged_ns and os.access(path, os.R_OK)]
+            return not any(is_written_without_log(disk.read_part(path, 0, AUX_BYTES)) for path in newer)
+        return False
 
     def spans(self) -> list[tuple[int, int]]:
         """The first and last moment of each period without a gap."""
@@ -97,9 +139,7 @@ class Timeline:
             found.update(dict.fromkeys(archive.generations(place), place))
             if not self._disk.exists(place):
                 self._leave_out(f"{place}, where older files were kept, is missing")
-        # A server that was killed may have kept a generation twice.
-        names = {name.rpartition("-")[2]: name for name in found}.values()
-        return [os.path.join(found[name], name) for name in sorted(names, key=age_order)]
+        return [os.path.join(found[name], name) for name in sorted(found, key=age_order)]
 
     def _leave_out(self, problem: str) -> None:
         self.problems.append(problem)
@@ -107,8 +147,10 @@ class Timeline:
 
     def _read_kept(self, folder: str) -> None:
         try:
-            generation = parse_manifest(self._disk.read_file(os.path.join(folder, CONTENTS)))
+            generation = read_contents(self._disk, folder).files
         except (OSError, FormatError) as problem:
+            if self._is_moved(problem):
+                raise
             self._leave_out(f"{folder}: {problem}")
         else:
             self._read(folder, generation)
@@ -121,6 +163,8 @@ class Timeline:
             # Newest first: a server has completed a file before it writes to the next.
             sizes = [self._disk.size(path_in(folder, entry)) for entry in reversed(generation.files())][::-1]
         except OSError as problem:
+            if self._is_moved(problem):
+                raise
             self._leave_out(str(problem))
             return None
         for index, entry in enumerate(generation.increments):
@@ -131,16 +175,24 @@ class Timeline:
             try:
                 if is_torn and size:
                     raise FormatError("the file before it is incomplete")
+                increment = entry.name, size, fingerprint(self._disk, path, size)
+                if size and increment in self._seen:
+                    self._mark_s, end = None, None
+                    continue
                 reader = AofReader(0, self._disk.size_without_zeros(path, size))
                 is_torn = not self._read_increment(path, reader, start) or is_torn
                 if size < entry.size:
                     raise FormatError(f"it has {size} bytes, but {entry.size} were written")
             except (OSError, FormatError) as problem:
+                if self._is_moved(problem):
+                    del self.stretches[stretches:], self.flushes[flushes:]
+                    raise
                 self._leave_out(f"{path}: {problem}")
                 sound = reader.covered_from
                 self.stretches[stretches:] = [each for each in self.stretches[stretches:] if each.point.offset < sound]
                 self.flushes[flushes:] = [each for each in self.flushes[flushes:] if each.point.offset < sound]
                 return None
+            self._seen.add(increment)
             end = Point(folder, generation, index, reader.valid_offset)
         return None if is_torn else end
 
