@@ -2,6 +2,7 @@
 
     python bench/embedded.py [--redis-server PROGRAM] [--keys N]
     python bench/embedded.py --costs [--stored-keys N ...] [--stored-vectors N ...]     see open_costs.py
+    python bench/embedded.py --writes [--megabytes N ...] [--scripts N]                 see folder_writes.py
 
 In the prototype of the other design, a thread of the first process serves, and another process takes over when that
 one has ended.  It is given every advantage: the second process has imported the server before, and learns of the end
@@ -22,6 +23,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
 import redis
+from folder_writes import write_table
 from open_costs import cost_table
 from servers import grid
 
@@ -173,7 +175,13 @@ def main() -> None:
     parser.add_argument("--costs", action="store_true", help="short scripts, beside sqlite3, diskcache and chroma")
     parser.add_argument("--stored-keys", type=int, nargs="*", default=[0, 1_000_000])
     parser.add_argument("--stored-vectors", type=int, nargs="*", default=[30_000, 300_000])
+    parser.add_argument("--writes", action="store_true", help="small changes of large folders")
+    parser.add_argument("--megabytes", type=int, nargs="*", default=[0, 400, 4000])
+    parser.add_argument("--scripts", type=int, default=500)
     options = parser.parse_args()
+    if options.writes:
+        print(write_table(options.megabytes, options.scripts))
+        return
     if options.costs:
         print(cost_table(options.stored_keys, options.stored_vectors))
         return

@@ -21,6 +21,7 @@ CLIENTS = ROOT / "tests" / "system" / "clients"
 ENVIRONMENTS = {
     "applications": ["django", "fastapi", "gunicorn", "pydocket", "uvicorn"],
     "arq": ["arq"],
+    "caches": ["dogpile.cache", "cashews[redis]"],
     "celery": ["celery[redis]"],
     "channels-redis": ["channels-redis[cryptography]"],
     "django-redis": ["django-redis"],

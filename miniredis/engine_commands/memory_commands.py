@@ -11,6 +11,8 @@ from miniredis.datatypes.records import EXPIRY_OVERHEAD, KEY_OVERHEAD
 from miniredis.dispatch.contexts import engine_of
 from miniredis.engine_commands.memory_report import MemoryReport
 from miniredis.keyspace.database import value_memory
+from miniredis.keyspace.segments.key_list import weight_at
+from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.resp.errors import syntax_error
 from miniredis.resp.replies import OK, MapReply, Verbatim
 
@@ -41,7 +43,10 @@ def memory_usage(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
     if not ctx.db.exists(key):
         return None
-    value_memory(ctx.db.table.get(key))  # the table hides a module's defect
+    address = ctx.db.table.address(key)
+    if address is not None:
+        return weight_at(address, LOCATION)
+    value_memory(ctx.db.table.peek(key))  # the table hides a module's defect
     return ctx.db.table.memory_of(key)
 
 

@@ -15,6 +15,7 @@ from miniredis.formats.aof import checksum_record, encode_command, timestamp_lin
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.large_values import large_value
 from miniredis.formats.long_strings import STEP_BYTES, write_module_items_in_steps
+from miniredis.formats.notes import NOTES
 from miniredis.formats.rdb_file import EXTENSION, OPCODE_AUX, TYPE_STRING, RdbWriter, write_key, write_module_head
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.rdb_versions import (
@@ -177,7 +178,9 @@ class RdbForm(Form):
 
     def _write_module_data(self, sink: RdbSink, is_before_keys: bool) -> Iterator[None]:
         for data in self._module_data:
-            if data.is_before_keys == is_before_keys and data.items:
+            if data.name == NOTES and is_before_keys:
+                self._writer.module_data(data.name, data.encoding, is_before_keys, data.items)
+            elif data.is_before_keys == is_before_keys and data.items:
                 write_module_head(sink, data.name, data.encoding, is_before_keys)
                 yield from write_module_items_in_steps(data.items, sink)
                 data.items = []

@@ -16,6 +16,7 @@ from miniredis.web.metrics import replicas_of, sync_members_of
 PERIOD_S: Final = 1.0
 #: The number of commands listed beside the charts; those that use the most time are shown.
 MAX_COMMANDS: Final = 8
+DISK_FIELDS = ("hot_bytes", "cold_bytes", "hot_hits", "cold_hits", "disk_read_usec")
 
 Sample = dict[str, object]
 Watcher = Callable[[Sample], None]
@@ -155,6 +156,7 @@ class LiveFigures:
             "rss": int(fields["used_memory_rss"]),
             "peak": int(fields["used_memory_peak"]),
             "maxmemory": int(fields["maxmemory"]),
+            "disk": {name: int(fields[name]) for name in DISK_FIELDS} if "hot_bytes" in fields else None,
             "clients": int(fields["connected_clients"]),
             "blocked": int(fields["blocked_clients"]),
             "uptime": int(fields["uptime_in_seconds"]),

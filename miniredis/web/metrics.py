@@ -31,6 +31,9 @@ SYNC_GAUGES = {
     "sync_witness": "1: this server has everything that it ever acknowledged.",
     "sync_waiting_clients": "Clients whose replies wait for replicas.",
 }
+#: Fields of INFO about values on disk.
+DISK_GAUGES = ("hot_memory", "hot_bytes", "hot_changed_bytes", "cold_bytes", "maxdisk", "disk_data_bytes", "disk_full")
+DISK_COUNTERS = ("hot_hits", "cold_hits", "cold_errors", "disk_read_bytes", "disk_written_bytes", "disk_delayed_writes")
 
 
 class ServerCollector(Collector):
@@ -52,6 +55,7 @@ class ServerCollector(Collector):
             "redis_exporter_last_scrape_error", "Always 0: a scrape that fails has no metrics.", {"err": ""}, 0
         )
         yield from self._fields(fields)
+        yield from self._disk(fields)
         yield from self._identity(fields)
         yield from self._databases()
         yield from self._commands()
@@ -81,6 +85,16 @@ class ServerCollector(Collector):
             value = number(fields[field]) if field in fields else None
             if value is not None:
                 yield CounterMetricFamily("redis_" + name, f"{field} of INFO", value=value)
+
+    def _disk(self, fields: dict[str, str]) -> Iterator[Metric]:
+        if "hot_bytes" not in fields:
+            return
+        for field in DISK_GAUGES:
+            yield GaugeMetricFamily("miniredis_" + field, f"{field} of INFO", value=int(fields[field]))
+        for field in DISK_COUNTERS:
+            yield CounterMetricFamily("miniredis_" + field, f"{field} of INFO", value=int(fields[field]))
+        seconds = int(fields["disk_read_usec"]) / 1e6
+        yield CounterMetricFamily("miniredis_disk_read_seconds", "Time spent reading segments.", value=seconds)
 
     def _more_fields(self, fields: dict[str, str]) -> dict[str, str]:
         """Fields that only a command returns: CLUSTER INFO for a cluster node, INFO for a sentinel."""

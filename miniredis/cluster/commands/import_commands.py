@@ -136,7 +136,7 @@ def trim_at_once(ctx: Context, slots: set[int]) -> None:
     here = ctx.db
     for database in ctx.keyspace.databases:
         ctx.db = database
-        for key in [key for key, _ in database.table.items() if key_slot(key) in slots]:
+        for key in [key for key in database.table.keys_with_prefix(b"") if key_slot(key) in slots]:
             database.remove(key)
             ctx.changed(NOTIFY_GENERIC, b"del", key)
     ctx.db = here

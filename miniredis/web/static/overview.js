@@ -100,6 +100,11 @@ export function show(view) {
       ["Processor", `${sample.cpu.toFixed(1)}%`],
       ["Longest stall", `${sample.stall_ms.toFixed(1)} ms`],
       ["Peak memory", size(sample.peak)],
+      ...(sample.disk ? [
+        ["Hot, cold values", `${size(sample.disk.hot_bytes)}, ${size(sample.disk.cold_bytes)}`],
+        ["Hot, cold hits", `${count(sample.disk.hot_hits)}, ${count(sample.disk.cold_hits)}`],
+        ["Time reading the disk", `${(sample.disk.disk_read_usec / 1e6).toFixed(2)} s`],
+      ] : []),
       ["Expired, evicted", `${count(sample.expired)}/s, ${count(sample.evicted)}/s`],
       ["Error replies", `${count(sample.errors)}/s`],
       ["Up", duration(sample.uptime)],

@@ -10,6 +10,8 @@ import pytest
 from miniredis.keyspace.segments.store import resident_bytes
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import LoadError
+from miniredis.web.figures import ProcessFigures
+from miniredis.web.metrics import ServerCollector
 
 MB = 1 << 20
 VALUE = Random(1).randbytes(20_000)
@@ -239,3 +241,16 @@ def test_a_new_log_gets_the_values_that_were_on_disk(begin, event):
         server.wait_for_child()
     assert not list(segment.parent.glob(segment.name + "*"))
     assert begin().digest() == expected
+
+
+def test_the_metrics_show_hot_and_cold_values(begin):
+    store(server := begin(), range(4))
+    close(server)
+    (server := begin()).client().run("MGET k0 k0 k0")
+    found = {
+        each.name: each.value
+        for family in ServerCollector(server.engine, ProcessFigures()).collect()
+        for each in family.samples
+    }
+    assert [found[f"miniredis_{name}_hits_total"] for name in ("hot", "cold")] == [2, 1]
+    assert [found[f"miniredis_{name}_bytes"] // len(VALUE) for name in ("hot", "cold")] == [1, 3]

@@ -69,6 +69,12 @@ def test_an_application_goes_on_after_a_kill(name: str, tmp_path: Path) -> None:
     run(*APPLICATIONS[name], tmp_path)
 
 
+@pytest.mark.timeout(300)
+def test_caching_libraries_memoize_more_than_fits_in_memory(tmp_path: Path) -> None:
+    """With the example memoize.py."""
+    run("caches", "memoize_twice.py", tmp_path)
+
+
 @pytest.mark.parametrize("environment", nightly_except(["redis-4", "redis-5", "redis-6", "redis-7"], "redis-4"))
 def test_clients_work_with_older_major_versions_of_redis_py(environment: str, tmp_path: Path) -> None:
     run(environment, "clients_kill.py", tmp_path)

@@ -1,0 +1,94 @@
+"""The C code reads key lists as the Python code does, and refuses what is cut off."""
+
+from contextlib import suppress
+from random import Random
+
+import pytest
+
+from miniredis.datatypes.flat_forms import FlatForms
+from miniredis.datatypes.records import COLD_FORM
+from miniredis.formats.rdb_file import write_key
+from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.keyspace.segments.key_list import DEAD, HAS_TIME, IS_DELETION, Entry, KeyList
+from miniredis.keyspace.segments.kinds import PLAIN
+from miniredis.keyspace.segments.text import SegmentText, entry_for
+from native_build import build_native
+
+PREFIX = bytes([COLD_FORM, 1, 0, 0])
+COUNT = 100
+
+
+@pytest.fixture(scope="module")
+def native(tmp_path_factory):
+    return build_native("records", tmp_path_factory.mktemp("native"))
+
+
+@pytest.fixture
+def segment():
+    """Its text and its list: strings, of which some have an expiry or a stamp, and then a deletion."""
+    text = SegmentText(0)
+    for number in range(COUNT):
+        entry = entry_for(b"key%d" % number, b"", 5000 + number if number % 2 else -1)
+        entry.size = number
+        if number % 3:
+            entry.flags |= HAS_TIME
+            entry.stamp = 1000 * number
+        text.add(entry, [b"7" * number])
+    text.add(Entry(b"gone", IS_DELETION), [])
+    keys = KeyList(text.finish(), text.size)
+    return b"".join(text.output), keys
+
+
+def table(native):
+    forms = FlatForms()
+    return native.Records(forms.openers, forms.stored_form)
+
+
+def test_keys_are_loaded_cold_and_replace_earlier_ones(native, segment):
+    records, keys = table(native), segment[1]
+    entries = keys.entries(keys.blocks()[0])[:COUNT]
+    addresses = [PREFIX + bytes([number, 0]) + entry.location for number, entry in enumerate(entries)]
+    for replaced in (b"", b"".join(addresses)):
+        assert records.load_cold(keys.data, keys.entries_start, 0, 999, PREFIX, HAS_TIME) == (
+            entries[-1].end,
+            COUNT,
+            replaced,
+        )
+    for entry, address in zip(entries, addresses, strict=True):
+        assert records.address(entry.key) == records.get(entry.key).address == address
+        assert (records.expiry(entry.key), records.stamp(entry.key)) == (entry.expiry_ms, entry.stamp)
+    assert records.memory() == records.cold_memory() < COUNT * (50 + len(b"key00"))
+
+    for key in (b"key1", b"k" * 2000):
+        for value in (b"short", b"x" * 9999, bytearray(9999)):
+            records.put(key, value, None, None, None)
+            assert records.address(key) is None
+            records.make_cold(key, addresses[1])
+            assert records.memory() == records.cold_memory()
+        records.discard(key)
+        records.check()
+    with pytest.raises(ValueError, match="needs a key"):
+        records.make_cold(b"key1", addresses[1])
+
+
+def test_live_records_are_copied_to_an_rdb_file(native, segment):
+    text, keys = segment
+    sink = RdbSink(compress=False)
+    for entry in keys.entries(keys.blocks()[0])[1:COUNT]:
+        write_key(sink, 0, entry.key, entry.expiry_ms, -1 if entry.stamp < 0 else 200 - entry.stamp // 1000, -1)
+        sink.write_string(b"7" * entry.size)
+    entries, states = keys.data[keys.entries_start :], bytes([DEAD]) + keys.states[1:]
+    assert native.copy_records(entries, states, bytes([PLAIN]), text[9:], 9, (False, 200_000, 0, 1)) == sink.take()
+
+
+def test_damaged_entries_stay_within_their_bytes(native, segment):
+    (text, keys), random = segment, Random(1)
+    for _ in range(300):
+        entries = bytearray(keys.data[keys.entries_start : keys.entries_end][: random.randrange(1, 2000)])
+        entries[random.randrange(len(entries))] = random.randrange(256)
+        records = table(native)
+        with suppress(ValueError):
+            assert records.load_cold(bytes(entries), 0, 0, COUNT, PREFIX, HAS_TIME)[0] <= len(entries)
+        records.check()
+        with pytest.raises(ValueError, match="an entry"):
+            native.copy_records(bytes(entries), keys.states, b"\4", text, 0, None)
