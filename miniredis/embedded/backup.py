@@ -1,9 +1,13 @@
-"""`Database.backup`: the server writes a snapshot in the background, and this process copies it to a new folder."""
+"""`Database.backup`: the server writes a snapshot to a new folder (persistence/backups/folder_backup.py).
+
+A server in another container may not see that folder.  It then saves in its own, and this process copies the file.
+"""
 
 from __future__ import annotations
 
 import errno
 import os
+import shutil
 import time
 from contextlib import suppress
 from typing import Any, Final
@@ -11,8 +15,18 @@ from typing import Any, Final
 import redis
 
 from miniredis import operating_system
-from miniredis.embedded.copies import SNAPSHOT, copy_file, open_to_read
-from miniredis.embedded.folder import LOG_FILE
+from miniredis.embedded.copies import open_to_read
+from miniredis.embedded.description import (
+    INDEX_SUFFIXES,
+    SETTINGS_FILE,
+    SNAPSHOT,
+    DamagedSettings,
+    inherited,
+    read_settings,
+    settings_text,
+)
+from miniredis.embedded.folder import LOG_FILE, Folder
+from miniredis.embedded.membership import ask_for_backup
 from miniredis.operating_system import sharing
 
 PAUSE_S: Final = 0.01
@@ -20,29 +34,39 @@ PAUSE_S: Final = 0.01
 BUSY: Final = ("Background save already in progress", "Another child process is active")
 
 
-def back_up(client: Any, target: str) -> None:
+def back_up(client: Any, folder: Folder, target: str) -> None:
     """`client` decodes replies.  Raises `OSError` and the errors of redis-py."""
-    _demand_unused(target)
+    client.ping()  # waits for a server that restarts
+    is_new = _demand_unused(target)
+    if is_new:
+        os.makedirs(os.path.dirname(target), exist_ok=True)
+        sharing.make_private_folder(target, trusts_mount=True)
+    try:
+        if not ask_for_backup(folder, target):
+            _copy_own_snapshot(client, folder, target)
+    except BaseException as problem:
+        shutil.rmtree(Folder(target).private, ignore_errors=True)
+        for suffix in (".partial", *INDEX_SUFFIXES):
+            with suppress(OSError):
+                operating_system.remove_file(os.path.join(target, SNAPSHOT + suffix))
+        if is_new:
+            with suppress(OSError):
+                os.rmdir(target)
+        if isinstance(problem, ConnectionError):
+            raise redis.ConnectionError("the server ended during the backup") from problem
+        raise
+
+
+def _copy_own_snapshot(client: Any, folder: Folder, target: str) -> None:
     _save(client)
+    with suppress(DamagedSettings):
+        if settings := inherited(read_settings(folder)):
+            Folder(target).create()
+            Folder(target).write(SETTINGS_FILE, settings_text(settings), is_lasting=True)
     place = client.config_get("dir", "dbfilename")
     with open_to_read(os.path.join(place["dir"], place["dbfilename"])) as snapshot:
-        is_new = _demand_unused(target)
-        if is_new:
-            os.makedirs(os.path.dirname(target), exist_ok=True)
-            sharing.make_private_folder(target)
-        partial = os.path.join(target, f"{SNAPSHOT}.{os.urandom(4).hex()}.partial")
-        try:
-            copy_file(snapshot, partial, syncs=True)
-            operating_system.replace_file(partial, os.path.join(target, SNAPSHOT))
-        except BaseException:
-            with suppress(OSError):
-                operating_system.remove_file(partial)
-            if is_new:
-                with suppress(OSError):
-                    os.rmdir(target)
-            raise
-    operating_system.sync_folder(target)
-    if is_new:
+        operating_system.write_file(os.path.join(target, SNAPSHOT), snapshot, is_private=True, suffix=".partial")
+    with suppress(PermissionError):
         operating_system.sync_folder(os.path.dirname(target))
 
 

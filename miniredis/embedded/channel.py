@@ -46,6 +46,8 @@ class Greeting(NamedTuple):
     install: str = ""
     #: How long the server shall stay after its last user; None leaves that as it is.
     linger_s: float | None = None
+    #: An empty file, beside which the server shall write a backup before it answers.  This opens nothing.
+    backup: str = ""
 
 
 class Welcome(NamedTuple):
@@ -56,6 +58,8 @@ class Welcome(NamedTuple):
     port: int = 0
     #: The keywords with passwords, for the start of the next server: no file has them.
     secrets: Directives = NO_DIRECTIVES
+    #: False without a refusal if the server cannot see that file, or is of release 0.4 or older.
+    has_backed_up: bool = False
 
 
 Message = TypeVar("Message", Launch, Greeting, Welcome)

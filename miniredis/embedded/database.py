@@ -143,7 +143,7 @@ class Database:
             raise ValueError(f"cannot back up to {target}: a backup needs a folder")
         encoding = {"encoding": sys.getfilesystemencoding(), "encoding_errors": sys.getfilesystemencodeerrors()}
         with self.client(decode_responses=True, **encoding) as client:
-            back_up(client, target)
+            back_up(client, self._membership.folder, target)
 
     def close(self) -> None:
         """End this use of the database.  The last one returns when the data is saved and the server has ended.

@@ -55,10 +55,10 @@ class Folder:
         """Make what is missing.  A folder that exists keeps its permissions."""
         if not os.path.isdir(self.path):
             os.makedirs(os.path.dirname(self.path), exist_ok=True)
-            sharing.make_private_folder(self.path)
+            sharing.make_private_folder(self.path, trusts_mount=True)
         elif not os.path.isdir(self.private):
             self._refuse_data_of_others()
-        sharing.make_private_folder(self.private)
+        sharing.make_private_folder(self.private, trusts_mount=True)
 
     def _refuse_data_of_others(self) -> None:
         """The owner of a restored folder could not read the files that the server would put in place of theirs."""

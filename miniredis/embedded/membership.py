@@ -268,13 +268,7 @@ class Membership:
         raise OpenError(self.folder.path, f"its server runs, but cannot be reached through {self.folder.private}")
 
     def _greet(self) -> None:
-        if self._sockets is not None:
-            connection, secret = _connected(self._sockets.path(CONTROL)), ""
-        elif port := self.folder.read("control.port"):
-            secret = self.folder.read("secret")
-            connection = _connected((channel.LOOPBACK, int(port)))
-        else:
-            raise ConnectionRefusedError("the server does not listen yet")
+        connection, secret = _control_connection(self.folder, self._sockets)
         try:
             channel.send(connection, Greeting(self._directives, secret, self._was_open, ROOT, self._linger_s))
             welcome = channel.receive(connection, Welcome)
@@ -329,6 +323,37 @@ class Membership:
                 self.failure, failures = problem, failures + 1
             except OSError as problem:
                 self.failure, failures = OpenError(self.folder.path, cause_of(problem)), failures + 1
+
+
+def _control_connection(folder: Folder, sockets: Sockets | None) -> tuple[socket.socket, str]:
+    """A connection for the channel, and the secret for its greeting."""
+    if sockets is not None:
+        return _connected(sockets.path(CONTROL)), ""
+    if port := folder.read("control.port"):
+        secret = folder.read("secret")
+        return _connected((channel.LOOPBACK, int(port))), secret
+    raise ConnectionRefusedError("the server does not listen yet")
+
+
+def ask_for_backup(folder: Folder, target: str) -> bool:
+    """Let the folder's server write a backup; False if none can be reached that is able to.  Raises `OSError`."""
+    try:
+        sockets = Sockets(folder) if operating_system.has(Feature.UNIX_SOCKETS) else None
+        connection, secret = _control_connection(folder, sockets)
+    except OSError:
+        return False
+    partial = os.path.join(target, f"{os.urandom(8).hex()}.partial")
+    try:
+        os.close(operating_system.open_file(partial, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
+        channel.send(connection, Greeting(secret=secret, install=ROOT, backup=partial))
+        welcome = channel.receive(connection, Welcome)
+    finally:
+        connection.close()
+        with suppress(OSError):
+            operating_system.remove_file(partial)
+    if welcome.refusal:
+        raise OSError(welcome.refusal)
+    return welcome.has_backed_up
 
 
 def _connected(address: str | tuple[str, int]) -> socket.socket:

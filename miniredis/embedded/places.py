@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import os
 import re
+import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final
 
 from miniredis.embedded.errors import OpenError, cause_of
@@ -17,6 +19,11 @@ from miniredis.embedded.launch import no_fork
 from miniredis.embedded.membership import LOST, Membership
 
 MEMORY: Final = ":memory:"
+TEMPORARY: Final = re.compile(r"miniredis-\w{8}")
+#: A temporary folder that has had no server for this long was left by a killed process.
+ABANDONED_S: Final = 86400
+#: So many starts of a reader may fail because a writer has deleted a file.  The next one gets copies.
+STARTS_WITH_LINKS: Final = 3
 #: One letter would be a drive of Windows.
 URL: Final = re.compile(r"[a-z][a-z0-9+.-]+://", re.IGNORECASE)
 
@@ -58,30 +65,52 @@ def join(
         raise OpenError(name, cause_of(problem)) from problem
 
 
-def _join_temporary(name: str, directives: Directives, meanwhile: Callable[[], object] | None) -> Membership:
+def _join_temporary(
+    name: str, directives: Directives, meanwhile: Callable[[], object] | None, starts: int = 0
+) -> Membership:
     # Imported here: most programs need neither, and they take milliseconds.
     from tempfile import mkdtemp
 
-    from miniredis.embedded.copies import copy_data
+    from miniredis.embedded.copies import copy_data, has_broken_link
 
     folder = Folder(os.path.realpath(mkdtemp(prefix="miniredis-")))
     try:
         folder.create()
+        _delete_abandoned(folder.path)
         defaults: Directives = {"save": [[""]]}
         if name == MEMORY:
             folder.set_purpose(Purpose.MEMORY)
             defaults["appendonly"] = [["no"]]
         else:
             folder.set_purpose(Purpose.READING)
-            copy_data(name, folder.path, directives)
+            defaults |= copy_data(name, folder.path, directives, may_refer=starts < STARTS_WITH_LINKS)
         membership = Membership(folder, {**defaults, **directives})
         membership.join(meanwhile)
     except BaseException as problem:
+        is_outrun = isinstance(problem, OpenError) and starts < STARTS_WITH_LINKS and has_broken_link(folder.path)
         folder.delete()
+        if is_outrun:
+            return _join_temporary(name, directives, meanwhile, starts + 1)
         if isinstance(problem, OpenError):
             raise OpenError(name, problem.cause.replace(folder.path, name)) from None
         raise
     return membership
+
+
+def _delete_abandoned(own: str) -> None:
+    """Delete this user's temporary folders beside `own` whose server was killed with all its users."""
+    parent, names = os.path.dirname(own), []
+    with suppress(OSError):
+        names = os.listdir(parent)
+    for name in filter(TEMPORARY.fullmatch, names):
+        folder = Folder(os.path.join(parent, name))
+        with no_fork, suppress(OSError):
+            status = os.lstat(folder.path)
+            if status.st_uid != os.stat(own).st_uid or folder.purpose() is Purpose.STORAGE:
+                continue
+            has_begun = folder.may_be_served() or status.st_mtime < time.time() - ABANDONED_S
+            if has_begun and not folder.has_users() and not folder.has_server():
+                folder.delete()
 
 
 def join_again(name: str, temporary_path: str) -> Membership:

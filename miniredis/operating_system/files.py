@@ -15,7 +15,7 @@ import stat
 import sys
 from contextlib import suppress
 from threading import Lock
-from typing import Final
+from typing import BinaryIO, Final
 
 if sys.platform == "win32":
     from miniredis.operating_system import win32
@@ -129,8 +129,10 @@ def copy_permissions(path: str, descriptor: int) -> None:
         os.fchmod(descriptor, stat.S_IMODE(os.stat(path).st_mode))
 
 
-def write_file(path: str, data: bytes, is_lasting: bool = True, is_private: bool = False, suffix: str = "") -> None:
-    """Replace a small file atomically; a lasting one survives a power cut.  It keeps its mode, unless it is private.
+def write_file(
+    path: str, data: bytes | BinaryIO, is_lasting: bool = True, is_private: bool = False, suffix: str = ""
+) -> None:
+    """Replace a file atomically; a lasting one survives a power cut.  It keeps its mode, unless it is private.
 
     The only writer of a file can fix the `suffix` of the temporary one, so that crashes do not leave many of them.
     """
@@ -141,7 +143,7 @@ def write_file(path: str, data: bytes, is_lasting: bool = True, is_private: bool
             if not is_private:
                 with suppress(OSError):
                     copy_permissions(path, descriptor)
-            file.write(data)
+            file.writelines([data] if isinstance(data, bytes) else iter(lambda: data.read(1 << 20), b""))
             if is_lasting:
                 file.flush()
                 sync_file(file.fileno())

@@ -51,8 +51,11 @@ if sys.platform != "win32":
             os.close(descriptor)
 
 
-def make_private_folder(path: str) -> None:
-    """Make a folder that only this user and administrators can enter, or make an existing one so.  Raises `OSError`."""
+def make_private_folder(path: str, trusts_mount: bool = False) -> None:
+    """Make a folder that only this user and administrators can enter, or make an existing one so.  Raises `OSError`.
+
+    With `trusts_mount`, a file system that gives all files one owner decides who can enter.
+    """
     with suppress(FileExistsError):
         os.mkdir(path, 0o700)
     status = os.lstat(path)
@@ -61,9 +64,22 @@ def make_private_folder(path: str) -> None:
     if sys.platform == "win32":
         win32.restrict_to_owner(path)
     elif status.st_uid != os.geteuid():
-        raise PermissionError(errno.EACCES, f"The folder belongs to another user (ID {status.st_uid})", path)
+        if not (trusts_mount and _has_fixed_owner(path)):
+            raise PermissionError(errno.EACCES, f"The folder belongs to another user (ID {status.st_uid})", path)
+        with suppress(OSError):
+            os.chmod(path, 0o700)
     elif status.st_mode & 0o777 != 0o700:
         os.chmod(path, 0o700)
+
+
+def _has_fixed_owner(folder: str) -> bool:
+    """Whether a file that this user makes there belongs to the folder's owner instead, as on FAT or a share."""
+    from tempfile import TemporaryFile  # seldom needed
+
+    if sys.platform != "win32":
+        with suppress(OSError), TemporaryFile(dir=folder) as probe:
+            return os.fstat(probe.fileno()).st_uid == os.stat(folder).st_uid != os.getuid()
+    return False
 
 
 def folders_for_sockets() -> list[str]:
@@ -76,12 +92,12 @@ def folders_for_sockets() -> list[str]:
 
 
 def foreign_owner(path: str) -> int | None:
-    """The ID of a file's owner, unless that is this user or root.  Raises `OSError`."""
+    """The ID of a folder's owner, unless that is this user, root, or fixed by the mount.  Raises `OSError`."""
     if sys.platform == "win32":
         return None  # new files inherit the rights of their folder
     else:
         owner = os.stat(path).st_uid
-        return None if owner in (0, os.geteuid()) else owner
+        return None if owner in (0, os.geteuid()) or _has_fixed_owner(path) else owner
 
 
 def around_fork(before: Callable[[], object], in_parent: Callable[[], object], in_child: Callable[[], object]) -> None:

@@ -332,6 +332,10 @@ class AofFiles:
                 return
         manifest = self.manifest_path()
         remedy = remedies.without_log(manifest) if entry is self.manifest.files()[0] else remedies.cut(manifest)
+        if entry in self.manifest.segments:
+            remedy = (
+                remedies.without_log(manifest) if entry.name.endswith(SWAPS_SUFFIX) else remedies.drop_keys(manifest)
+            )
         if not self.disk.exists(path):
             problem = f"{manifest}: the file {os.fsdecode(entry.name)} is in the manifest but not on the disk"
             raise LoadError(remedies.explained(problem, "Put it back if you can", remedy))

@@ -6,8 +6,8 @@ All methods raise OSError.  `replace` returns after both the file and its name h
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from typing import Final
 
 from miniredis import operating_system
@@ -168,16 +168,29 @@ class Disk:
         while data:
             data = data[self.write(descriptor, data) :]
 
-    def replace(self, path: str, data: bytes) -> None:
-        """Write a file with this content; if that fails, an existing file stays unchanged."""
-        temporary = f"{path}.tmp"
+    @contextmanager
+    def synced_file(self, path: str, like: str = "") -> Iterator[Callable[[bytes], None]]:
+        """Gives the function that writes a new file, with the mode of `like`.  In the end it is synced, or deleted."""
+        descriptor = self.open_new(path)
         try:
-            descriptor = self.open_new(temporary)
             try:
-                self.write_all(descriptor, data)
+                if like:
+                    operating_system.copy_permissions(like, descriptor)
+                yield lambda data: self.write_all(descriptor, data)
                 self.sync(descriptor)
             finally:
                 self.close(descriptor)
+        except OSError:
+            with suppress(OSError):
+                self.unlink(path)
+            raise
+
+    def replace(self, path: str, data: bytes, like: str = "") -> None:
+        """Write a file with this content; if that fails, an existing file stays unchanged."""
+        temporary = f"{path}.tmp"
+        with self.synced_file(temporary, like) as write:
+            write(data)
+        try:
             self.put_in_place(temporary, path)
         except OSError:
             with suppress(OSError):
@@ -218,19 +231,9 @@ class Disk:
     def keep_rest(self, path: str, offset: int) -> str:
         """Copy a file from `offset` on to `PATH.unread-NUMBER`, and return that name once the copy is on disk."""
         kept = self.free_name(path)
-        descriptor = self.open_new(kept)
-        try:
-            try:
-                operating_system.copy_permissions(path, descriptor)
-                while part := self.read_part(path, offset, PART_BYTES):
-                    self.write_all(descriptor, part)
-                    offset += len(part)
-                self.sync(descriptor)
-            finally:
-                self.close(descriptor)
-        except OSError:
-            with suppress(OSError):
-                self.unlink(kept)
-            raise
+        with self.synced_file(kept, like=path) as write:
+            while part := self.read_part(path, offset, PART_BYTES):
+                write(part)
+                offset += len(part)
         self.sync_folder(os.path.dirname(path) or ".")
         return kept

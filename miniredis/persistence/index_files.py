@@ -135,6 +135,10 @@ class IndexFiles:
         for kind in self._engine.storage.index_files:
             self._state(kind).is_requested = True
 
+    def is_busy(self) -> bool:
+        kinds = self._engine.storage.index_files
+        return self._writing is not None or any(self._state(kind).is_requested for kind in kinds)
+
     def poll(self, is_logged: bool) -> None:
         """Called ten times per second.  Without a log a start has the keys of the snapshot, not the newest ones."""
         for kind in self._engine.storage.index_files:

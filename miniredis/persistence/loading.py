@@ -159,8 +159,12 @@ class Loading:
         """What helps after a FormatError in this file."""
         if not file.is_log:
             return [remedies.OTHER_WRITER, remedies.without_snapshot(file.path)]
-        if file.is_segment() and self._log is not None and self._log.fault != aof.NO_FAULT:
-            return [remedies.DAMAGED_SEGMENT]
+        if file.name.endswith(SEGMENT_SUFFIX.decode()):
+            is_damaged = self._log is not None and self._log.fault != aof.NO_FAULT
+            return [
+                remedies.DAMAGED_SEGMENT if is_damaged else remedies.OTHER_WRITER,
+                remedies.drop_keys(file.manifest),
+            ]
         fault = self._log.fault if self._log is not None else aof.NO_FAULT
         if fault == aof.NO_FAULT:
             return [remedies.OTHER_WRITER, remedies.without_log(file.manifest)]
@@ -172,6 +176,9 @@ class Loading:
     def _remedy_for_damage(self, file: LoadedFile) -> str:
         """A log cannot end within its base, unless that is all of it and something is left."""
         assert self._log is not None
+        if file.is_segment():
+            is_swaps = file.name.endswith(SWAPS_SUFFIX.decode())
+            return remedies.without_log(file.manifest) if is_swaps else remedies.drop_keys(file.manifest)
         kept = self._log.valid_offset if self._log.is_damaged else self._log.covered_from
         if self._place > 0 or (len(self.files) == 1 and kept > 0):
             return remedies.cut(file.manifest)

@@ -15,6 +15,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
+from miniredis import operating_system
 from miniredis.config.values import Refused
 from miniredis.dispatch.clients.pause import FOR_FIRST_BASE
 from miniredis.dispatch.executor import Engine
@@ -105,6 +106,10 @@ class Persistence(Rewriting):
         except OSError as problem:
             raise inaccessible(problem, self.files.folder()) from None
         loading.functions = self.snapshots.functions
+        if self.checkpoints.is_passive:  # its files may be links to those of a writer, which deletes them at any time
+            self.checkpoints.segments.max_open = 3 * operating_system.spare_descriptors()
+            for file in files:
+                file.is_shared = file.name.endswith((".base.rdb", ".base.aof"))
         if (
             self.checkpoints.is_wanted()
             and not self._start_files.is_preloaded

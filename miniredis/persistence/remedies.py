@@ -27,6 +27,10 @@ def cut(manifest: str) -> str:
     return f"{_command('--fix --force', manifest)} ends the log before the damage, and keeps the rest in a copy"
 
 
+def drop_keys(manifest: str) -> str:
+    return f"{_command('--fix --force', manifest)} drops only the damaged keys of that segment, and names them"
+
+
 def renew_checksums(manifest: str) -> str:
     return f"If you have edited the file, {_command('--renew-checksums', manifest)} accepts it as it is"
 

@@ -144,8 +144,8 @@ class Rewriting:
             log.check_file()
             if log.is_displaced:
                 return False
-        if self._step is not None:
-            return True  # the thread is changing them
+        if self._step is not None or self.checkpoints.is_passive:
+            return True  # the thread is changing them, or they are links to those of a writer
         with suppress(OSError):  # such as no free descriptor, which says nothing about the files
             if not (
                 self.files.is_continued_in(log.path) if log is not None and log.has_base else self.files.is_known()
@@ -163,7 +163,7 @@ class Rewriting:
 
     def _is_rewrite_due(self) -> bool:
         log = self.log
-        if log is None or self.now_s() < self._next_try_s:
+        if log is None or self.checkpoints.is_passive or self.now_s() < self._next_try_s:
             return False
         if self._unsaved_increment is not None or log.sync_errors:
             return True

@@ -8,6 +8,7 @@ import shutil
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import redis
@@ -15,7 +16,10 @@ import redis
 import miniredis
 from miniredis.app.shell.main import main as shell
 from miniredis.embedded import copies
+from miniredis.embedded.description import read_settings
+from miniredis.embedded.folder import Folder, Purpose
 from miniredis.embedded.places import name_of
+from miniredis.operating_system import LockMode, sharing
 from tests.embedded.processes import eventually, is_served, kill_server, output_of
 
 
@@ -107,6 +111,8 @@ def test_a_rewrite_during_the_copy_does_not_mix_files(
     client, open_to_read = shared.client(), copies.open_to_read
 
     def rewrite_first(path: str) -> object:
+        if not path.endswith(".incr.aof"):
+            return open_to_read(path)
         monkeypatch.undo()
         client.bgrewriteaof()
         eventually(lambda: not client.info("persistence")["aof_rewrite_in_progress"])
@@ -125,6 +131,80 @@ def test_the_copy_follows_the_names_that_the_folder_remembers(tmp_path: Path) ->
     (tmp_path / "app/own.rdb").write_text("data")
     copies.copy_data(str(tmp_path / "app"), str(tmp_path / "copy"), {})
     assert {path.name for path in (tmp_path / "copy").rglob("*.*")} == {".miniredis", "settings.json", "own.rdb"}
+
+
+def refuse(*arguments: object) -> None:
+    raise OSError(18, "Invalid cross-device link")
+
+
+@pytest.mark.slow
+def test_readers_link_segments_and_outlast_their_deletion(temporary: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    values = {f"key:{number}": os.urandom(100_000) for number in range(12)}
+    with miniredis.open("app") as db:
+        db.client().mset(values)
+    segments, readers = list(Path("app").glob("appendonlydir/*.seg.aof")), []
+    for refused in ("", "link", "symlink"):
+        if refused:
+            monkeypatch.setattr(copies, "os", SimpleNamespace(**{**vars(copies.os), refused: refuse}))
+        readers.append(miniredis.open("app", readonly=True))
+        copy = Path(readers[-1].client().config_get("dir")["dir"])
+        assert {path.samefile(copy / "appendonlydir" / path.name) for path in segments} == {refused != "symlink"}
+        assert not (copy / "dump.rdb").exists()
+    shutil.rmtree("app")
+    for reader in readers:
+        with reader:
+            assert reader.client().mget(values) == list(values.values())
+
+
+@pytest.mark.medium
+def test_without_a_log_a_reader_gets_the_data_from_the_server(temporary: Path) -> None:
+    with miniredis.open("app", appendonly=False, dbfilename="own.rdb", databases=20) as db:
+        db.client(db=19).set("key", 1)
+        with miniredis.open("app", readonly=True) as reader:
+            assert reader.client(db=19).get("key") == b"1"
+        assert not Path("app/own.rdb").exists()
+
+
+@pytest.mark.medium
+def test_a_backup_has_the_settings_and_is_no_save(temporary: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with miniredis.open("app", dbfilename="own.rdb", databases=20) as db:
+        db.client().set("wanted", 1)
+        db.backup("direct")
+        assert not Path("app/own.rdb").exists()
+        monkeypatch.setattr("miniredis.embedded.backup.ask_for_backup", refuse)
+        with pytest.raises(OSError, match="cross-device"):
+            db.backup("failed")
+        monkeypatch.setattr("miniredis.embedded.backup.ask_for_backup", lambda *arguments: False)
+        db.backup("copied")
+    assert not Path("failed").exists()
+    for name in ("direct", "copied"):
+        assert sorted(os.listdir(name)) == [".miniredis", "dump.rdb"]
+        assert read_settings(Folder(name)) == {"databases": [["20"]]}
+        assert b"wanted" in Path(name, "dump.rdb").read_bytes()
+
+
+def test_only_temporary_folders_of_killed_processes_are_deleted(temporary: Path) -> None:
+    folders = [Folder(str(temporary / f"miniredis-{number:08}")) for number in range(4)]
+    killed, used, starting, stored = folders
+    for folder in folders:
+        folder.create()
+        if folder is not stored:
+            folder.set_purpose(Purpose.READING)
+        if folder is not starting:
+            folder.note_serving()
+    with open(used.lock_users(LockMode.SHARED)), pytest.raises(miniredis.OpenError):
+        miniredis.open("missing", readonly=True)
+    assert [folder for folder in folders if not os.path.exists(folder.path)] == [killed]
+
+
+def test_a_mount_may_give_all_files_another_owner(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    other = os.geteuid() + 1
+    monkeypatch.setattr(os, "geteuid", lambda: other)
+    monkeypatch.setattr(os, "getuid", lambda: other)
+    for _ in range(2):
+        Folder(str(tmp_path / "app")).create()
+    with pytest.raises(PermissionError):
+        sharing.make_private_folder(str(tmp_path / "sockets"))
 
 
 WITHOUT_CLOSE = """

@@ -8,7 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from miniredis.config.config import Config
 from miniredis.persistence.loading import LoadError
+from miniredis.persistence.start_files import follow_folder
 from persistence.harness import DiskServer
 
 Start = Callable[..., DiskServer]
@@ -194,3 +196,24 @@ def test_a_crash_while_the_log_is_turned_on_falls_back_to_the_snapshot(start: St
     server.client().run("CONFIG SET appendonly yes")
     server.persistence.kill_rewrite()
     assert keys(start(**LOG)) == [b"a"]
+
+
+@pytest.mark.parametrize(
+    ("given", "expected"),
+    [
+        ({}, b"20 9000000 60 yes"),
+        ({"databases": "16", "hot-memory": "0", "aof-history-seconds": "0"}, b"16 0 0 no"),
+        ({"appendonly": "no"}, b"20 0 60 no"),
+    ],
+)
+def test_a_server_takes_the_remembered_settings_that_it_was_not_given(tmp_path: Path, given, expected) -> None:
+    (tmp_path / ".miniredis").mkdir()
+    path, config = tmp_path / ".miniredis/settings.json", Config()
+    path.write_text('{"databases": [["20"]], "hot-memory": [["9m"]], "aof-history-seconds": [["60"]], "port": [["1"]]}')
+    for name, value in {"dir": str(tmp_path), **given}.items():
+        config.assign(name, value.encode())
+    follow_folder(config)
+    assert b" ".join(map(config.render, ["databases", "hot-memory", "aof-history-seconds", "appendonly"])) == expected
+    assert config.is_default("port")
+    path.write_text("{")
+    assert "is damaged" in dict(follow_folder(config))["warning"]

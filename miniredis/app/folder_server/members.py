@@ -6,11 +6,13 @@ want to send SCRIPT KILL.
 
 from __future__ import annotations
 
+import os
 import socket
 import threading
 from collections.abc import Callable
 from contextlib import suppress
 from hmac import compare_digest
+from queue import SimpleQueue
 from typing import Any, Final
 
 from twisted.internet.threads import blockingCallFromThread
@@ -22,6 +24,7 @@ from miniredis.app.folder_server.settings import Settings, Unusable
 from miniredis.embedded import channel
 from miniredis.embedded.channel import Greeting, Welcome, is_readable
 from miniredis.embedded.keywords import Directives
+from miniredis.persistence.backups.folder_backup import FolderBackups
 
 #: How long a connection to the loopback port may take to show the secret.
 GREETING_TIMEOUT_S: Final = 30
@@ -42,7 +45,9 @@ class Members:
         reactor: Any,
         on_leave: Callable[[], None],
         retire: Callable[[], None],
+        backups: FolderBackups,
     ) -> None:
+        self._backups = backups
         self._settings = settings
         self._linger = linger
         self._retire = retire
@@ -82,6 +87,9 @@ class Members:
             if not compare_digest(ascii(greeting.secret), ascii(self._settings.secret)):
                 return
             connection.settimeout(None)
+            if greeting.backup:
+                channel.send(connection, self._back_up(greeting.backup))
+                return
             refusal = ""
             if greeting.directives or greeting.linger_s is not None:
                 refusal = blockingCallFromThread(self._reactor, self._admit, connection, greeting)
@@ -94,6 +102,14 @@ class Members:
             channel.send(connection, Welcome(refusal, password, self._port, self._settings.secrets()))
             connection.recv(1)
         self._reactor.callFromThread(self._leave, connection)
+
+    def _back_up(self, temporary: str) -> Welcome:
+        if not os.path.isfile(temporary) or os.path.getsize(temporary):
+            return Welcome()
+        outcome: SimpleQueue[str] = SimpleQueue()
+        self._reactor.callFromThread(self._backups.add, temporary, self._settings.remembered, outcome.put)
+        refusal = outcome.get()
+        return Welcome(refusal, has_backed_up=not refusal)
 
     def _admit(self, connection: socket.socket, greeting: Greeting) -> str:
         """Apply the keywords; return the reason if they are refused."""

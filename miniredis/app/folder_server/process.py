@@ -28,6 +28,7 @@ from miniredis.embedded.folder import LOG_FILE, Purpose
 from miniredis.embedded.keywords import NO_SNAPSHOT
 from miniredis.embedded.sockets import Sockets
 from miniredis.operating_system import LockMode, replace_file
+from miniredis.persistence.backups.folder_backup import FolderBackups
 from miniredis.persistence.stop_steps import StopStep
 from miniredis.scripting.runner import ScriptRunner
 from miniredis.server.listener import UnixSessionPort
@@ -72,6 +73,7 @@ class EmbeddedProcess(ServerProcess):
         self._members: Members | None = None
         self._linger = Linger(self._folder, lambda: self.server.engine.time.monotonic_ns() / 1e9)
         self._power_cuts = PowerCuts(self._folder, self.server.persistence.persistence)
+        self._backups = FolderBackups(self.server.persistence.persistence)
         self._install = InstallWatch(lambda: reactor.callFromThread(self._make_way))
         #: The file of the users' lock, to notice if the folder is replaced.
         self._users_file = os.stat(self._folder.file("users.lock"))
@@ -83,7 +85,12 @@ class EmbeddedProcess(ServerProcess):
         self.server.upkeep.rounds.insert(0, self._stop_if_unused)
         self.server.persistence.persistence.answers_unwritten = False
         self.server.persistence.persistence.checkpoints.is_passive = self._folder.purpose() is Purpose.READING
-        self.server.upkeep.rounds += [self._make_way, self._watch_sockets, self._power_cuts.keep_note]
+        self.server.upkeep.rounds += [
+            self._make_way,
+            self._watch_sockets,
+            self._power_cuts.keep_note,
+            self._backups.poll,
+        ]
         self._serve_others = self.server.engine.process.while_busy
         self.server.engine.process.while_busy = self._while_busy
 
@@ -136,7 +143,7 @@ class EmbeddedProcess(ServerProcess):
         self.server.persistence.persistence.count_growth_from_base()
         self._delete_expired()
         self._members = Members(
-            self._settings, self._linger, self._port, self.reactor, self._stop_if_unused, self._retire
+            self._settings, self._linger, self._port, self.reactor, self._stop_if_unused, self._retire, self._backups
         )
         for control in controls:
             self._members.start(control)
@@ -202,6 +209,7 @@ class EmbeddedProcess(ServerProcess):
 
     def stop_steps(self) -> list[StopStep]:
         return [
+            ("ending backups", self._backups.stop),
             ("leaving out a needless snapshot", self._stop_if_saved),
             *super().stop_steps(),
             ("noting that the log is synced", self._power_cuts.keep_note),

@@ -47,10 +47,10 @@ class Settings:
         #: The keywords in effect.
         self.keywords: Directives = {**launch.directives, **folder.kept_keywords()}
         self.keywords.pop(WITHHELD, None)
-        self._remembered = remembered(folder)
+        self.remembered = remembered(folder)
         #: The password of the loopback ports; empty with Unix sockets.
         self.secret = "" if launch.sockets else self._secret()
-        directives = {**DEFAULTS, **self._remembered, **self.keywords}
+        directives = {**DEFAULTS, **self.remembered, **self.keywords}
         if self.secret and directives.get("requirepass", [[""]]) == [[""]]:
             directives["requirepass"] = [[self.secret]]
         self.config = _configuration(directives)
@@ -106,11 +106,11 @@ class Settings:
         with suppress(OSError):
             if not self.folder.read(".gitignore"):
                 self.folder.write(".gitignore", GIT_IGNORE)
-        lasting = self._remembered | {name: lines for name, lines in kept.items() if name in REMEMBERED}
-        if lasting != self._remembered:
+        lasting = self.remembered | {name: lines for name, lines in kept.items() if name in REMEMBERED}
+        if lasting != self.remembered:
             with suppress(OSError):
                 self.folder.write(SETTINGS_FILE, settings_text(lasting), is_lasting=True)
-                self._remembered = lasting
+                self.remembered = lasting
 
 
 def remembered(folder: Folder) -> Directives:

@@ -13,16 +13,28 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from miniredis import operating_system
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
-from miniredis.formats.manifest import BASE, Manifest, ManifestEntry, guess_manifest, parse_manifest
+from miniredis.formats.manifest import (
+    BASE,
+    KEY_LIST_SUFFIX,
+    SEGMENT_SUFFIX,
+    SWAPS_SUFFIX,
+    Manifest,
+    ManifestEntry,
+    guess_manifest,
+    parse_manifest,
+)
+from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, run_program
+from miniredis.persistence.checks.segment_repair import Repair, without_damaged_blocks, without_damaged_values
 from miniredis.persistence.disk import Disk
+from miniredis.persistence.history.archive import Archive
 from miniredis.persistence.loading import MAGICS
 from miniredis.persistence.log_lock import LOCK_SUFFIX, LogInUse, LogLock
+from miniredis.resp.quoting import quote
 
 USAGE = (
     "Usage: miniredis-check-aof [--fix [--force] | --renew-checksums | --truncate-to-timestamp <timestamp>] "
@@ -35,7 +47,7 @@ mended. Name the manifest (appendonlydir/appendonly.aof.manifest) to check all f
 removes or replaces is kept as FILE.unread-1.
 
   --fix              cut a torn record or zero bytes from the end of the last file, accept that whole commands were
-                     removed or added, and replace a lost or damaged manifest
+                     removed or added, replace a lost or damaged manifest, and drop the damaged keys of a segment
   --fix --force      also end the log before any other damage
   --renew-checksums  accept all files as they are, after you have edited them
   --truncate-to-timestamp <unix seconds>
@@ -173,9 +185,11 @@ class LogCheck:
         if self._options.until_s >= 0:
             self._go_back()
             return
-        for place in range(len(self._manifest.files())):
-            if place < len(self._manifest.files()):  # else a repair has ended the log before it
-                self._check_file(place)
+        for entry in self._manifest.files():
+            if entry.name.endswith((SEGMENT_SUFFIX, SWAPS_SUFFIX)):
+                self._check_segment(entry)
+            elif entry in (entries := self._manifest.files()):  # else a repair has ended the log before it
+                self._check_file(entries.index(entry))
 
     # -- the manifest
 
@@ -211,7 +225,74 @@ class LogCheck:
         self._disk.replace(path, self._manifest.format(checksum=True))
         self._say(f"{path}: written anew")
 
-    # -- the files
+    # -- segments: they have no order in time, so the log is never ended within them
+
+    def _check_segment(self, entry: ManifestEntry) -> None:
+        disk, path, options = self._disk, self._path(entry), self._options
+        report = check_aof(path, disk=disk) if disk.exists(path) else AofReport(path, 0, problem="it does not exist")
+        if options.renew and report.fault in (aof.EDITED, aof.WRONG_CHECKSUM):
+            self._forget_key_list(path)
+            self._renew_checksums(report)
+            report = check_aof(path, disk=disk)
+        if options.renew and not report.problem and entry.size not in (-1, report.size):
+            entry.size = report.size
+            self._write_manifest()
+        if not report.problem and report.size >= entry.size:
+            self._say(f"{path}: {report.commands} commands, {report.size} bytes, as they were written")
+            return
+        self._say(f"{path}: {report.problem or f'{entry.size} bytes were written to it'}")
+        if entry.name.endswith(SWAPS_SUFFIX):
+            raise LogCheckError(f"{path}: it says which keys are in which database. Restore a backup.")
+        if not options.fix or not self._manifest_path:
+            raise LogCheckError(
+                "--fix with the manifest drops the damaged keys, and --renew-checksums accepts any edit."
+            )
+        self._replace_segment(entry, self._repaired(entry))
+
+    def _repaired(self, entry: ManifestEntry) -> Repair:
+        disk, path = self._disk, self._path(entry)
+        data = disk.read_file(path) if disk.exists(path) else b""
+        if not data and not self._options.force:
+            raise LogCheckError(f"{path}: put it back if you can. --fix --force drops all its keys.")
+        with suppress(FileNotFoundError, FormatError):
+            keys = KeyList(disk.read_file(path + KEY_LIST_SUFFIX), len(data) if entry.size < 0 else entry.size)
+            return without_damaged_values(data, keys, entry.sequence)
+        if not self._options.force:
+            raise LogCheckError(f"{path}: its key list is lost too. --fix --force drops all keys near the damage.")
+        self._say(f"{path}: keys whose names cannot be read are lost too, or have an earlier value again")
+        with suppress(FormatError):
+            return without_damaged_blocks(data)
+        return b"", b"", 0, []
+
+    def _replace_segment(self, entry: ManifestEntry, repair: Repair) -> None:
+        """The new text gets a new name: other folders may have links to the file and its key list."""
+        disk, old = self._disk, self._path(entry)
+        text, key_list, database, lost = repair
+        if text:
+            entry.name = b"%b-%b%b" % (entry.name.rpartition(b"-")[0], os.urandom(4).hex().encode(), SEGMENT_SUFFIX)
+            entry.size = len(text)
+            disk.replace(self._path(entry), text, like=self._manifest_path)
+        else:
+            self._manifest.segments.remove(entry)
+        if key_list:
+            disk.replace(self._path(entry) + KEY_LIST_SUFFIX, key_list, like=self._manifest_path)
+        if disk.exists(old):
+            self._say(f"{old}: it is kept in {disk.keep_rest(old, 0)}")
+        self._write_manifest()
+        self._forget_key_list(old)
+        with suppress(FileNotFoundError):
+            disk.unlink(old)
+        for key in lost:
+            self._say(f"{old}: its value of the key {quote(key).decode()} in database {database} is dropped")
+
+    def _forget_key_list(self, path: str) -> None:
+        """Also begins a new generation of the history, whose commands do not lead to the changed segment."""
+        with suppress(FileNotFoundError):
+            self._disk.unlink(path + KEY_LIST_SUFFIX)
+        if self._manifest_path:
+            Archive(self._disk, os.path.abspath(self._manifest_path)).complete_current()
+
+    # -- the other files
 
     def _check_file(self, place: int) -> None:
         options, entries = self._options, self._manifest.files()
@@ -283,13 +364,12 @@ class LogCheck:
         disk, path = self._disk, report.path
         temporary = f"{path}.tmp"
         try:
-            with open(path, "rb") as source, open(temporary, "wb") as target:
-                operating_system.copy_permissions(path, target.fileno())
+            with open(path, "rb") as source, disk.synced_file(temporary, like=path) as write:
 
                 def copy_up_to(end: int) -> int:
                     crc = 0
                     while chunk := source.read(min(end - source.tell(), CHUNK)):
-                        target.write(chunk)
+                        write(chunk)
                         crc = crc64(chunk, crc)
                     return crc
 
@@ -303,10 +383,8 @@ class LogCheck:
                             # The form of the checksums tells the loader which release wrote the commands.
                             is_line = source.read(reader.offset() - start).startswith(b"#")
                             if covered > 0:
-                                target.write((aof.checksum_line if is_line else aof.checksum_record)(crc, covered))
+                                write((aof.checksum_line if is_line else aof.checksum_record)(crc, covered))
                 copy_up_to(report.size)
-                target.flush()
-                disk.sync(target.fileno())
             kept = disk.set_aside(path)
             disk.put_in_place(temporary, path)
         except OSError:
@@ -397,7 +475,7 @@ def run(words: Sequence[str], say: Say) -> int:
 
 def _log_name(path: str) -> str:
     """The path of a manifest or another file of a log, without what follows `appendfilename`."""
-    return re.sub(r"\.(manifest|[0-9]+\.(base\.rdb|base\.aof|incr\.aof))\Z", "", path)
+    return re.sub(r"\.(manifest|[0-9]+\.(base\.rdb|base\.aof|incr\.aof)|[0-9a-f-]+\.(seg|swap)\.aof)\Z", "", path)
 
 
 def main() -> None:

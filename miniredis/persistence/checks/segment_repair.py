@@ -1,0 +1,56 @@
+"""Makes the text of a damaged segment anew.  A lost value becomes a deletion, or an older one would count again."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from miniredis.formats.aof import checksum_record, encode_command
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.errors import FormatError
+from miniredis.keyspace.segments.key_list import IS_DELETION, Entry, KeyList
+from miniredis.keyspace.segments.text import SegmentText, checksum_of
+
+_SELECT: Final = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n(\d{1,9})\r\n")
+_RECORD: Final = re.compile(rb"\*\d\r\n\$\d\r\n(?:SET|RESTORE|DEL)\r\n\$(\d{1,9})\r\n")
+_CHECKSUM: Final = re.compile(rb"\*2\r\n\$4\r\nPING\r\n\$\d\d\r\n#CRC64:[0-9a-f]{16}:(\d{1,18})\r\n")
+
+#: The new text, its key list or nothing, the database and the lost keys.
+Repair = tuple[bytes, bytes, int, list[bytes]]
+
+
+def without_damaged_values(data: bytes, keys: KeyList, number: int) -> Repair:
+    """The key list has a checksum of each value, and all else that its record says."""
+    text, lost = SegmentText(keys.database), []
+    for block in keys.blocks():
+        for entry in keys.entries(block):
+            value = [data[entry.offset : entry.offset + entry.size]]
+            if not entry.flags & IS_DELETION and (len(value[0]), checksum_of(value)) != (entry.size, entry.checksum):
+                lost.append(entry.key)
+                entry = Entry(entry.key, IS_DELETION)
+                entry.offset = number
+            text.add(entry, value)
+    key_list = text.finish()
+    return b"".join(text.output), key_list, keys.database, lost
+
+
+def without_damaged_blocks(data: bytes) -> Repair:
+    """Keep the sound blocks at both ends: what looks like one between them may be a value.  Raises FormatError."""
+    select = _SELECT.match(data)
+    if select is None:
+        raise FormatError("its database is unknown")
+    ends = {}
+    for found in _CHECKSUM.finditer(data):
+        start = found.start() - int(found[1])
+        if start >= 0 and found[0] == checksum_record(crc64(data[start : found.start()]), int(found[1])):
+            ends[start] = found.end()
+    starts = {end: start for start, end in ends.items()}
+    first, last = 0, len(data)
+    while first in ends:
+        first = ends[first]
+    while starts.get(last, -1) >= first:
+        last = starts[last]
+    lost = list({data[each.end() : each.end() + int(each[1])]: None for each in _RECORD.finditer(data, first, last)})
+    block = (b"" if first else select[0]) + b"".join(encode_command([b"DEL", key]) for key in lost)
+    block += checksum_record(crc64(block), len(block)) if block else b""
+    return data[:first] + block + data[last:], b"", int(select[1]), lost

@@ -1,0 +1,66 @@
+"""miniredis-check-aof drops the damaged keys of a segment, and nothing else."""
+
+import os
+
+import pytest
+
+from miniredis.persistence.checks.check_aof import run
+
+NONE = b"$-1\r\n"
+
+
+@pytest.fixture
+def segment(begin, tmp_path, monkeypatch):
+    """The second of two segments.  It has two blocks, and replaces the value of `a`."""
+    monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.merging.choose", lambda *_: [])
+    server = begin()
+    for lines in (["MSET a old b old"], ["MSET a precious " + " ".join(f"k{n} v" for n in range(300)), "RPUSH l x"]):
+        for line in lines:
+            server.client().run(line)
+        server.checkpoint()
+    server.client().run("SET tail 1")
+    server.persistence.stop(False)
+    return next(tmp_path.glob("data/appendonlydir/*.2-*.seg.aof"))
+
+
+def check(segment, *words):
+    lines = []
+    return run([*words, str(segment.parent / "appendonly.aof.manifest")], lines.append), "\n".join(lines)
+
+
+@pytest.mark.medium_after_first
+@pytest.mark.parametrize(
+    ("old", "new", "lost"), [(b"precious", b"precioux", 1), (b"$8\r\npre", b"$9\r\npre", 0), (b"SELECT", bytes(6), 0)]
+)
+def test_only_a_damaged_value_is_dropped(begin, segment, tmp_path, old, new, lost):
+    segment.write_bytes(damaged := segment.read_bytes().replace(old, new))
+    os.link(segment, tmp_path / "link")
+    assert check(segment)[0] == 1
+    status, text = check(segment, "--fix")
+    assert (status, text.count("is dropped"), text.count('key "a" in database 0')) == (0, lost, lost)
+    assert (check(segment)[0], (tmp_path / "link").read_bytes()) == (0, damaged)
+    for checkpoints in ("yes", "no"):
+        client = begin("copy", aof_checkpoints=checkpoints).client()
+        assert (client.run("DBSIZE"), client.run("LPOP l")) == (b":%d\r\n" % (304 - lost), b"$1\r\nx\r\n")
+        assert client.run("GET a") == (NONE if lost else b"$8\r\nprecious\r\n")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("missing", [[""], [".keys"], ["", ".keys"]])
+def test_greater_losses_need_force_and_keep_the_other_files(begin, segment, missing):
+    segment.write_bytes(segment.read_bytes().replace(b"precious", b"precioux"))
+    for suffix in missing:
+        os.unlink(f"{segment}{suffix}")
+    assert [check(segment, *words)[0] for words in (["--fix"], ["--fix", "--force"], [])] == [1, 0, 0]
+    client = begin().client()
+    assert client.run("EXISTS b tail") == b":2\r\n"
+    assert client.run("GET a") == (NONE if len(missing) == 1 else b"$3\r\nold\r\n")
+    assert (int(client.run("DBSIZE")[1:]) > 3) == (missing == [".keys"])
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("value", [b"$8\r\nprecioux", b"$1\r\nx"])
+def test_an_edited_segment_gets_a_new_key_list(begin, segment, value):
+    segment.write_bytes(segment.read_bytes().replace(b"$8\r\nprecious", value))
+    assert check(segment, "--renew-checksums")[0] == 0
+    assert begin().client().run("GET a") == value + b"\r\n"
