@@ -367,14 +367,21 @@ class AofFiles:
 
     def save(self, manifest: Manifest) -> None:
         """Write this manifest to disk and use it.  If that raises OSError, the old one stays in use."""
-        self.disk.replace(self.manifest_path(), manifest.format(self.config.flag("aof-checksum")))
+        self.writing(manifest)()
         self.manifest = manifest
 
     def writing(self, manifest: Manifest) -> Callable[[], None]:
         """A function that writes this manifest, for any thread; the caller then sets `manifest`."""
         path = self.manifest_path()
         text = manifest.format(self.config.flag("aof-checksum"))
-        return lambda: self.disk.replace(path, text)
+        has_new_names = not set(self.manifest.files()).issuperset(manifest.files())
+
+        def write() -> None:
+            if has_new_names:  # a disk may store the manifest's name before theirs
+                self.disk.sync_folder(os.path.dirname(path))
+            self.disk.replace(path, text)
+
+        return write
 
     def with_increment(self, entry: ManifestEntry, closed_size: int = -1) -> Manifest:
         """The manifest with one more increment; `closed_size` is the minimum size of the previous one."""

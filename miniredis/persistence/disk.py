@@ -162,6 +162,7 @@ class Disk:
             self.link(path, kept)
         except OSError:  # a directory, or a file system without hard links
             self.rename(path, kept)
+        self.sync_folder(os.path.dirname(path) or ".")
         return kept
 
     def write_all(self, descriptor: int, data: bytes) -> None:

@@ -225,7 +225,8 @@ class Persistence(Rewriting):
             disk.make_folder(files.folder())
             copy = os.path.join(kept, os.path.basename(copy))
         base = files.next_base(is_rdb=True)
-        disk.put_in_place(copy, files.path(base.name))
+        files.begin_folder()
+        disk.rename(copy, files.path(base.name))
         base.size = disk.size(files.path(base.name))
         return base
 

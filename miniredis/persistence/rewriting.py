@@ -124,10 +124,6 @@ class Rewriting:
         write = self.files.writing(manifest)
         self.checkpoints.segments.before_commit(manifest)
 
-        def work() -> None:
-            self.disk.sync_folder(self.files.folder())
-            write()
-
         def follow(problem: OSError | None) -> None:
             if problem is None:
                 self.files.manifest = manifest
@@ -135,7 +131,7 @@ class Rewriting:
                 self.checkpoints.committed(manifest)
             done(problem)
 
-        self._begin_step(work, follow)
+        self._begin_step(write, follow)
 
     def check_files(self) -> bool:
         """Whether no other program has changed the files that the server writes; if one has, displace the log."""
@@ -392,7 +388,7 @@ class Rewriting:
         keep = self.history.before_commit(manifest, is_logged and self._is_checkpoint and not self.wants_compaction)
 
         def work() -> None:
-            disk.put_in_place(temporary, path)
+            disk.rename(temporary, path)
             keep()
             write()
 
