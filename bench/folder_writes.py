@@ -23,7 +23,8 @@ START = """
 import os, sys
 folder, megabytes = sys.argv[1], int(sys.argv[2])
 noise = os.urandom(1_000_000)
-batches = ({os.urandom(8).hex(): noise[at : at + 20_000] for at in range(0, 1_000_000, 20_000)} for _ in range(megabytes))
+values = [noise[at : at + 20_000] for at in range(0, 1_000_000, 20_000)]
+batches = ({os.urandom(8).hex(): value for value in values} for _ in range(megabytes))
 """
 MINIREDIS = """
 import miniredis

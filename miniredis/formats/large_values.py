@@ -1,4 +1,4 @@
-"""Write one large value in steps, as RDB data or as commands, for a snapshot without a fork.
+"""Write one large value in steps, as RDB data or as commands, for a snapshot or a checkpoint.
 
 Collections are frozen (datatypes/frozen.py), so commands may change them between the steps.  A long bitmap, and a
 stream with many pending entries, must not change while `is_live` is set.  The formats are those of the codecs;

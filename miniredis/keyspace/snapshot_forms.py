@@ -7,18 +7,31 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import Final
 
+from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.frozen import FrozenTable, HeldBytes
+from miniredis.datatypes.records import END, ColdValue
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.formats.aof import checksum_record, encode_command, timestamp_line
+from miniredis.formats.codecs.set_codec import TYPE_EXPIRY
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.large_values import large_value
 from miniredis.formats.long_strings import STEP_BYTES, write_module_items_in_steps
 from miniredis.formats.notes import NOTES
-from miniredis.formats.rdb_file import EXTENSION, OPCODE_AUX, TYPE_STRING, RdbWriter, write_key, write_module_head
+from miniredis.formats.rdb_file import (
+    EXTENSION,
+    OPCODE_AUX,
+    TYPE_STRING,
+    RdbWriter,
+    write_key,
+    write_module_head,
+)
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.rdb_versions import (
+    FIELD_EXPIRY_RDB_VERSION,
     RDB_VERSION,
     VALKEY_RDB_VERSION,
     rdb_version_of,
@@ -27,8 +40,53 @@ from miniredis.formats.registry import CommandSink, LargeValue, ValueRegistry
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.reading import StoredKeys, stored_keys, stored_version
-from miniredis.keyspace.snapshot import KEPT_KEY, fitting_version, version_that_holds
 from miniredis.keyspace.usage import KeyUsage
+
+#: Number of a database and name of a key in it that is never evicted.  Servers that do not know it load the key all the
+#: same; Redis 8.12 has a mark before the key, which earlier servers refuse with the whole file.
+KEPT_KEY: Final = b"kept-key"
+#: The keys that one call of a table looks at.
+SLICE: Final = 4096
+
+
+def snapshot_version(keyspace: Keyspace) -> int:
+    """The lowest RDB version for expiring fields and members.  Checks every key that has them."""
+    needed = RDB_VERSION
+    for database in keyspace.databases:
+        for key, _ in database.volatile_keys.table.items():
+            value = database.table.resident(key)
+            if isinstance(value, ExpiringSet):
+                return rdb_version_of(TYPE_EXPIRY)
+            if not isinstance(value, (SortedSet, ColdValue)):  # every version holds the extension of a sorted set
+                needed = FIELD_EXPIRY_RDB_VERSION
+    return needed
+
+
+def version_that_holds(keyspace: Keyspace, wanted: int) -> int:
+    """`wanted` if this RDB version can hold all keys, else the lowest that can.
+
+    Checks all values that may need a newer version if there are types that only the newest servers have.
+    """
+    needed = max([snapshot_version(keyspace), *map(stored_version, keyspace.databases)])
+    values = keyspace.values
+    if values.has_newer_types():
+        for database in keyspace.databases:
+            table = database.table
+            position = 0
+            while position < END:
+                begin, position = position, table.advance(position, SLICE)
+                for value in table.unusual(begin, position):
+                    version = values.version_for(value)
+                    if version > needed:
+                        needed = version
+    return fitting_version(wanted, needed)
+
+
+def fitting_version(wanted: int, needed: int) -> int:
+    """`wanted` if this RDB version can hold what needs the version `needed`, else `needed`."""
+    if wanted >= VALKEY_RDB_VERSION:
+        return wanted if needed <= FIELD_EXPIRY_RDB_VERSION else needed
+    return wanted if wanted > needed else needed
 
 
 class SavedKey:

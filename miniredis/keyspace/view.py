@@ -24,7 +24,7 @@ from miniredis.datatypes.records import IS_FLAT, ColdValue
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.formats.long_strings import STEP_BYTES
-from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.rdb_primitives import Incompressible, RdbSink
 from miniredis.formats.registry import LargeValue
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
@@ -142,7 +142,8 @@ class KeyspaceView:
         self._databases: list[_DatabaseView] = [_DatabaseView(self, each, form) for each in keyspace.databases]
         self._selected: _DatabaseView | None = None
         self._sink: RdbSink = RdbSink(form.compress)
-        self._scratch: RdbSink = RdbSink(form.compress)
+        self._incompressible = Incompressible()
+        self._scratch: RdbSink = RdbSink(form.compress, self._incompressible)
         self._queue: deque[_Entry] = deque()
         self._current: _Entry | None = None
         #: The entries that depend on a value that can change in place, by its identity: RENAME changes its key.
@@ -243,7 +244,7 @@ class KeyspaceView:
 
     def _enqueue(self, entry: _Entry) -> None:
         """The entry takes the scratch sink with it."""
-        self._scratch = RdbSink(self._form.compress)
+        self._scratch = RdbSink(self._form.compress, self._incompressible)
         self._queue.append(entry)
         if entry.value is not None and not isinstance(entry.value, bytes):
             self._pinned[id(entry.value)] = entry

@@ -182,7 +182,7 @@ class Persistence(Rewriting):
         if files.manifest.is_empty():
             base = files.next_base(self._base_is_rdb())
             temporary = files.temporary_path(os.getpid())
-            self.write_base(temporary)
+            self.snapshots.write(temporary, is_log_base=True)
             self.disk.rename(temporary, files.path(base.name))
             manifest = files.manifest.copy()
             base.size = self.disk.size(files.path(base.name))

@@ -17,19 +17,17 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.manifest import LAST_SEGMENT_SEQUENCE, SEGMENT_SUFFIX, Manifest, ManifestEntry
-from miniredis.keyspace.snapshot_forms import CommandForm
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.aof_log import DISPLACED, AofLog
 from miniredis.persistence.checkpoints.checkpoints import Checkpoints
 from miniredis.persistence.checkpoints.writer import CheckpointWriter
-from miniredis.persistence.child import Child, Progress
-from miniredis.persistence.command_base import CommandBase
+from miniredis.persistence.child import Child
 from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.file_step import FileStep
 from miniredis.persistence.history.keeper import Keeper
 from miniredis.persistence.loading import LoadError
 from miniredis.persistence.snapshots import Snapshots
-from miniredis.persistence.writers import NO_MEMORY, Content, Writer
+from miniredis.persistence.writers import NO_MEMORY, Writer
 
 RETRY_S: Final = 5
 MAX_RETRY_S: Final = 3600
@@ -187,36 +185,6 @@ class Rewriting:
     def _base_is_rdb(self) -> bool:
         return self.engine.config.flag("aof-use-rdb-preamble")
 
-    def base_content(self) -> Content:
-        """A base of the log, for a writer in the background."""
-        if self._base_is_rdb():
-            return self.snapshots.content(is_log_base=True)
-
-        def form() -> CommandForm:
-            config = self.engine.config
-            now_s = self.now_s() if config.flag("aof-timestamp-enabled") else -1
-            functions = self.snapshots.functions.sources()
-            return CommandForm(self.engine.keyspace, functions, now_s, config.flag("aof-checksum"))
-
-        return Content(self.write_base, form, self.snapshots.sync_every(is_log_base=True))
-
-    def write_base(self, path: str, progress: Progress | None = None) -> None:
-        if self._base_is_rdb():
-            self.snapshots.write(path, is_log_base=True, progress=progress)
-            return
-        disk = self.disk
-        descriptor = disk.open_new(path)
-        try:
-            config = self.engine.config
-            sync_every = self.snapshots.sync_every(is_log_base=True)
-            base = CommandBase(disk, descriptor, config.flag("aof-checksum"), progress, sync_every)
-            if config.flag("aof-timestamp-enabled"):
-                base.stamp(self.now_s())
-            base.write_all_keys(self.engine.keyspace, self.snapshots.functions.sources())
-            disk.sync(descriptor)
-        finally:
-            disk.close(descriptor)
-
     def begin_rewrite(self) -> bool:
         """Start a child that writes a new base, and a new increment for later writes; True if that succeeded."""
         self.is_rewrite_scheduled = False
@@ -284,7 +252,9 @@ class Rewriting:
                 self._child = self.checkpoints.begin()
                 return
             self._child = self.snapshots.writers.start(
-                "Background append only file rewriting", self.base_content(), self.files.temporary_path
+                "Background append only file rewriting",
+                self.snapshots.content(is_log_base=True),
+                self.files.temporary_path,
             )
             self.snapshots.index_files.request()
         except Exception as problem:  # also a defect in a module's code

@@ -16,8 +16,8 @@ from typing import Final
 from miniredis import REDIS_VERSION
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.rdb_versions import FORMS, server_name
-from miniredis.keyspace.snapshot import SnapshotWriter, snapshot_version
-from miniredis.keyspace.snapshot_forms import RdbForm
+from miniredis.keyspace.snapshot import FormWriter
+from miniredis.keyspace.snapshot_forms import CommandForm, Form, RdbForm, snapshot_version
 from miniredis.persistence.child import Child, Progress
 from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.functions import StoredFunctions
@@ -100,32 +100,28 @@ class Snapshots:
         piecewise = "aof-rewrite-incremental-fsync" if is_log_base else "rdb-save-incremental-fsync"
         return SYNC_EVERY if self.engine.config.flag(piecewise) else 0
 
+    def _form(self, is_log_base: bool) -> Form:
+        config, keyspace, functions = self.engine.config, self.engine.keyspace, self.functions.sources()
+        if is_log_base and not config.flag("aof-use-rdb-preamble"):
+            now_s = keyspace.now_ms // 1000 if config.flag("aof-timestamp-enabled") else -1
+            return CommandForm(keyspace, functions, now_s, config.flag("aof-checksum"))
+        version, compress = FORMS[config.text("rdb-format")], config.flag("rdbcompression")
+        return RdbForm(keyspace, self.aux(is_log_base), functions, version, compress, config.flag("rdbchecksum"))
+
     def content(self, is_log_base: bool) -> Content:
-        """An RDB file, for a writer in the background."""
-
-        def form() -> RdbForm:
-            config = self.engine.config
-            return RdbForm(
-                self.engine.keyspace,
-                self.aux(is_log_base),
-                self.functions.sources(),
-                FORMS[config.text("rdb-format")],
-                config.flag("rdbcompression"),
-                config.flag("rdbchecksum"),
-            )
-
+        """An RDB file or a base of the log, for a writer in the background."""
         return Content(
-            lambda path, progress: self.write(path, is_log_base, progress), form, self.sync_every(is_log_base)
+            lambda path, progress: self.write(path, is_log_base, progress),
+            lambda: self._form(is_log_base),
+            self.sync_every(is_log_base),
         )
 
     def write(self, path: str, is_log_base: bool, progress: Progress | None = None) -> None:
         """Write all keys to a new file and sync it.  If that raises, the file is deleted."""
-        config = self.engine.config
-        delay_us = config.int("rdb-key-save-delay")
+        delay_us = self.engine.config.int("rdb-key-save-delay")
         sync_every = self.sync_every(is_log_base)
-        wanted = FORMS[config.text("rdb-format")]
-        writer = SnapshotWriter(self.engine.keyspace, config.flag("rdbcompression"), config.flag("rdbchecksum"), wanted)
-        writer.begin(self.aux(is_log_base), self.functions.sources())
+        writer = FormWriter()
+        writer.begin_form(self._form(is_log_base))
         disk = self.disk
         try:
             descriptor = disk.open_locked(path)

@@ -15,7 +15,7 @@ from typing import Final
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.roles import ReplicaState
 from miniredis.formats.registry import FIELD_EXPIRY_RDB_VERSION, VALKEY_RDB_VERSION
-from miniredis.keyspace.snapshot import snapshot_version
+from miniredis.keyspace.snapshot_forms import snapshot_version
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import Snapshot, SnapshotRequest, SnapshotSource, SnapshotState
 from miniredis.replication.replica import Replica

@@ -46,21 +46,22 @@ def said(folder: Path) -> str:
     return text
 
 
-def a_base_that_was_loaded_on_demand_is_replaced(root: Path) -> None:
+def a_segment_whose_values_are_on_disk_is_replaced(root: Path) -> None:
     folder, random = root / "large", Random(1)
     values = {f"key:{number}": random.randbytes(6000) for number in range(200)}
     with miniredis.open(folder, snapshot=False) as db:
         db.client().mset(values)
     assert not (folder / "dump.rdb").exists()
-    (base,) = folder.glob("appendonlydir/*.base.rdb")
+    (segment,) = folder.glob("appendonlydir/*.seg.aof")
     with miniredis.open(folder) as db:
         assert db.client().getdel("key:7") == values.pop("key:7")
         kill(db)
         rewrite(db)
-    assert said(folder).count("are loaded on demand") == 2 and not base.exists()
+    assert not segment.exists()
     with miniredis.open(folder) as db:
         assert db.client().mget([*values, "key:7"]) == [*values.values(), None]
-    assert said(folder).count("are loaded on demand") == 3 and (folder / "dump.rdb").exists()
+        assert db.client().info("persistence")["cold_hits"] == len(values)
+    assert (folder / "dump.rdb").exists()
 
 
 def indexes_are_saved_and_serve_a_reader_and_a_backup(root: Path) -> None:
@@ -109,7 +110,7 @@ def a_lingering_server_keeps_a_history(root: Path) -> None:
 
 
 STORIES = (
-    a_base_that_was_loaded_on_demand_is_replaced,
+    a_segment_whose_values_are_on_disk_is_replaced,
     indexes_are_saved_and_serve_a_reader_and_a_backup,
     a_lingering_server_keeps_a_history,
 )

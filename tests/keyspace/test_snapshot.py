@@ -21,8 +21,8 @@ from miniredis.keyspace.snapshot import (
     NEED_INPUT,
     SnapshotLoader,
     SnapshotWriter,
-    snapshot_version,
 )
+from miniredis.keyspace.snapshot_forms import snapshot_version
 
 
 def keyspace() -> Keyspace:

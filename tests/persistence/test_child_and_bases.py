@@ -16,8 +16,6 @@ from miniredis import operating_system
 from miniredis.operating_system.processes import CHILD_NICENESS
 from miniredis.persistence import child as child_module
 from miniredis.persistence import snapshots as snapshots_module
-from miniredis.persistence.command_base import CommandBase
-from miniredis.persistence.disk import Disk
 from persistence.harness import DiskServer, FaultyDisk, fill
 
 Start = Callable[..., DiskServer]
@@ -163,10 +161,9 @@ def test_a_base_of_commands_restores_all_data(start: Start, tmp_path: Path, chec
     client.run("HPEXPIRE fields 100000 FIELDS 1 f")
     client.call(b"SET", b"large", b"x" * 100_000)
     path = str(tmp_path / "appendonly.aof")
-    disk = Disk()
-    descriptor = disk.open_new(path)
-    CommandBase(disk, descriptor, checksums).write_all_keys(server.engine.keyspace, [])
-    disk.close(descriptor)
+    server.engine.config.assign("aof-use-rdb-preamble", b"no")
+    server.engine.config.assign("aof-checksum", b"yes" if checksums else b"no")
+    server.persistence.snapshots.write(path, is_log_base=True)
     assert start(appendonly="yes", aof_use_rdb_preamble="no").digest() == server.digest()
 
 
@@ -186,7 +183,9 @@ def test_large_files_are_synced_while_they_are_written(
     for piecewise in ("yes", "no"):
         client.run(f"CONFIG SET aof-rewrite-incremental-fsync {piecewise}")
         disk.log.clear()
-        persistence.write_base(os.path.join(server.engine.config.string("dir"), f"base-{piecewise}"))
+        persistence.snapshots.write(
+            os.path.join(server.engine.config.string("dir"), f"base-{piecewise}"), is_log_base=True
+        )
         counts.append(disk.log.count("sync"))
     assert counts[0] > counts[1] == 1
 

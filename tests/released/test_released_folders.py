@@ -1,4 +1,4 @@
-"""The key map, the saved indexes, the history and the settings of a released folder are used, not only tolerated."""
+"""The saved indexes, the history and the settings of a released folder are used, not only tolerated."""
 
 from __future__ import annotations
 
@@ -38,13 +38,12 @@ def opened(folder):
         yield content.caller(connection)
 
 
-def test_keys_are_found_through_a_released_key_map(unpack):
+def test_a_folder_with_a_key_map_is_converted_to_segments(unpack):
     folder, noted = unpack("mapped")
-    with opened(folder) as call:
-        assert folders.read_mapped(call) == noted["answers"]
-    log = (folder / "miniredis.log").read_text()
-    assert "are loaded on demand" in log
-    assert "All keys are loaded now" not in log
+    for _ in range(2):
+        with opened(folder) as call:
+            assert folders.read_mapped(call) == noted["answers"]
+        assert list(folder.glob("appendonlydir/*.seg.aof")) and not list(folder.glob("appendonlydir/*.keymap"))
 
 
 def test_released_graphs_are_kept_and_terms_are_built_again(unpack):

@@ -60,7 +60,7 @@ INTERPRETED = """
 ALL_HOT = """
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
     modules.search.index.waiting_vectors replication.* server.*
-    keyspace.segments.* keyspace.view persistence.checkpoints.gate
+    keyspace.segments.* keyspace.snapshot_forms keyspace.view persistence.checkpoints.gate
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 
 

@@ -106,7 +106,10 @@ def split_hot(code: str, hot: Collection[str]) -> tuple[str, str]:
     )
     kept, moved, position = [], [], 0
     for match in _FUNCTION.finditer(code) if hot else ():
-        if match[2].endswith(endings) or ("*" in hot and not match[2].endswith("__top_level__")):
+        # The code of a generator calls a static function of its class.
+        if match[2].endswith(endings) or (
+            "*" in hot and not match[2].endswith(("__top_level__", "generator_helper__"))
+        ):
             closing = f"\n{match[1]}}}\n"
             end = code.index(closing, match.start()) + len(closing)
             kept.append(code[position : match.start()])

@@ -128,7 +128,10 @@ class Backup:
             self._log = log
             temporary = self._path(base.name + b".tmp")
             self.child = persistence.snapshots.writers.start(
-                "Backup", persistence.base_content(), lambda label: temporary, self._put_base_in_place
+                "Backup",
+                persistence.snapshots.content(is_log_base=True),
+                lambda label: temporary,
+                self._put_base_in_place,
             )
         except OSError as problem:
             self._fail(problem.strerror or str(problem))

@@ -117,6 +117,7 @@ class DiskGate(Rule):
     def _wait_if_needed(self, session: Session, command: Command, argv: list[bytes]) -> object:
         if (
             not session.context.may_block
+            or self._engine.delivery.nesting > 0
             or session.gates & GATE_PRIMARY_LINK
             or session.id not in self._engine.clients.sessions
         ):
