@@ -130,6 +130,8 @@ class SyncGroup:
         self._on_promotion: list[Callable[[str], None]] = []
         self._handed_term = 0
         self._is_forced = False
+        #: Our replicas when we gave up the missing members; those that were no members yet join the new group too.
+        self._followers: list[bytes] = []
         self.admission = Admission(self)
         self.diagnosis = Diagnosis(self.ledger, network)
 
@@ -173,6 +175,7 @@ class SyncGroup:
             self.commits.tick()
             if self.commits.is_over or (now_ms >= self._next_attempt_ms and self.commits.is_stranded()):
                 is_stranded = not self.commits.is_over
+                self._followers = sorted(self.commits.findings()) if is_stranded else []
                 self._step_down()
                 if is_stranded:
                     self._attempt()
@@ -266,6 +269,7 @@ class SyncGroup:
         history.id = Reign(ledger.group, ledger.promised, history.offset()).replication_id()
         ledger.reach(Position(ledger.promised, history.offset()))
         self.problem = ""
+        self._followers = []
         self.admission.begin_term()
         self.diagnosis.take({})
         self.commits = Commits(self.primary, ledger, self.barrier, ledger.promised, self.roles.durable_offset)
@@ -326,7 +330,7 @@ class SyncGroup:
             self._step_down()
         elif takeover is not None and takeover.verdict == Verdict.NEW_GROUP:
             self.engine.log("warning", "Beginning a new min-sync-replicas group without the missing members")
-            self._found(0, 0, [*ledger.released, *takeover.released])
+            self._found(0, 0, [*ledger.released, *takeover.released, *self._followers])
         else:
             self._lead()
         self._end_promotion("")
