@@ -164,6 +164,8 @@ class Archive:
             contents.files.segments = hold(disk, self.log_folder, old.segments, self.current)
             if old.base is not None:
                 (contents.files.base,) = hold(disk, self.log_folder, [old.base], self.current)
+        for entry in added:  # at a close, the log's own sync may still wait in the thread
+            disk.sync_path(path_in(self.log_folder, entry))
         contents.files.increments += hold(disk, self.log_folder, added, self.current)
         contents.last_s, contents.next_base = now_s, ""
         logged = sum(entry.size for entry in contents.files.increments)
