@@ -9,6 +9,7 @@ import errno
 import os
 import re
 import shutil
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from typing import BinaryIO, Final
 
@@ -123,7 +124,8 @@ def _take_files(source: str, target: str, directives: Directives, may_refer: boo
 
 
 def _link(old: str, new: str, may_refer: bool) -> bool:
-    for link in [os.link, os.symlink][: 1 + may_refer] if os.path.getsize(old) >= LINK_FROM_BYTES else []:
+    ways: list[Callable[[str, str], None]] = [os.link, os.symlink] if may_refer else [os.link]
+    for link in ways if os.path.getsize(old) >= LINK_FROM_BYTES else []:
         with suppress(OSError):
             link(os.path.realpath(old), new)
         if os.path.lexists(new):

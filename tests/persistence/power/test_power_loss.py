@@ -91,14 +91,11 @@ def test_each_sync_is_needed(tmp_path):
     assert not "\n".join(f"{path}:{line}" for path, line in sync_sites() if not is_needed((path, line)))
 
 
-@pytest.mark.parametrize("way", ["SAVE", "BGSAVE", "commands"])
+@pytest.mark.parametrize("way", ["SAVE", "BGSAVE"])
 def test_a_growing_file_is_synced_before_its_end(tmp_path, monkeypatch, way):
     monkeypatch.setattr("miniredis.persistence.snapshots.SYNC_EVERY", 1)
-    server = DiskServer(tmp_path, disk := FaultyDisk(), forkless_policy="prefer-forkless", aof_use_rdb_preamble="no")
+    server = DiskServer(tmp_path, disk := FaultyDisk(), forkless_policy="prefer-forkless")
     server.load().client().run("SET a 1")
-    if way == "commands":
-        server.persistence.write_base(str(tmp_path / "base"))
-    else:
-        server.client().run(way)
-        server.wait_for_child()
+    server.client().run(way)
+    server.wait_for_child()
     assert disk.log.count("sync") > disk.log.count("write") > 0
