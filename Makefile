@@ -246,6 +246,7 @@ bench: build/dist/installed $(TEST_VENV)/complete
 	@PYTHONPATH=. $(PY) bench/survey.py --server '$(BENCHED)' --python build/system-venv/bin/python --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/transfer.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/search.py --server '$(BENCHED)' --write docs $(ARGS)
+	@PYTHONPATH=. $(PY) bench/search_libraries.py --server '$(BENCHED)' --write docs $(ARGS)
 	@$(MAKE) targets ARGS=
 
 ## targets: times and ratios of times beside their targets; fails if one is missed, so it needs an idle machine

@@ -1,0 +1,187 @@
+"""Compares search with tantivy and faiss: `python bench/search_libraries.py --server COMMAND`.
+
+A time is the CPU time of the server for a pipelined query, or that of the library for a call in one thread; the least
+of some rounds counts.  The queries of a row differ, and are more than the server keeps parsed.  Both sides parse the
+query, stem, rank by BM25, count all matches and return the ten best without their fields.  The graphs have the same M
+and ef.  faiss gets a filter as a bitmap, which numpy computes for each query, and compares all allowed vectors if the
+server does.  `{port}` and `{dir}` in the command are replaced.
+"""
+
+from __future__ import annotations
+
+import argparse
+import math
+import random
+import re
+import sysconfig
+import time
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+from statistics import geometric_mean
+from typing import Any
+
+import faiss
+import numpy as np
+import tantivy
+from clients import Client
+from figures import parse_options, write_figures
+from search import batches
+from search_corpus import Command, command
+from servers import Server, grid, started
+
+from miniredis.modules.search.analysis.tokenizer import STOPWORDS
+from miniredis.modules.search.index.vector import SMALL_SHARE
+
+QUERIES = 500
+PIPELINE = 50
+ROUNDS = 3
+WANTED = 10
+SENTENCES_OF_DOCUMENT = 4
+LINKS, EF_CONSTRUCTION, EF = 16, 100, 64
+SHARES = (0.001, 0.01, 0.05, 0.2, 0.5, 0.9)
+OPTIONS = command("NOCONTENT DIALECT 2 TIMEOUT 0")
+#: Name of a row -> the number of words, and what joins them for miniredis and for tantivy.
+TEXT_ROWS = {
+    "one word": (1, "", ""),
+    "two words": (2, " ", " AND "),
+    "any of three words": (3, "|", " OR "),
+    "any of ten words": (10, "|", " OR "),
+}
+#: A name, the seconds of both sides, and what both have found.
+Row = tuple[str, float, float, str]
+
+
+def sentences_of(files: list[Path]) -> list[list[str]]:
+    """The sentences of text files without their stop words; by default those of the standard library's docstrings."""
+    texts = [path.read_text(errors="replace") for path in files]
+    if not files:
+        library = Path(sysconfig.get_path("stdlib"))
+        for path in sorted([*library.glob("*.py"), *library.glob("*/*.py")]):
+            if path.parent.name not in ("test", "site-packages"):
+                texts += path.read_text(errors="replace").split('"""')[1::2]
+    sentences = dict.fromkeys(each for text in texts for each in re.split(r"[.?!]\s", text.lower()))
+    split = (re.findall("[a-z]{2,30}", each) for each in sentences)
+    kept = ([word for word in words if word.encode() not in STOPWORDS] for words in split)
+    return [words for words in kept if 4 <= len(words) <= 60]
+
+
+def run(server: Server, commands: list[Command]) -> list[Any]:
+    client = Client(server)
+    return [reply for batch in batches(commands, PIPELINE) for reply in client.pipeline(batch)]
+
+
+def measure(server: Server, commands: list[Command], calls: list[Callable[[], Any]]) -> tuple[float, float, Any, Any]:
+    """The seconds for one command and for one call, and the results of both.  They take short turns."""
+    client, starts = Client(server), range(0, QUERIES, PIPELINE)
+    ours, theirs = dict.fromkeys(starts, math.inf), dict.fromkeys(starts, math.inf)
+    for _ in range(ROUNDS):
+        replies, results = [], []
+        for start in starts:
+            before = server.cpu_seconds()
+            replies += client.pipeline(commands[start : start + PIPELINE])
+            ours[start] = min(ours[start], server.cpu_seconds() - before)
+            before = time.process_time()
+            results += [call() for call in calls[start : start + PIPELINE]]
+            theirs[start] = min(theirs[start], time.process_time() - before)
+    return sum(ours.values()) / QUERIES, sum(theirs.values()) / QUERIES, replies, results
+
+
+def compare_texts(server: Server, count: int, options: argparse.Namespace) -> Iterator[Row]:
+    chance, sentences = random.Random(1), sentences_of(options.prose)
+    texts = [" ".join(map(" ".join, chance.sample(sentences, SENTENCES_OF_DOCUMENT))) for _ in range(count)]
+    run(server, [command("FT.CREATE texts PREFIX 1 text: SCHEMA body TEXT")])
+    run(server, [[b"HSET", b"text:%d" % number, b"body", text.encode()] for number, text in enumerate(texts)])
+    index = tantivy.Index(tantivy.SchemaBuilder().add_text_field("body", tokenizer_name="en_stem").build())
+    writer = index.writer(1_000_000_000, 1)
+    for text in texts:
+        writer.add_document(tantivy.Document(body=text))
+    writer.commit()
+    writer.wait_merging_threads()
+    index.reload()
+    searcher = index.searcher()
+
+    def search(query: str) -> int:
+        return searcher.search(index.parse_query(query, ["body"]), WANTED, count=True).count
+
+    for name, (size, our_joint, their_joint) in TEXT_ROWS.items():
+        queries: dict[tuple[str, ...], None] = {}
+        while len(queries) < QUERIES:
+            queries[tuple(chance.sample(chance.choice(texts).split(), size))] = None
+        commands = [[b"FT.SEARCH", b"texts", our_joint.join(words).encode(), *OPTIONS] for words in queries]
+        calls = [partial(search, their_joint.join(words)) for words in queries]
+        ours, theirs, replies, totals = measure(server, commands, calls)
+        matches = sum(int(reply[0]) for reply in replies)
+        yield name, ours, theirs, f"matches {matches // QUERIES:,} and {sum(totals) // QUERIES:,}"
+
+
+def compare_vectors(server: Server, count: int, options: argparse.Namespace) -> Iterator[Row]:
+    chance, dimension = np.random.default_rng(1), options.dimension
+    centres = chance.standard_normal((200, dimension), np.float32)
+    points = chance.choice(centres, count + QUERIES) + chance.standard_normal((count + QUERIES, dimension), np.float32)
+    vectors, queries, ranks = points[:count], points[count:, None], chance.permutation(count).astype(np.int32)
+    field = f"HNSW 10 TYPE FLOAT32 DIM {dimension} DISTANCE_METRIC L2 M {LINKS} EF_CONSTRUCTION {EF_CONSTRUCTION}"
+    run(server, [command(f"FT.CREATE points PREFIX 1 point: SCHEMA rank NUMERIC v VECTOR {field}")])
+    writes = [[b"HSET", b"point:%d" % n, b"rank", b"%d" % ranks[n], b"v", vectors[n].tobytes()] for n in range(count)]
+    run(server, writes)
+    faiss.omp_set_num_threads(1)
+    graph = faiss.IndexHNSWFlat(dimension, LINKS)
+    graph.hnsw.efConstruction, graph.hnsw.efSearch = EF_CONSTRUCTION, EF
+    graph.add(vectors)
+    flat = faiss.downcast_index(graph.storage)
+
+    def search(index: Any, query: Any, low: int, size: int) -> Any:
+        if size == count:
+            return index.search(query, WANTED)[1][0]
+        bits = np.packbits((ranks >= low) & (ranks < low + size), bitorder="little")
+        parameters = faiss.SearchParametersHNSW(sel=faiss.IDSelectorBitmap(bits), efSearch=EF)
+        return index.search(query, WANTED, params=parameters)[1][0]
+
+    for share in (1, *SHARES):
+        size = int(share * count)
+        cases = [(query, int(chance.integers(count - size + 1)), size) for query in queries]
+        commands = []
+        for query, low, _ in cases:
+            text = ("*" if share == 1 else f"@rank:[{low} ({low + size}]") + f"=>[KNN {WANTED} @v $q EF_RUNTIME {EF}]"
+            commands.append([b"FT.SEARCH", b"points", text.encode(), *OPTIONS, b"PARAMS", b"2", b"q", query.tobytes()])
+        calls = [partial(search, flat if share < SMALL_SHARE else graph, *case) for case in cases]
+        ours, theirs, replies, results = measure(server, commands, calls)
+        nearest = [set(search(flat, *case)) for case in cases[:100]]
+        found = [[int(key.partition(b":")[2]) for key in reply[1:]] for reply in replies]
+        hits = [sum(map(len, map(set.intersection, nearest, each))) for each in (found, results)]
+        recalls = " and ".join(f"{each / len(nearest) / WANTED:.3f}" for each in hits)
+        yield "KNN" if share == 1 else f"KNN among {100 * share:g}%", ours, theirs, f"recall {recalls}"
+
+
+def table_of(rows: list[Row]) -> str:
+    lines = [
+        [name, f"{1e3 * ours:.3f}", f"{1e3 * theirs:.3f}", f"{ours / theirs:.2f}", found]
+        for name, ours, theirs, found in rows
+    ]
+    mean = geometric_mean(ours / theirs for _, ours, theirs, _ in rows)
+    lines.append(["geometric mean", "", "", f"{mean:.2f}", ""])
+    return grid(["query", "miniredis, ms", "library, ms", "ratio", "found by each"], lines)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--server", required=True, help="command of the server to measure")
+    parser.add_argument("--sizes", type=int, nargs="+", default=[50_000, 500_000], help="numbers of documents")
+    parser.add_argument("--prose", type=Path, nargs="+", default=[], help="English text files to draw sentences from")
+    parser.add_argument("--dimension", type=int, default=128)
+    parser.add_argument("--write", type=Path, help="folder of the documentation, whose search.rst gets the tables")
+    options = parse_options(parser, sizes=[50_000])
+    parts = []
+    for count in options.sizes:
+        rows: list[Row] = []
+        for compare in (compare_texts, compare_vectors):
+            with started("miniredis", options.server) as server:
+                rows += compare(server, count, options)
+        parts.append(f"{count:,} documents; vectors of {options.dimension} numbers.\n\n{table_of(rows)}")
+        print(parts[-1], end="\n\n", flush=True)
+    if options.write is not None:
+        write_figures(options.write / "search.rst", "bench/search_libraries.py", "\n\n".join(parts))
+
+
+if __name__ == "__main__":
+    main()
