@@ -13,6 +13,7 @@ import pytest
 
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.index_files import graph_file, term_file
+from modules.inverted_index import postings_of
 from modules.servers import call
 from persistence.harness import DiskServer, FaultyDisk
 
@@ -244,6 +245,18 @@ def test_the_file_of_another_definition_changes_no_reply(tmp_path: Path, options
     database.stop()
     database.file.write_bytes(old)
     assert database.restart() == indexed
+
+
+def test_another_way_of_indexing_needs_another_version(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    database = Database(tmp_path)
+    text = "The RUNNING dog's a\\-b, x_y 3.5 ÄÖ e@mail\tend".encode()
+    database.client.call(b"HSET", b"d0", b"t", text, b"u", text, b"g", text)
+    index = database.server.engine.parts.find(Catalog).entries[b"i"].current_index
+    postings = repr([postings_of(terms) for terms in (index.terms, *index.tags.values())])
+    assert (term_file.INDEXING_VERSION, sha256(postings.encode()).hexdigest()[:8]) == ("0.4.0", "5807825e")
+    database.stop()
+    monkeypatch.setattr(term_file, "INDEXING_VERSION", "99.0.0")
+    assert database.start() == COUNT
 
 
 def test_a_loaded_document_expires(tmp_path: Path) -> None:

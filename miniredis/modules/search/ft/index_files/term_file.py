@@ -14,7 +14,6 @@ from collections.abc import Iterator
 from importlib.util import find_spec
 from typing import Final
 
-from miniredis import __version__
 from miniredis.modules.search.analysis.tokenizer import stemmer_version
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import Definition, FieldType
@@ -31,6 +30,8 @@ from miniredis.persistence.persistence import Persistence
 #: A smaller index is built in a moment, and is not saved.
 MIN_DOCUMENTS: Final = 256
 LENGTH_BYTES: Final = 8
+#: The release that last changed the records, or what is indexed for a document.  Files of another one are not used.
+INDEXING_VERSION: Final = "0.4.0"
 
 
 def _framed(record: bytes) -> bytes:
@@ -57,7 +58,7 @@ def _label(definition: Definition) -> bytes:
     """The name of an index, and all that decides what it has for a document and is not in the document's digest."""
     fields = [field_words(field, definition.on_json) for field in definition.fields]
     stopwords = None if definition.stopwords is None else sorted(definition.stopwords)
-    program = (__version__, sys.byteorder, native.add_texts is None, unicodedata.unidata_version)
+    program = (INDEXING_VERSION, sys.byteorder, native.add_texts is None, unicodedata.unidata_version)
     libraries: list[object] = [stemmer_version(), find_spec("rjieba") is None] if definition.text_fields else []
     if any(field.kind is FieldType.GEOSHAPE for field in definition.fields):
         libraries.append(has_shapely())
