@@ -50,6 +50,7 @@ mark_array(const Py_buffer *marks, PyObject *numbers, uint32_t value)
     Py_buffer items;
     if (open_numbers(numbers, &items) < 0)
         return -1;
+#pragma GCC unroll 4
     for (number = items.buf, end = number + items.len / 4; number < end; number++)
         store(&target, *number, value);
     PyBuffer_Release(&items);
@@ -78,23 +79,28 @@ mark(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     Py_RETURN_NONE;
 }
 
-/* set_bits(bits, numbers) */
+/* pick_bits(bits, numbers) */
 static PyObject *
-set_bits(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+pick_bits(PyObject *module, PyObject *args)
 {
-    Py_ssize_t at;
-    if (nargs != 2 || !PyByteArray_Check(args[0]) || !PyList_Check(args[1])) {
-        PyErr_SetString(PyExc_TypeError, "set_bits(bits, numbers)");
+    PyObject *given, *array, *picked;
+    Py_buffer items;
+    if (!PyArg_ParseTuple(args, "YO", &given, &array) || open_numbers(array, &items) < 0)
         return NULL;
+    if ((picked = PyBytes_FromStringAndSize(NULL, (items.len / 4 + 7) / 8)) != NULL) {
+        const uint8_t *const bits = (const uint8_t *)PyByteArray_AS_STRING(given);
+        const uint32_t *const numbers = items.buf;
+        const size_t size = (size_t)PyByteArray_GET_SIZE(given), count = (size_t)items.len / 4;
+        for (size_t first = 0; first < count; first += 8) {
+            unsigned eight = 0;
+            for (size_t at = 0; at < 8 && first + at < count; at++)
+                if (numbers[first + at] / 8 < size)
+                    eight |= (bits[numbers[first + at] / 8] >> numbers[first + at] % 8 & 1u) << at;
+            PyBytes_AS_STRING(picked)[first / 8] = (char)eight;
+        }
     }
-    for (at = 0; at < PyList_GET_SIZE(args[1]); at++) {
-        const size_t number = PyLong_AsSize_t(PyList_GET_ITEM(args[1], at));
-        if (number == (size_t)-1 && PyErr_Occurred())
-            return NULL;
-        if (number >> 3 < (size_t)PyByteArray_GET_SIZE(args[0]))
-            ((uint8_t *)PyByteArray_AS_STRING(args[0]))[number >> 3] |= (uint8_t)(1 << (number & 7));
-    }
-    Py_RETURN_NONE;
+    PyBuffer_Release(&items);
+    return picked;
 }
 
 /* Appends the numbers of a list or an array to a bytearray, in 32 bits each. */
@@ -176,7 +182,7 @@ done:
 
 static PyMethodDef methods[] = {
     {"mark", (PyCFunction)(void (*)(void))mark, METH_FASTCALL, NULL},
-    {"set_bits", (PyCFunction)(void (*)(void))set_bits, METH_FASTCALL, NULL},
+    {"pick_bits", pick_bits, METH_VARARGS, NULL},
     {"distinct", distinct, METH_O, NULL},
     {NULL, NULL, 0, NULL},
 };

@@ -4,10 +4,8 @@
 #define MINIREDIS_MATCHER_H
 
 #include "../common/prefetch.h"
-#include "matching.h"
+#include "windows.h"
 
-/* PAGE in doc_table.py. */
-#define PAGE 1024
 #define MAX_DEPTH 200
 
 typedef struct {
@@ -18,6 +16,9 @@ typedef struct {
     PyObject *alive, *scores, *lengths, *norms;
     /* The parts are before or at this document, if no list of postings has changed. */
     uint64_t next, list_changes;
+    /* See `plan_windows`; and whether the parts were last moved in windows. */
+    uint64_t window_limit;
+    int is_in_windows;
 } Matcher;
 
 /* The values of one page of a column. */
@@ -40,6 +41,8 @@ typedef struct {
     Py_ssize_t wanted;
     double too_low;
     int keeps_ties;
+    /* The last page whose documents were found to have own scores from 0 to 1; most pages share one. */
+    const double *checked_scores;
 } Selection;
 
 static void
@@ -154,23 +157,27 @@ read_column(Column *column, uint64_t number, double *value)
     return 0;
 }
 
-/* Similarity.document in scoring.py, without the distance between words.  `columns`: scores, lengths and norms. */
-static inline int
-score_document(Matcher *self, Column *columns, uint64_t number, double *score)
+/* The values of the page that was read last; NULL if it has none. */
+static inline const double *
+page_of(const Column *column)
 {
-    double own, norm;
-    if (read_column(&columns[0], number, &own) < 0)
+    return column->values.obj == NULL ? NULL : column->values.buf;
+}
+
+/* Similarity.document in scoring.py, without the distance between words. */
+static inline double
+document_score(int formula, double own, double sum, double norm)
+{
+    return formula == BM25 ? own * sum : own == 0.0 || norm == 0.0 ? 0.0 : own * sum / norm;
+}
+
+/* Reads the own score of a document, and its length or norm.  `columns`: scores, lengths and norms. */
+static inline int
+read_factors(Matching *matching, Column *columns, uint64_t number, double *own)
+{
+    if (read_column(&columns[0], number, own) < 0)
         return -1;
-    if (self->matching.formula == BM25) {
-        if (read_column(&columns[1], number, &self->matching.length) < 0)
-            return -1;
-        *score = own * score_of(&self->root, number, &self->matching);
-        return 0;
-    }
-    if (read_column(&columns[2], number, &norm) < 0)
-        return -1;
-    *score = own == 0.0 || norm == 0.0 ? 0.0 : own * score_of(&self->root, number, &self->matching) / norm;
-    return 0;
+    return read_column(&columns[matching->formula == BM25 ? 1 : 2], number, &matching->length);
 }
 
 /* Adds a value to the best ones; once there are enough, it takes the place of the lowest. */
@@ -226,6 +233,156 @@ append_selected(const Selection *selection, PyObject *numbers, PyObject *values)
     return 0;
 }
 
+/* Prepares the parts for a step from `first` on. */
+static int
+begin_step(Matcher *self, uint64_t first, uint64_t last, int wants_windows)
+{
+    const int in_windows = wants_windows && last < self->window_limit;
+    if (first == 0 || last >= PAST_END || last >= (uint64_t)PyByteArray_GET_SIZE(self->alive)) {
+        PyErr_SetString(PyExc_ValueError, "no such documents");
+        return -1;
+    }
+    if (first < self->next || self->list_changes != list_changes || self->is_in_windows != in_windows)
+        rewind_part(&self->root);
+    self->list_changes = list_changes;
+    self->is_in_windows = in_windows;
+    self->matching.work = 0;
+    return 0;
+}
+
+/* Counts those of some documents of a window that are not deleted.  Sets their `bits` if these are given. */
+static Py_ssize_t
+count_living(Matcher *self, const Window *window, const Bits *documents, uint8_t *bits)
+{
+    Bits living = NO_BITS;
+    Py_ssize_t count = 0;
+    add_marks((uint8_t *)PyByteArray_AS_STRING(self->alive), window->end, window->base, documents, &living);
+    EACH_ROW(row) {
+        const uint64_t some = living.rows[row], first = window->base / 8 + 8 * row;
+        if (!some)
+            continue;
+        count += __builtin_popcountll(some);
+        if (bits != NULL)
+            for (int at = 0; at < 8; at++)
+                bits[first + at] |= (uint8_t)(some >> 8 * at);
+        self->matching.work += MOVE_WORK;
+    }
+    return count;
+}
+
+/* `count_living` for the matches of the window that begins at `*number`, which it advances. */
+static Py_ssize_t
+count_window(Matcher *self, uint64_t *number, uint64_t last, uint8_t *bits)
+{
+    Window window = {.matching = &self->matching};
+    open_window(&window, *number, last);
+    match_window(&self->root, &window, &window.all);
+    *number = NEXT(&self->root);
+    return self->root.is_in_window ? count_living(self, &window, MATCHED(&self->root), bits) : 0;
+}
+
+/* Moves the matches of a window whose BM25 must be too low to `low`; returns 0 if it is faster to score all. */
+static int
+set_low_aside(const Part *root, const double *own_scores, Selection *selection, Bits *low)
+{
+    Bounds bounds;
+    EACH_ROW(row)
+        if (!MATCHED(root)->rows[row])
+            return 0;
+    if (!(selection->too_low > 1e-100 && selection->too_low < 1e100))
+        return 0;
+    for (size_t at = 0; own_scores != selection->checked_scores && at < PAGE; at++)
+        if (!(own_scores[at] >= 0.0 && own_scores[at] <= 1.0))
+            return 0;
+    selection->checked_scores = own_scores;
+    memset(&bounds, 0, sizeof bounds);
+    add_bounds(root, 1.0 / selection->too_low, &bounds);
+    EACH_ROW(row)
+        low->rows[row] = MATCHED(root)->rows[row] & ~bounds.overflow.rows[row];
+    keep_bits(MATCHED(root), &bounds.overflow);
+    return 1;
+}
+
+/* Selects from the matches of the window that begins at `*number` and advances that.  Returns their count, or -1. */
+static Py_ssize_t
+select_in_window(Matcher *self, uint64_t *number, uint64_t last, Column *columns, double sign, Selection *selection,
+                 Py_ssize_t most)
+{
+    const int formula = self->matching.formula, scores = columns[3].pages == Py_None;
+    const char *const alive = PyByteArray_AS_STRING(self->alive);
+    Window window = {.matching = &self->matching};
+    Py_ssize_t count = 0;
+    const double *values;
+    double value;
+    Bits low;
+    int has_low;
+    if ((scores ? read_factors(&self->matching, columns, *number, &value) : read_column(&columns[3], *number, &value)) < 0)
+        return -1;
+    values = page_of(&columns[scores ? 0 : 3]);
+    window.lengths = page_of(&columns[formula == BM25 ? 1 : 2]);
+    if (scores && (values == NULL || window.lengths == NULL))
+        return PyErr_SetString(PyExc_ValueError, "a page must have scores and lengths"), -1;
+    open_window(&window, *number, last);
+    match_window(&self->root, &window, &window.all);
+    *number = NEXT(&self->root);
+    if (!self->root.is_in_window)
+        return 0;
+    has_low = scores && formula == BM25 && set_low_aside(&self->root, values, selection, &low);
+    if (scores)
+        score_window(&self->root, &window, &window.all, window_sums);
+    EACH_BIT(place, MATCHED(&self->root)) {
+        const double sum = window_sums[place];
+        int failed;
+        window_sums[place] = 0.0;
+        if (!alive[window.base + place])
+            continue;
+        count++;
+        value = values == NULL ? Py_NAN : values[place];
+        value = scores ? document_score(formula, value, sum, window.lengths[place]) : value * sign;
+        if (value < selection->too_low)
+            continue;
+        if ((failed = select_match(selection, window.base + place, value) < 0) || selection->count >= most) {
+            memset(window_sums, 0, PAGE * sizeof(double));
+            rewind_part(&self->root);
+            *number = window.end = window.base + place + 1;
+            return failed ? -1 : count + (has_low ? count_living(self, &window, &low, NULL) : 0);
+        }
+    }
+    self->matching.work += 4 * count;
+    return count + (has_low ? count_living(self, &window, &low, NULL) : 0);
+}
+
+/* mark(first, last, work, bits) */
+static PyObject *
+matcher_mark(Matcher *self, PyObject *args)
+{
+    long long first, last;
+    uint64_t number;
+    Py_ssize_t work, count = 0;
+    PyObject *given;
+    uint8_t *bits;
+    if (!PyArg_ParseTuple(args, "LLnY", &first, &last, &work, &given) ||
+        begin_step(self, (uint64_t)first, (uint64_t)last, 1) < 0)
+        return NULL;
+    if (last / 64 >= PyByteArray_GET_SIZE(given) / 8)
+        return PyErr_Format(PyExc_ValueError, "too few bits for the documents");
+    bits = (uint8_t *)PyByteArray_AS_STRING(given);
+    for (number = (uint64_t)first; number <= (uint64_t)last && self->matching.work < work;) {
+        if (self->is_in_windows) {
+            count += count_window(self, &number, (uint64_t)last, bits);
+            continue;
+        }
+        advance(&self->root, number, &self->matching);
+        if (MATCHES(&self->root, number) && PyByteArray_AS_STRING(self->alive)[number]) {
+            bits[number / 8] |= (uint8_t)(1 << number % 8);
+            count++;
+        }
+        number = Py_MAX(number + 1, NEXT(&self->root));
+    }
+    self->next = Py_MIN(number, (uint64_t)last + 1);
+    return Py_BuildValue("(Kn)", (unsigned long long)self->next, count);
+}
+
 /* run(first, last, work, most, wanted, too_low, keeps_ties, column, sign, numbers, values) */
 static PyObject *
 matcher_run(Matcher *self, PyObject *const *args, Py_ssize_t nargs)
@@ -237,7 +394,7 @@ matcher_run(Matcher *self, PyObject *const *args, Py_ssize_t nargs)
     uint64_t number, last;
     Py_ssize_t work, most, count = 0;
     double sign;
-    int failed = 0, scores;
+    int failed = 0, scores, drops_most;
     if (nargs != 11 || (args[7] != Py_None && !PyList_CheckExact(args[7])) || !PyList_CheckExact(args[9]) ||
         (args[10] != Py_None && !PyList_CheckExact(args[10]))) {
         PyErr_SetString(PyExc_TypeError, "run() takes 11 arguments; column, numbers and values are lists");
@@ -254,16 +411,21 @@ matcher_run(Matcher *self, PyObject *const *args, Py_ssize_t nargs)
     sign = PyFloat_AsDouble(args[8]);
     if (PyErr_Occurred())
         return NULL;
-    if (number == 0 || last >= PAST_END || last >= (uint64_t)PyByteArray_GET_SIZE(self->alive)) {
-        PyErr_SetString(PyExc_ValueError, "no such documents");
-        return NULL;
-    }
-    if (number < self->next || self->list_changes != list_changes)
-        rewind_part(root);
-    self->list_changes = list_changes;
     scores = args[10] != Py_None && matching->formula != NO_SCORES;
-    for (matching->work = 0; !failed && number <= last && matching->work < work && selection.count < most;) {
+    /* A caller that takes every match ends its steps in the middle of windows, which would be read again and again. */
+    drops_most = selection.wanted < 0 || (selection.wanted > 0 && (scores || args[7] != Py_None));
+    if (begin_step(self, number, last, drops_most) < 0)
+        return NULL;
+    while (!failed && number <= last && matching->work < work && selection.count < most) {
         double value = Py_NAN;
+        if (self->is_in_windows) {
+            const Py_ssize_t passed = selection.wanted < 0
+                                          ? count_window(self, &number, last, NULL)
+                                          : select_in_window(self, &number, last, columns, sign, &selection, most);
+            failed = passed < 0;
+            count += passed;
+            continue;
+        }
         advance(root, number, matching);
         number = NEXT(root);
         if (!(root->state & 1) || number > last)
@@ -275,7 +437,8 @@ matcher_run(Matcher *self, PyObject *const *args, Py_ssize_t nargs)
                 failed = read_column(&columns[3], number, &value) < 0;
                 value *= sign;
             } else if (scores) {
-                failed = score_document(self, columns, number, &value) < 0;
+                failed = read_factors(matching, columns, number, &value) < 0;
+                value = document_score(matching->formula, value, score_of(root, number, matching), matching->length);
             }
             failed = failed || (selection.wanted >= 0 && select_match(&selection, number, value) < 0);
         }
@@ -290,7 +453,11 @@ matcher_run(Matcher *self, PyObject *const *args, Py_ssize_t nargs)
     return failed ? NULL : Py_BuildValue("(Kn)", (unsigned long long)self->next, count);
 }
 
-static PyMethodDef matcher_methods[] = {FAST("run", matcher_run), {NULL, NULL, 0, NULL}};
+static PyMethodDef matcher_methods[] = {
+    FAST("run", matcher_run),
+    {"mark", (PyCFunction)matcher_mark, METH_VARARGS, NULL},
+    {NULL, NULL, 0, NULL},
+};
 
 static PyTypeObject MatcherType = {
     PyVarObject_HEAD_INIT(NULL, 0)
@@ -322,6 +489,8 @@ new_matcher(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     self->list_changes = list_changes;
     if (PyErr_Occurred() || read_plan(&self->root, args[0], 0) < 0)
         Py_CLEAR(self);
+    else
+        self->window_limit = plan_windows(&self->root);
     return (PyObject *)self;
 }
 

@@ -27,6 +27,8 @@ typedef struct Part {
     /* Nothing matches before `next`; twice that, plus 1 if `next` is known to match. */
     uint64_t state;
     int kind;
+    /* For windows.h: the number of its sheet, and whether it has matches in the current window. */
+    int sheet, is_in_window;
     /* For LISTED and MARKED, the weight is the score. */
     double weight, idf;
     /* The fields of a word, 0 for all; the slop of a phrase. */

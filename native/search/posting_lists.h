@@ -226,13 +226,15 @@ read_postings_to(Cursor *cursor, uint32_t target)
     uint32_t number = cursor->number, stored;
     unsigned form;
     do {
-        uint64_t head = *at;
-        if (head < 128)
-            at++;
+        /* Heads of one and of two bytes are both frequent, so a branch between them would often be mispredicted. */
+        const unsigned first = *at, more = first >> 7, last = at[more];
+        uint64_t head = (first & 127) | (last << 7 & -more);
+        if (__builtin_expect(last < 128, 1))
+            at += 1 + more;
         else
             head = read_number(&at, cursor->end);
         number += (uint32_t)(head >> FORM_BITS);
-        form = head & FORM_MASK;
+        form = first & FORM_MASK;
         stored = form == ANY_SIZE ? (uint32_t)read_number(&at, cursor->end) : STORED_BYTES(form);
         at += stored;
     } while (number < target);
@@ -322,8 +324,11 @@ seek_posting(Cursor *cursor, PostingList *list, uint32_t target, int64_t *work)
         if (target > last_number(list))
             return 0;
         open_block(cursor, list, block_reaching(list, cursor->last ? cursor->block + 1 : 0, target));
-        if (cursor->block < list->block_count)
-            prefetch_to_read(block_at(list, cursor->block + 1)->data);
+        if (cursor->block < list->block_count) {
+            const Block *next = block_at(list, cursor->block + 1);
+            for (size_t at = 0; next->size && at <= BLOCK_BYTES; at += 64)
+                prefetch_to_read(next->data + Py_MIN(at, next->size - 1));
+        }
     }
     start = cursor->at;
     if (cursor->number < target)

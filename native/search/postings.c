@@ -1,5 +1,6 @@
 /* The inverted index of search, in C: terms (lexicon.h), their compressed postings (posting_lists.h), the way of a text
- * into them (inversion.h), the evaluation of queries (matching.h, matcher.h), and postings in files (saved_lists.h).
+ * into them (inversion.h), the evaluation of queries (matching.h, windows.h, matcher.h), and postings in files
+ * (saved_lists.h).
  *
  * miniredis/modules/search/index/postings.py and lexicon.py document `Postings` and `Lexicon`, and have twins in Python
  * that are used if this file was not compiled.  The tests compare both.

@@ -366,6 +366,20 @@ accepts(Filter *filter, uint32_t label)
     return filter->allowed[label >> 3] >> (label & 7) & 1;
 }
 
+/* The bits from that of a label, which the filter must have, to the end of the eighth byte. */
+INLINE uint64_t
+allowed_from(const Filter *filter, size_t label)
+{
+    const size_t left = filter->labels / 8 - label / 8;
+    uint64_t bits = 0;
+    if (PY_LITTLE_ENDIAN && left >= 8)
+        memcpy(&bits, filter->allowed + label / 8, 8);
+    else
+        for (size_t at = 0; at < left && at < 8; at++)
+            bits |= (uint64_t)filter->allowed[label / 8 + at] << 8 * at;
+    return bits >> label % 8;
+}
+
 INLINE void
 prefetch(const Graph *graph, uint32_t label)
 {
@@ -373,6 +387,16 @@ prefetch(const Graph *graph, uint32_t label)
     size_t at, bytes = graph->vector_bytes < 1024 ? graph->vector_bytes : 1024;
     for (at = 0; at < bytes; at += 64)
         prefetch_to_read(vector + at);
+    prefetch_to_read(vector + bytes - 1); /* a vector may begin anywhere in a cache line */
+}
+
+/* Measure one of some nodes, which are taken in their order; the next vectors are loaded from memory meanwhile. */
+INLINE Near
+measure_in_turn(const Graph *graph, const Point *point, const uint32_t *labels, uint32_t count, uint32_t at)
+{
+    for (uint32_t ahead = at ? at + 4 : 0; ahead <= at + 4 && ahead < count; ahead++)
+        prefetch(graph, labels[ahead]);
+    return (Near){measure(graph, point, node_at(graph, labels[at])), labels[at]};
 }
 
 static void
@@ -393,8 +417,10 @@ descend(Graph *graph, const Point *point, Near from, int level)
     for (;;) {
         uint32_t *links = links_at(graph, node_at(graph, from.label), level), at;
         Near best = from;
-        for (at = 1; at <= links[0]; at++) {
-            Near next = {measure(graph, point, node_at(graph, links[at])), links[at]};
+        for (at = 1; at <= links[0]; at++)
+            prefetch_to_read(&node_at(graph, links[at])->shared);
+        for (at = 0; at < links[0]; at++) {
+            Near next = measure_in_turn(graph, point, links + 1, links[0], at);
             if (next.distance < best.distance && next.label != graph->hidden)
                 best = next;
         }
@@ -450,24 +476,24 @@ continue_level(Graph *graph, const Point *point, size_t width, int level, Filter
             break;
         looked_at++;
         pop(open, 0);
+        if (open->count > 0) { /* probably the next node */
+            links = node_at(graph, open->items[0].label)->links;
+            prefetch_to_read(links + graph->room / 2);
+            prefetch_to_read(links + graph->room);
+        }
         links = links_at(graph, node_at(graph, near.label), level);
         for (at = 1; at <= links[0] || new_links > 0;) {
             uint32_t each;
-            /* Process several links at a time: their vectors are loaded from memory while others are measured. */
-            for (; at <= links[0] && new_links < 64; at++)
-                if (graph->visited[links[at]] != graph->epoch) {
-                    graph->visited[links[at]] = graph->epoch;
-                    fresh[new_links++] = links[at];
-                    prefetch_to_read(node_at(graph, links[at]));
-                }
-            for (each = 0; each < new_links && each < 4; each++)
-                prefetch(graph, fresh[each]);
+            /* Without a branch, which the processor could not predict. */
+            for (; at <= links[0] && new_links < 64; at++) {
+                fresh[new_links] = links[at];
+                new_links += graph->visited[links[at]] != graph->epoch;
+                graph->visited[links[at]] = graph->epoch;
+            }
+            for (each = 0; each < new_links; each++)
+                prefetch_to_read(&node_at(graph, fresh[each])->shared);
             for (each = 0; each < new_links; each++) {
-                Near next;
-                if (each + 4 < new_links)
-                    prefetch(graph, fresh[each + 4]);
-                next.label = fresh[each];
-                next.distance = measure(graph, point, node_at(graph, next.label));
+                Near next = measure_in_turn(graph, point, fresh, new_links, each);
                 if (found->count >= width && next.distance >= found->items[0].distance)
                     continue;
                 push(open, next, 0);
@@ -490,37 +516,48 @@ search_level(Graph *graph, const Point *point, Near start, size_t width, int lev
     continue_level(graph, point, width, level, filter, SIZE_MAX);
 }
 
+/* Keep a node if it is within a radius and among the `width` nearest so far; only then the filter is asked. */
+INLINE void
+offer(Heap *found, Near next, size_t width, double radius, Filter *filter)
+{
+    if (next.distance > radius || (found->count >= width && !is_nearer(next, found->items[0])) || !accepts(filter, next.label))
+        return;
+    if (found->count >= width)
+        pop(found, 1);
+    push(found, next, 1);
+}
+
 /* Find the nearest nodes (or allowed nodes) from `first` up to but not including `end`, within a radius.  The result is
  * in `found`, as after `search_level`.
  */
 static void
 scan(Graph *graph, const Point *point, size_t width, double radius, Filter *filter, size_t first, size_t end)
 {
-    Heap *found = &graph->found;
-    int has_to_ask = filter != NULL && filter->known != NULL;
-    size_t label;
-    found->count = 0;
+    size_t label = first;
+    graph->found.count = 0;
     if (end > graph->end)
         end = graph->end;
-    for (label = first; label < end; label++) {
-        Near next;
-        Node *node;
-        if (filter != NULL && !has_to_ask && (label & 7) == 0 && label < filter->labels
-            && filter->allowed[label >> 3] == 0) {
-            label += 7;
-            continue;
+    if (filter == NULL || filter->known != NULL) {
+        for (Node *node; label < end; label++)
+            if ((node = find_node(graph, label)) != NULL)
+                offer(&graph->found, (Near){measure(graph, point, node), (uint32_t)label}, width, radius, filter);
+        return;
+    }
+    /* The processor cannot foresee which vectors are allowed, so some are listed and loaded ahead. */
+    for (end = Py_MIN(end, filter->labels); label < end;) {
+        uint32_t labels[64], count = 0, used = 0, at;
+        for (; label < end && count < 64; label++) {
+            const uint64_t bits = allowed_from(filter, label);
+            label += bits ? (size_t)__builtin_ctzll(bits) : 63 - label % 8;
+            if (bits && label < end && graph->blocks[label >> graph->block_bits] != NULL) {
+                prefetch_to_read(&node_at(graph, label)->shared);
+                labels[count++] = (uint32_t)label;
+            }
         }
-        node = find_node(graph, label);
-        if (node == NULL || (!has_to_ask && !accepts(filter, (uint32_t)label)))
-            continue;
-        next.label = (uint32_t)label;
-        next.distance = measure(graph, point, node);
-        if (next.distance > radius || (found->count >= width && !is_nearer(next, found->items[0])))
-            continue;
-        if (has_to_ask && !accepts(filter, next.label))
-            continue;
-        if (found->count >= width)
-            pop(found, 1);
-        push(found, next, 1);
+        for (at = 0; at < count; at++)
+            if (node_at(graph, labels[at])->is_used)
+                labels[used++] = labels[at];
+        for (at = 0; at < used; at++)
+            offer(&graph->found, measure_in_turn(graph, point, labels, used, at), width, radius, NULL);
     }
 }

@@ -211,15 +211,16 @@ ask_python(Filter *filter, uint32_t label)
 static int
 is_scan_faster(const Graph *graph, const Filter *filter, size_t width)
 {
-    size_t at, bytes = filter == NULL ? 0 : filter->labels / 8;
+    const size_t bytes = filter == NULL ? 0 : filter->labels / 8;
+    const double limit = 10.0 * (double)width * (double)graph->count;
     double allowed = 0;
     if (width >= graph->count / 8)
         return 1;
     if (filter == NULL)
         return 0;
-    for (at = 0; at < bytes; at++)
-        allowed += __builtin_popcount(filter->allowed[at]);
-    return allowed * allowed <= 10.0 * (double)width * (double)graph->count;
+    for (size_t at = 0; at < bytes && allowed * allowed <= limit; at += 8)
+        allowed += __builtin_popcountll(allowed_from(filter, 8 * at));
+    return allowed * allowed <= limit;
 }
 
 /* search(query, count, ef, allowed, known=None, ask=None, effort=0) */

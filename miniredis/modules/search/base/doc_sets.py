@@ -23,14 +23,17 @@ def mark_in_python(marks: bytearray | array[int], numbers: Numbers, value: int) 
 mark: Final[Callable[[bytearray | array[int], Numbers, int], None]] = from_native("doc_sets", "mark", mark_in_python)
 
 
-def set_bits_in_python(bits: bytearray, numbers: list[int]) -> None:
-    """Set the bit of each number, the lowest of a byte first; numbers beyond the end are ignored."""
-    for number in numbers:
-        if number >> 3 < len(bits):
-            bits[number >> 3] |= 1 << (number & 7)
+def pick_bits_in_python(bits: bytearray, numbers: array[int]) -> bytes:
+    """The bit of each number, the lowest of a byte first; 0 for numbers beyond the end."""
+    picked = bytearray((len(numbers) + 7) >> 3)
+    end = 8 * len(bits)
+    for at, number in enumerate(numbers):
+        if number < end and bits[number >> 3] >> (number & 7) & 1:
+            picked[at >> 3] |= 1 << (at & 7)
+    return bytes(picked)
 
 
-set_bits: Final[Callable[[bytearray, list[int]], None]] = from_native("doc_sets", "set_bits", set_bits_in_python)
+pick_bits: Final[Callable[[bytearray, array[int]], bytes]] = from_native("doc_sets", "pick_bits", pick_bits_in_python)
 
 
 def distinct_in_python(lists: list[Numbers]) -> list[int]:

@@ -92,6 +92,9 @@ class NativeMatcher(Protocol):
         Returns the number at which to go on, and the count of all matches that it has passed.
         """
 
+    def mark(self, first: int, last: int, work: int, bits: bytearray, /) -> tuple[int, int]:
+        """Like `run`, but set the bit of each match; `bits` has whole words of 64."""
+
 
 class NativeQueries:
     """The function of native/search/postings.c that makes a matcher."""
@@ -180,6 +183,10 @@ class Matcher:
     def take(self, most: int) -> None:
         """Select up to `most` next matches, without scores."""
         self._run(most, ALL_WANTED, math.nan, None, 1.0, None, keeps_ties=True)
+
+    def mark(self, bits: bytearray) -> None:
+        """Set the bits of the next matches."""
+        self.next_number, self.count = self._in_c.mark(self.next_number, self._last, WORK_AT_ONCE, bits)
 
     def take_scored(self, most: int) -> None:
         self._run(most, ALL_WANTED, math.nan, None, 1.0, [], keeps_ties=True)

@@ -15,8 +15,7 @@ from array import array
 from operator import itemgetter
 from typing import Final, cast
 
-from miniredis.modules.search.base.ast import Node, VectorQuery, special_nodes
-from miniredis.modules.search.base.doc_sets import set_bits
+from miniredis.modules.search.base.ast import Node, Range, VectorQuery, special_nodes
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import FieldType
@@ -34,7 +33,7 @@ from miniredis.modules.search.execution.scoring import ScaledBm25, Scorer, simil
 from miniredis.modules.search.execution.term_scans import scans_of
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.modules.search.index.search_index import SearchIndex
-from miniredis.modules.search.index.vector import VectorField, VectorSearch
+from miniredis.modules.search.index.vector import VectorSearch
 
 #: Documents to filter in one step before a KNN search.
 NUMBERS_AT_ONCE: Final = 1000
@@ -42,9 +41,8 @@ NUMBERS_AT_ONCE: Final = 1000
 SCORED_AT_ONCE: Final = 128
 #: Queries with more nodes than this have no matcher: its plan is made in one step.
 MAX_NODES: Final = 150
-#: The matches that `next_in_step` takes from the matcher at once, and those that pass the filter of a KNN query.
+#: The matches that `next_in_step` takes from the matcher at once.
 TAKEN_AT_ONCE: Final = 128
-ALLOWED_AT_ONCE: Final = 4000
 
 
 class Matches:
@@ -386,8 +384,8 @@ class Matches:
         vectors = self._index.vectors[field.number]
         allowed: bytearray | None = None
         if self._allowing is not None:
-            allowed = bytearray((self._last >> 3) + 1)
-            while self._allow_some(self._allowing, vectors, allowed):
+            allowed = bytearray(8 * (self._last // 64 + 1))
+            while self._allow_some(self._allowing, allowed):
                 yield
         if node.count == 0 or (allowed is not None and not self._allowed_count):
             return
@@ -400,12 +398,11 @@ class Matches:
             yield from self._score_nearest(node.children[0], search.found)
         self._nearest = search.found
 
-    def _allow_some(self, iterator: DocIterator, vectors: VectorField, allowed: bytearray) -> bool:
+    def _allow_some(self, iterator: DocIterator, allowed: bytearray) -> bool:
         """Mark some of the documents that pass the KNN query's filter; returns whether there are more."""
         matcher = self._matcher
         if matcher is not None:
-            matcher.take(ALLOWED_AT_ONCE)
-            set_bits(allowed, vectors.filter_bits(matcher.numbers))
+            matcher.mark(allowed)
             self._allowed_count += matcher.count
             return not matcher.is_over()
         alive = self._documents.alive
@@ -417,8 +414,7 @@ class Matches:
             if number != iterator.current:
                 break
             if alive[number]:
-                bit = vectors.filter_bit(number)
-                allowed[bit >> 3] |= 1 << (bit & 7)
+                allowed[number >> 3] |= 1 << (number & 7)
                 self._allowed_count += 1
             number += 1
         self._next_number = number
@@ -427,6 +423,8 @@ class Matches:
 
     def _score_nearest(self, condition: Node, nearest: list[tuple[float, int]]) -> Steps:
         """Score the results of a KNN query by its filter, in the order of their numbers: iterators only go forward."""
+        if isinstance(condition, Range) and self.options.scorer is Scorer.BM25_STANDARD:
+            return  # all scores are 0
         matcher = self._matcher
         is_small = len(nearest) <= SCORED_AT_ONCE and self._filter_distances is None
         if matcher is not None and matcher.is_exact and is_small:

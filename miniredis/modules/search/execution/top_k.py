@@ -76,7 +76,7 @@ class TopK:
         if wanted > RUN:
             self._runs = SortedRuns(wanted, _SortKey(order, by_name).place, self._ties_descend)
         #: Scores up to this one cannot be in the top k; valid only while matches arrive by document number.
-        self._too_low: float = float("-inf")
+        self._too_low: float = -math.inf
         #: The last sort value that can be in the top k; None: not known yet.
         self._last_key: object = None
 
@@ -105,6 +105,8 @@ class TopK:
             if document is not None:
                 self._take_one(matches, document)
         matches.note_end(matcher)
+        if not matches.is_over and matcher.numbers and self._wanted <= min(len(self._hits), SPARE):
+            self._cut(self._hits)  # otherwise the next step would select its own best matches, however low
         return matcher.count
 
     def _take_one(self, matches: Matches, document: Document) -> None:

@@ -132,7 +132,7 @@ def open_query(
 ) -> SlicedQuery:
     """Open a query: at once, or in the first steps if a text is long or the index is incomplete."""
     entry.begin_query()
-    if max(map(len, texts)) <= SHORT_TEXT and not entry.is_incomplete():
+    if all(len(text) <= SHORT_TEXT for text in texts) and not entry.is_incomplete():
         return open_()
     return PendingQuery(entry, request, texts, open_)
 

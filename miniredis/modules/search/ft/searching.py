@@ -241,7 +241,8 @@ class Search(SlicedQuery):
         request = self._request
         shown = ReplyHit(hit.document.key, hit.key, hit.score)
         shown.explanation = hit.explanation
-        shown.payload = hit.document.payload
+        if request.with_payloads:
+            shown.payload = hit.document.payload
         shown.fields = self._shown(hit)
         if request.with_sort_keys:
             shown.sort_text = self._sort_key_text(hit, shown.fields)

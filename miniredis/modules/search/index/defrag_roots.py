@@ -22,5 +22,7 @@ def _shared_vectors(index: SearchIndex, keys: Table) -> Iterator[object]:
     for page in list(index.documents.pages()):
         yield ()  # a step, even if the page is empty
         for document in filter(None, page):
-            nodes = [(field.index, field.filter_bit(document.number)) for field in index.vectors.values()]
+            nodes = [
+                (each.index, label) for each in index.vectors.values() for label in each.labels_of(document.number)
+            ]
             yield ((keys.peek(document.key), 0), *nodes)

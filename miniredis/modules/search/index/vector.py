@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import struct
 from array import array
 from itertools import islice
@@ -9,6 +10,7 @@ from typing import Final
 
 from miniredis.datatypes.vectors.vector_bytes import Blob, vector_digest
 from miniredis.datatypes.vectors.vector_index import IS_NATIVE, FlatIndex, Graph, VectorIndex, Vectors
+from miniredis.modules.search.base.doc_sets import pick_bits
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import SQ8, VectorOptions
 from miniredis.modules.search.base.sorted_runs import Merge
@@ -46,8 +48,12 @@ MAX_AT_ONCE: Final = 2048
 MAX_NODES_AT_ONCE: Final = 500
 #: The vectors merged in one step if many are wanted.
 MERGED_AT_ONCE: Final = 256
-#: The documents whose vectors are marked as allowed in one step.
-ALLOWED_AT_ONCE: Final = 1024
+#: The labels of which one step asks a filter.
+LABELS_AT_ONCE: Final = 1 << 17 if IS_NATIVE else 1 << 13
+#: Looking up the labels of a document takes as long as asking a filter of so many labels.
+LOOKUP_COST: Final = 128 if IS_NATIVE else 8
+#: Translates all bytes but 0 to 1.
+_HAS_BITS: Final = b"\0" + b"\1" * 255
 #: When the last vector is deleted, an index with at least this many records is replaced, to free them.
 MIN_FREED_LABELS: Final = 64
 #: The translation between the label of a vector and its document.
@@ -215,27 +221,22 @@ class VectorField:
         return len(labels)
 
     def _pop_label(self, number: int) -> list[int]:
+        labels = self.labels_of(number)
         page = self._moved.get(number // PAGE)
-        if page is None or number not in page:
-            return [number] if number < len(self._owners) and self._owners[number] == number else []
-        label = page.pop(number)
-        if not page:
+        if page is not None and page.pop(number, 0) and not page:
             del self._moved[number // PAGE]
-        return [label]
+        return labels
 
-    def filter_bit(self, number: int) -> int:
-        """The bit of a document in the filter of a search; 0, which is never used, if it has no vector."""
-        if self._is_plain or self.has_several:
-            return number
+    def labels_of(self, number: int) -> list[int]:
+        if self.has_several:
+            return self._labels.get(number, [])
         page = self._moved.get(number // PAGE)
-        label = 0 if page is None else page.get(number, 0)
-        return number if not label and number < len(self._owners) and self._owners[number] == number else label
-
-    def filter_bits(self, numbers: list[int]) -> list[int]:
-        return numbers if self._is_plain or self.has_several else [self.filter_bit(number) for number in numbers]
+        if page is not None and number in page:
+            return [page[number]]
+        return [number] if number < len(self._owners) and self._owners[number] == number else []
 
     def search(self, query: bytes, count: int, ef: int, allowed: bytearray | None, allowed_count: int) -> VectorSearch:
-        """Search for the `count` nearest documents; `allowed` has the `filter_bit` of each that may be returned."""
+        """Search for the `count` nearest documents; `allowed` has a bit for each that may be returned."""
         if self.waiting.count:
             self._complete()
         ef = max(ef or self.options.ef_runtime, count, MIN_EF)
@@ -245,7 +246,7 @@ class VectorField:
         if allowed is not None:
             scans = scans or allowed_count < max(FEW_ALLOWED, size * SMALL_SHARE)
             scans = scans or allowed_count * allowed_count <= 10 * ef * size  # the graph itself would compare all
-        return VectorSearch(self, self._stored(query), count, ef, float("inf"), 0.0, allowed, scans)
+        return VectorSearch(self, self._stored(query), count, ef, math.inf, 0.0, allowed, allowed_count, scans)
 
     def search_within(self, query: bytes, radius: float, epsilon: float) -> VectorSearch:
         """Search for the documents within a distance."""
@@ -253,7 +254,7 @@ class VectorField:
             self._complete()
         epsilon = epsilon or self.options.epsilon
         scans = self.graph is None or len(self.index) <= FEW_ALLOWED
-        return VectorSearch(self, self._stored(query), 0, 0, radius, epsilon, None, scans)
+        return VectorSearch(self, self._stored(query), 0, 0, radius, epsilon, None, 0, scans)
 
     def by_document(self, vectors: list[tuple[float, int]], known: SplitDict, newest: int) -> list[tuple[float, int]]:
         """The nearest vector of each document that is not `known` yet; input and result are sorted by distance.
@@ -276,19 +277,31 @@ class VectorField:
         found.sort()  # equal distances in the order of indexing
         return found
 
-    def no_labels(self) -> bytearray:
-        """A cleared bit for each vector, if documents can have several."""
-        return bytearray((len(self._owners) >> 3) + 1)
-
-    def mark_labels(self, documents: bytearray, first: int, end: int, labels: bytearray) -> None:
-        """Set the bits of the vectors of those documents whose bits are set in the bytes from `first` to `end`."""
-        for at in range(first, min(end, len(documents))):
-            bits = documents[at]
-            for bit in range(bits.bit_length()):
-                if bits >> bit & 1:
-                    for label in self._labels.get(8 * at + bit, []):
-                        if label >> 3 < len(labels):  # the vector may be newer than the search
-                            labels[label >> 3] |= 1 << (label & 7)
+    def convert_to_labels(self, bits: bytearray, count: int, at_once: int) -> Steps:
+        """Replace the bits of `count` documents by those of their vectors."""
+        if self._is_plain:
+            return
+        end = len(self._owners)
+        labels = bytearray((end + 7) >> 3)
+        if count * LOOKUP_COST > end:
+            for first in range(0, end, at_once):
+                picked = pick_bits(bits, self._owners[first : first + at_once])
+                labels[first >> 3 : (first >> 3) + len(picked)] = picked
+                yield
+        else:
+            used = bits.translate(_HAS_BITS)
+            at, done = -1, 0
+            while (at := used.find(1, at + 1)) >= 0:
+                eight = bits[at]
+                for bit in range(8):
+                    if eight >> bit & 1:
+                        for label in self.labels_of(8 * at + bit):
+                            if label < end:  # the vector may be newer than the search
+                                labels[label >> 3] |= 1 << (label & 7)
+                        done += 1
+                        if done * LOOKUP_COST % at_once == 0:
+                            yield
+        bits[:] = labels
 
 
 def _bytes_per_vector(options: VectorOptions, has_several: bool) -> int:
@@ -320,6 +333,7 @@ class VectorSearch:
         radius: float,
         epsilon: float,
         allowed: bytearray | None,
+        allowed_count: int,
         scans: bool,
     ) -> None:
         self._field = field
@@ -331,8 +345,10 @@ class VectorSearch:
         self._radius = radius
         self._epsilon = epsilon
         self._allowed = allowed
+        self._allowed_count = allowed_count
         self.scans = scans
         self._at_once = min(max(NUMBERS_AT_ONCE // field.options.dimension, 1), MAX_AT_ONCE)
+        self._labels_at_once: int = LABELS_AT_ONCE
         #: The nodes of the graph that are visited in one step: each compares the vectors of its neighbours.
         neighbours = 2 * min(field.options.m, MAX_M)
         self._nodes_at_once: int = max(
@@ -348,8 +364,8 @@ class VectorSearch:
 
     def run(self) -> Steps:
         """Fill `found`.  Vectors may be added and removed between the steps."""
-        if self._allowed is not None and self._field.has_several:
-            yield from self._allow_labels(self._allowed)
+        if self._allowed is not None:
+            yield from self._field.convert_to_labels(self._allowed, self._allowed_count, self._labels_at_once)
         if self.scans and not self._count:
             yield from self._scan_within_radius()
             return
@@ -383,22 +399,29 @@ class VectorSearch:
             self.found = []
             yield
 
-    def _allow_labels(self, documents: bytearray) -> Steps:
-        """Convert the bits of the allowed documents to bits of their vectors."""
-        labels = self._field.no_labels()
-        for first in range(0, len(documents), ALLOWED_AT_ONCE // 8):
-            self._field.mark_labels(documents, first, first + ALLOWED_AT_ONCE // 8, labels)
-            yield
-        self._allowed = labels
+    def _step_end(self, first: int) -> int:
+        """The label at which a step of a scan ends; in C, vectors that are not allowed take almost no time."""
+        allowed = self._allowed
+        if allowed is not None and IS_NATIVE:
+            if self._allowed_count <= self._at_once and not self._field.has_several:
+                return first + self._labels_at_once
+            # If the allowed vectors are spread evenly, this span has three quarters of those of a step.
+            span = min(self._at_once * 6 * len(allowed) // max(self._allowed_count, 1), self._labels_at_once)
+            while span > self._at_once:
+                if int.from_bytes(allowed[first >> 3 : ((first + span) >> 3) + 1]).bit_count() <= self._at_once:
+                    return first + span
+                span //= 2
+        return first + self._at_once
 
-    def _compare(self, wanted: int, first: int) -> list[tuple[float, int]]:
-        """The nearest vectors of one step, from the label `first` on."""
-        return self._field.index.scan(self._query, wanted, self._radius, self._allowed, first, first + self._at_once)
+    def _compare(self, wanted: int, first: int, end: int) -> list[tuple[float, int]]:
+        """The nearest vectors of one step, from the label `first` to before `end`."""
+        return self._field.index.scan(self._query, wanted, self._radius, self._allowed, first, end)
 
     def _scan_within_radius(self) -> Steps:
         first = 0
         while True:
-            self.found += self._field.by_document(self._compare(0, first), SplitDict(), self.newest)
+            part = self._compare(0, first, first + self._at_once)
+            self.found += self._field.by_document(part, SplitDict(), self.newest)
             first += self._at_once
             if first >= self._field.index.end():
                 return
@@ -410,14 +433,15 @@ class VectorSearch:
             self._runs = Merge()
         first = 0
         while True:
-            part = self._compare(wanted, first)
+            end = self._step_end(first)
+            part = self._compare(wanted, first, end)
             if self._runs is not None:
                 self._runs.add(iter(part))
             else:
                 self._vectors += part
                 self._vectors.sort()  # merges two sorted runs in one pass
                 del self._vectors[wanted:]
-            first += self._at_once
+            first = end
             if first >= self._field.index.end():
                 break
             yield

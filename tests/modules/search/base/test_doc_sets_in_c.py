@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from miniredis.modules.search.base.doc_sets import distinct_in_python, mark_in_python, set_bits_in_python
+from miniredis.modules.search.base.doc_sets import distinct_in_python, mark_in_python, pick_bits_in_python
 from native_build import build_native
 
 
@@ -26,12 +26,13 @@ def test_c_and_python_mark_the_same_places(native, new_marks, as_numbers):
     assert in_c == in_python != new_marks()
 
 
-def test_c_and_python_set_the_same_bits(native):
+def test_c_and_python_pick_the_same_bits(native):
     numbers = [0, 799, 800, 2**32 - 1, *Random(1).sample(range(900), 80)]
-    in_c, in_python = bytearray(100), bytearray(100)
-    native.set_bits(in_c, numbers)
-    set_bits_in_python(in_python, numbers)
-    assert in_c == in_python != bytes(100)
+    bits = bytearray(Random(2).randbytes(100))
+    for count in (0, 1, 8, 84):
+        some = array("I", numbers[:count])
+        assert native.pick_bits(bits, some) == pick_bits_in_python(bits, some)
+    assert native.pick_bits(bytearray([0b100]), array("I", [1, 2, 10, 2])) == bytes([0b1010])
 
 
 @pytest.mark.parametrize("highest", [50, 70_000, 2**32])

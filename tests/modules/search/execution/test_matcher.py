@@ -120,6 +120,45 @@ def test_the_matcher_has_the_matches_and_scores_of_iterators(scorer: Scorer, bot
     assert sum(matches_of(index, query, scorer).matcher() is not None for query in queries) > 45
 
 
+def test_windows_have_the_scores_of_iterators_for_rare_repeated_and_nested_words(both_ways: Callable) -> None:
+    index = SearchIndex(parse_definition(b"i", SCHEMA.split()))
+    texts = {1: b"sea", 63: b"run " * 127, 64: b"sea run " * 128, PAGE - 1: b"run " * 300, PAGE: b"sea stone"}
+    texts |= dict.fromkeys([*range(PAGE + 70, PAGE + 270), 4 * PAGE], b"run sea tree tree")  # enough for windows
+    for number in range(1, 4 * PAGE + 1):
+        index.put(b"%d" % number, [texts.get(number), None, None, None, None], 1.0, b"english", None)
+    nested = "run"
+    for depth in range(10):
+        nested = f"(sea{'| '[depth % 2]}({nested}))=>{{$weight: 1.1}}"
+        assert both_ways(ranked, index, nested, Scorer.BM25_STANDARD, 10, False)[0] > 0
+    for query in ("run", "@t:run", "run sea", "run|sea", "sea -run", "sea ~run", "s*", "stone run", "stone|tree"):
+        for wanted in (0, 10):
+            both_ways(ranked, index, query, Scorer.BM25_STANDARD, wanted, False)
+
+
+@pytest.mark.parametrize("highest_own_score", [1.0, 9.0])
+def test_matches_that_must_score_too_low_are_still_counted(highest_own_score: float, both_ways: Callable) -> None:
+    random = Random(8)
+    index = SearchIndex(parse_definition(b"i", SCHEMA.split()))
+    for number in range(3 * PAGE + 1):
+        # One long document makes all others short, so that their scores are close to the bounds.
+        text = b" ".join(random.choices(WORDS, k=random.randint(1, 5))) if number else b"long " * 100_000
+        if number > 2 * PAGE + 100 and number % 2:
+            text = b"sea stone " * 9  # so many ties that a step ends inside a window
+        own_score = highest_own_score if number % 50 == 0 else 1.0
+        index.put(b"%d" % (number - (number % 9 == 8)), [text, None, None, None, None], own_score, b"english", None)
+    for query in (
+        "sea",
+        "house",
+        "sea|stone",
+        "run|trees|house",
+        "house ~run",
+        "(run|house)=>{$weight: 3}|-sea",
+        "*e*",
+    ):
+        for wanted, by_name in ((3, True), (40, False)):
+            both_ways(ranked, index, query, Scorer.BM25_STANDARD, wanted, by_name)
+
+
 def sorted_by(index: SearchIndex, query: str, number: int, wanted: int, order: Order) -> tuple[int, list[object]]:
     matches = matches_of(index, query)
     ranking = TopK(wanted, order)
@@ -192,6 +231,15 @@ def test_a_step_ends_when_its_work_is_done_although_nothing_matches(native: Modu
     plan = (Kind.NOT, 1.0, [(Kind.EVERY, 1.0, None, 0, 0.0)], 0, 0.0)
     following, count = run(new_matcher(native, plan, 100_000), 100_000, 1000)
     assert 1 < following < 200 and count == 0
+
+
+def test_a_step_in_windows_ends_when_its_work_is_done(native: ModuleType) -> None:
+    in_c, bits = new_matcher(native, (Kind.EVERY, 1.0, None, 0, 0.0), 100_000), bytearray(12_504)
+    following, count = in_c.mark(70, 100_000, 1000, bits)
+    assert 0 < count == following - 70 < 10 * PAGE
+    assert int.from_bytes(bits, "little") == (1 << following) - (1 << 70)
+    with pytest.raises(ValueError, match="too few bits"):
+        in_c.mark(1, 100_000, 1000, bits[1:])
 
 
 def test_a_phrase_is_checked_in_a_document_with_a_million_occurrences_of_its_words(native: ModuleType) -> None:

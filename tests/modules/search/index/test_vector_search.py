@@ -9,7 +9,7 @@ import pytest
 
 from miniredis.datatypes.vectors.vector_index import IS_NATIVE
 from miniredis.modules.search.base.schema import VectorOptions
-from miniredis.modules.search.index.vector import VectorField, VectorSearch
+from miniredis.modules.search.index.vector import LOOKUP_COST, VectorField, VectorSearch
 
 
 def field_of(algorithm: bytes, count: int, has_several: bool = False) -> VectorField:
@@ -63,6 +63,7 @@ def test_a_graph_search_runs_in_one_step_unless_many_results_are_wanted() -> Non
     allowed = bytearray(251)
     allowed[1] = 0b10
     chosen = field.search(struct.pack("f", 50), 3, 0, allowed, 1)
+    chosen._labels_at_once = 128
     assert steps_of(chosen, 100) > 10
     assert [number for _, number in chosen.found] == [9]
 
@@ -112,8 +113,25 @@ def test_a_filter_of_documents_with_several_vectors_is_converted_in_steps() -> N
     for number in (7, 1024, 2999):
         allowed[number >> 3] |= 1 << (number & 7)
     search = field.search(struct.pack("f", 2100), 5, 0, allowed, 3)
+    search._labels_at_once = LOOKUP_COST
     assert steps_of(search, 10_000) > 3
     assert [number for _, number in search.found] == [1024, 2999, 7]
+
+
+@pytest.mark.parametrize("kind", ["plain", "reused labels", "several"])
+def test_a_filter_of_any_size_allows_the_vectors_of_its_documents(kind: str) -> None:
+    field = field_of(b"FLAT", 600, kind == "several")
+    present = set(range(1, 601))
+    for number in range(1, 1 if kind == "plain" else 200, 3):
+        field.remove(number)
+        field.add(600 + number, [struct.pack("f", 600 + number)])
+        present ^= {number, 600 + number}
+    for numbers in ([1, 63, 64, 601], range(1, 800, 7), range(300, 400), range(1, 800)):
+        allowed = bytearray(sum(1 << number for number in numbers).to_bytes(100, "little"))
+        search = field.search(struct.pack("f", 0), 2000, 0, allowed, len(numbers))
+        search._labels_at_once = 256
+        assert steps_of(search, 20) >= len(search.found) // 20
+        assert [number for _, number in search.found] == sorted(present.intersection(numbers))
 
 
 @pytest.mark.parametrize(("data_type", "code"), [(b"FLOAT32", "f"), (b"FLOAT16", "e")])
