@@ -400,17 +400,33 @@ greatest_registers(PyObject *module, PyObject *all)
 
 #define EACH_BYTE(byte) (0x0101010101010101ULL * (byte))
 
-/* The number of registers in eight runs of one byte each; -1 if a run of two bytes begins among them. */
 static inline Py_ssize_t
-length_of_eight(const unsigned char *runs)
+sum_of_bytes(uint64_t word)
 {
-    uint64_t word, lengths;
+    word = (word & 0x00FF00FF00FF00FFULL) + (word >> 8 & 0x00FF00FF00FF00FFULL); /* four sums, which the product adds */
+    return (Py_ssize_t)(word * 0x0001000100010001ULL >> 48);
+}
+
+/* The number of registers in the runs that begin in eight of nine bytes.  Sets `size` to the bytes of these runs, and
+ * `last` to the offset of the last one.
+ */
+static inline Py_ssize_t
+length_of_eight(const unsigned char *runs, int *size, int *last)
+{
+    uint64_t word, alike, heads, tails, values;
     memcpy(&word, runs, 8);
-    if (~word & word << 1 & EACH_BYTE(0x80))
-        return -1;
-    lengths = word & ~((word >> 7 & EACH_BYTE(1)) * 0xFC);
-    lengths = (lengths + (lengths >> 8)) & 0x00FF00FF00FF00FFULL; /* four sums of 16 bits, which the product adds */
-    return (Py_ssize_t)(lengths * 0x0001000100010001ULL >> 48) + 8;
+    word = PY_LITTLE_ENDIAN ? word : __builtin_bswap64(word);
+    /* These have a 1 in some bytes.  In a row of bytes that look like the head of a long run, every second is a tail. */
+    alike = (~word & word << 1) >> 7 & EACH_BYTE(1);
+    heads = alike & ~(alike << 8);
+    for (int turn = 0; turn < 3; turn++)
+        heads |= heads << 16 & alike;
+    tails = heads << 8;
+    values = word >> 7 & EACH_BYTE(1) & ~tails;
+    *size = 8 + (int)(heads >> 56);
+    *last = 7 - (int)(tails >> 56);
+    return sum_of_bytes(word & ~(values * 0xFC | heads * 0xFF)) + 256 * sum_of_bytes(word & heads * 63) +
+           (Py_ssize_t)(heads >> 56) * runs[8] + 8 - (Py_ssize_t)(tails * EACH_BYTE(1) >> 56);
 }
 
 /* The length of the run at the start of a text that ends with a zero byte. */
@@ -420,32 +436,75 @@ length_of_run(const unsigned char *run)
     return 1 + ((run[0] & 0xC0) == 0x40 ? (run[0] & 63) << 8 | run[1] : run[0] & 0x80 ? run[0] & 3 : run[0]);
 }
 
-/* find_run(blob: bytearray, index: int) -> (offset of the run, of the one before it, its first register, its length) */
-static PyObject *
-find_run(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+#define RUN_BYTES(opcode) (((opcode) & 0xC0) == 0x40 ? 2 : 1)
+
+/* Writes a run of `length` registers, which may be none, with the value of another run; returns its end. */
+static unsigned char *
+write_run(unsigned char *to, unsigned opcode, Py_ssize_t length)
 {
-    Py_ssize_t size, index, at = 16, before = -1, first = 0, run = 0;
-    const unsigned char *runs;
-    if (nargs != 2 || !PyByteArray_Check(args[0])) {
-        PyErr_SetString(PyExc_TypeError, "find_run(bytearray, index)");
-        return NULL;
-    }
-    index = PyLong_AsSsize_t(args[1]);
-    if (index == -1 && PyErr_Occurred())
-        return NULL;
-    runs = (const unsigned char *)PyByteArray_AS_STRING(args[0]); /* a zero byte follows the last */
-    for (size = PyByteArray_GET_SIZE(args[0]); at < size; first += run) {
-        for (; size - at > 8 && (run = length_of_eight(runs + at)) > 0 && first + run <= index; at += 8) {
-            first += run;
-            before = at + 7;
+    if (length > 64)
+        *to++ = (unsigned char)(0x40 | (length - 1) >> 8);
+    if (length > 0)
+        *to++ = (unsigned char)((opcode & 0x80 ? opcode & 0xFC : 0) | (length - 1));
+    return to;
+}
+
+/* `_merge_value_runs`; returns the new size. */
+static Py_ssize_t
+merge_value_runs(unsigned char *runs, Py_ssize_t size, Py_ssize_t at)
+{
+    for (int turn = 0; turn < 5 && at + 1 < size; turn++) {
+        if (runs[at] & 0x80 && runs[at] >> 2 == runs[at + 1] >> 2 && (runs[at] & 3) + (runs[at + 1] & 3) <= 2) {
+            runs[at + 1] += (runs[at] & 3) + 1;
+            memmove(runs + at, runs + at + 1, (size_t)(--size - at));
+        } else {
+            at += RUN_BYTES(runs[at]);
         }
-        run = length_of_run(runs + at);
-        if (index < first + run)
-            break;
-        before = at;
-        at += (runs[at] & 0xC0) == 0x40 ? 2 : 1;
     }
-    return Py_BuildValue("nnnn", at, before, first, run);
+    return size;
+}
+
+/* set_sparse(blob: bytearray, index: int, count: int, sparse_max_bytes: int) -> int */
+static PyObject *
+set_sparse(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    enum { KEPT, RAISED, NEEDS_DENSE, CORRUPT };
+    Py_ssize_t size, index, count, most, at = 16, before = 16, run = 0, growth, kept;
+    unsigned char *runs, split[5], *end;
+    int bytes, last;
+    if (nargs != 4 || !PyByteArray_Check(args[0]) || (index = PyLong_AsSsize_t(args[1])) < 0 ||
+        (count = PyLong_AsSsize_t(args[2])) < 1 || ((most = PyNumber_AsSsize_t(args[3], NULL)) < 0 && PyErr_Occurred())) {
+        PyErr_SetString(PyExc_TypeError, "set_sparse(bytearray, index, count, sparse_max_bytes)");
+        return NULL;
+    }
+    if (count > 32)
+        return PyLong_FromLong(NEEDS_DENSE);
+    runs = (unsigned char *)PyByteArray_AS_STRING(args[0]); /* a zero byte follows the last */
+    size = PyByteArray_GET_SIZE(args[0]);
+    for (; size - at > 8 && (run = length_of_eight(runs + at, &bytes, &last)) <= index; at += bytes, index -= run)
+        before = at + last;
+    for (; at < size && (run = length_of_run(runs + at)) <= index; at += RUN_BYTES(runs[at]), index -= run)
+        before = at;
+    if (at >= size)
+        return PyLong_FromLong(CORRUPT);
+    if (runs[at] & 0x80 && (runs[at] >> 2 & 31) + 1 >= count)
+        return PyLong_FromLong(KEPT);
+    end = write_run(split, runs[at], index);
+    *end++ = (unsigned char)(0x80 | (count - 1) << 2);
+    end = write_run(end, runs[at], run - 1 - index);
+    growth = end - split - RUN_BYTES(runs[at]);
+    kept = size - at - RUN_BYTES(runs[at]); /* -1 if the last run is cut off */
+    if (growth > 0 && size + growth > most)
+        return PyLong_FromLong(NEEDS_DENSE);
+    if (growth > 0 && PyByteArray_Resize(args[0], size + growth) < 0)
+        return NULL;
+    runs = (unsigned char *)PyByteArray_AS_STRING(args[0]);
+    if (kept > 0)
+        memmove(runs + size + growth - kept, runs + size - kept, (size_t)kept);
+    memcpy(runs + at, split, (size_t)(end - split - (kept < 0)));
+    runs[15] |= 0x80;
+    size = merge_value_runs(runs, size + growth, before);
+    return PyByteArray_Resize(args[0], size) < 0 ? NULL : PyLong_FromLong(RAISED);
 }
 
 /* unpack_runs(blob: bytes | bytearray) -> bytes | None */
@@ -457,7 +516,7 @@ unpack_runs(PyObject *module, PyObject *blob)
     char registers[REGISTERS] = {0};
     if (runs == NULL)
         return NULL;
-    for (at = 16; at < size; at += (runs[at] & 0xC0) == 0x40 ? 2 : 1) {
+    for (at = 16; at < size; at += RUN_BYTES(runs[at])) {
         const Py_ssize_t run = length_of_run(runs + at);
         if (run > REGISTERS - total)
             Py_RETURN_NONE;
@@ -482,7 +541,7 @@ register_of(PyObject *module, PyObject *element)
 }
 
 static PyMethodDef methods[] = {
-    {"find_run", (PyCFunction)(void (*)(void))find_run, METH_FASTCALL, NULL},
+    {"set_sparse", (PyCFunction)(void (*)(void))set_sparse, METH_FASTCALL, NULL},
     {"unpack_runs", unpack_runs, METH_O, NULL},
     {"register_of", register_of, METH_O, NULL},
     {"raise_registers", (PyCFunction)(void (*)(void))raise_registers, METH_FASTCALL, NULL},

@@ -13,9 +13,9 @@ from miniredis.datatypes.strings.hyperloglog import (
     REGISTERS,
     SPARSE,
     CorruptHyperLogLog,
-    find_run,
-    find_run_in_python,
     registers,
+    set_sparse,
+    set_sparse_in_python,
     unpack_runs_in_python,
 )
 from miniredis.engine_commands.info_lines import info_line, info_lines
@@ -91,7 +91,9 @@ def run_sparse(data: bytes) -> None:
     blob = bytearray(HEADER_SIZE) + data
     blob[4] = SPARSE
     for index in (0, len(data), sum(data) % REGISTERS, REGISTERS - 1):
-        assert find_run(blob, index) == find_run_in_python(blob, index)
+        one, other, count = blob[:], blob[:], sum(data) % 33 + 1
+        assert set_sparse(one, index, count, 100) == set_sparse_in_python(other, index, count, 100)
+        assert one == other
     try:
         unpacked = registers(blob)
     except CorruptHyperLogLog:

@@ -42,6 +42,7 @@ UNSORTED: Final = 0
 NEAREST_FIRST: Final = 1
 FARTHEST_FIRST: Final = 2
 SURPLUS: Final = 1024  # members beyond COUNT that are gathered before the farthest are dropped
+_DISTANCE: Final = itemgetter(0)
 
 RADIUS_KEYS: Final = (
     "index:1>range:last0/step1/limit0[RO+access]; "
@@ -229,7 +230,7 @@ class GeoQuery:
         count = self.count
         reach_m = math.inf  # members farther away are skipped; shrinks when only the nearest are requested
         found: list[Found] = []
-        for low, high in area.score_ranges():
+        for low, high in area.narrow_ranges():
             end = value.count_below(high, inclusive=False)
             for start in range(value.count_below(low, inclusive=False), end, BATCH):
                 stop = min(start + BATCH, end)
@@ -244,7 +245,7 @@ class GeoQuery:
 
     def _ordered(self, found: list[Found]) -> list[Found]:
         if self.order != UNSORTED and len(found) > 1:
-            found.sort(key=itemgetter(0), reverse=self.order == FARTHEST_FIRST)
+            found.sort(key=_DISTANCE, reverse=self.order == FARTHEST_FIRST)
         return found
 
     def reply(self, found: list[Found]) -> list[object]:

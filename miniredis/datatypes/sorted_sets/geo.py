@@ -27,6 +27,11 @@ EARTH_RADIUS_M: Final = 6372797.560856
 MERCATOR_REACH_M: Final = 20037726.37
 RADIANS_PER_DEGREE: Final = math.pi / 180.0
 HASH_LETTERS: Final[list[bytes]] = [letter.encode() for letter in "0123456789bcdefghjkmnpqrstuvwxyz"]
+#: The bits of a score that are of the latitude, and those of the longitude.
+_UP: Final = 0x55555555555555
+_ACROSS: Final = 0xAAAAAAAAAAAAAA
+#: A wider box may exceed its bounding box by more than a hundredth.
+MAX_NARROWED_DEGREES: Final = 10.0
 
 TWO_DIGITS: Final[list[bytes]] = [b"%02d" % number for number in range(100)]
 # Steps east and north from the centre to each of the nine cells, in the order of the search.
@@ -188,6 +193,30 @@ class SearchArea(ABC):
             ranges.append((float(neighbour << shift), float((neighbour + 1) << shift)))
         return ranges
 
+    def narrow_ranges(self) -> list[tuple[float, float]]:
+        """`score_ranges` without their ends outside the bounding box; they have the area's members in the same order.
+
+        A score grows with each axis, so the corners of a rectangle have its lowest and highest score: Tropf and Herzog,
+        "Multidimensional range search in dynamically balanced trees" (1981).
+        """
+        ranges = self.score_ranges()
+        west, south, east, north = self.bounding_box()
+        # For rounding, and since the sides of a box bulge on the sphere.
+        margin = (east - west) / 100 + 1e-5
+        west, south, east, north = west - margin, south - margin, east + margin, north + margin
+        if not (-180.0 < west < east < min(west + MAX_NARROWED_DEGREES, 180.0) and -85.0 < south < north < 85.0):
+            return ranges
+        lowest = _cell_of(west, south, STEPS, LATITUDE_LIMIT)
+        highest = _cell_of(east, north, STEPS, LATITUDE_LIMIT)
+        narrow: list[tuple[float, float]] = []
+        for low, high in ranges:
+            first, last = int(low), int(high) - 1
+            first = max(first & _UP, lowest & _UP) | max(first & _ACROSS, lowest & _ACROSS)
+            last = min(last & _UP, highest & _UP) | min(last & _ACROSS, highest & _ACROSS)
+            if first & _UP <= last & _UP and first & _ACROSS <= last & _ACROSS:
+                narrow.append((float(first), float(last + 1)))
+        return narrow
+
     def _is_beyond_neighbours(self, cell: int, step: int, west: float, south: float, east: float, north: float) -> bool:
         """Whether the area extends beyond the neighbours of `cell`."""
         return (
@@ -339,10 +368,10 @@ def _bounds(cell: int, step: int) -> tuple[float, float, float, float]:
 
 def _moved(cell: int, step: int, eastward: int, northward: int) -> int:
     """The neighbour of a cell; both axes wrap around."""
-    up = _gather(cell)
-    across = _gather(cell >> 1)
+    up, across, used = cell & _UP, cell & _ACROSS, (1 << 2 * step) - 1
+    # Ones in the bits of the other axis pass a carry on, and zeros a borrow.
     if northward:
-        up = (up + northward) & ((1 << step) - 1)
+        up = ((up | _ACROSS) + 1 if northward > 0 else up - 1) & _UP & used
     if eastward:
-        across = (across + eastward) & ((1 << step) - 1)
-    return _spread(up) | _spread(across) << 1
+        across = ((across | _UP) + 1 if eastward > 0 else across - 1) & _ACROSS & used
+    return up | across

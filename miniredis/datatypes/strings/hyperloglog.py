@@ -40,6 +40,11 @@ _VALUE_RUN_MAX: Final = 4
 _SPARSE_VALUE_MAX: Final = 32
 # Number of runs near a changed register that are checked for merging, as in Redis.
 _MERGE_SCAN: Final = 5
+# The outcomes of `set_sparse`, by their numbers in C.
+_KEPT: Final = 0
+_RAISED: Final = 1
+_NEEDS_DENSE: Final = 2
+_CORRUPT: Final = 3
 #: Registers are scanned in groups of this size, so that one comparison skips the zeros of a sparse HyperLogLog.
 _GROUP: Final = 128
 _EMPTY_GROUP: Final = bytes(_GROUP)
@@ -113,7 +118,12 @@ def add(blob: bytearray, element: bytes, sparse_max_bytes: int) -> bool:
 def set_register(blob: bytearray, index: int, count: int, sparse_max_bytes: int) -> bool:
     """Raise a register to `count`; True if it was lower.  Otherwise like `add`."""
     if blob[4] == SPARSE:
-        return _set_sparse(blob, index, count, sparse_max_bytes)
+        outcome = set_sparse(blob, index, count, sparse_max_bytes)
+        if outcome == _CORRUPT:
+            raise CorruptHyperLogLog
+        if outcome != _NEEDS_DENSE:
+            return outcome == _RAISED
+        make_dense(blob)
     bit = index * 6
     at = HEADER_SIZE + (bit >> 3)
     shift = bit & 7
@@ -149,7 +159,7 @@ def _run_length(blob: bytes, at: int) -> int:
     return opcode + 1
 
 
-def find_run_in_python(blob: bytearray, index: int) -> tuple[int, int, int, int]:
+def _find_run(blob: bytearray, index: int) -> tuple[int, int, int, int]:
     """The offset of the run that has a register, that of the run before it or -1, its first register and its length.
 
     The offset is beyond the value if no run has the register.
@@ -166,22 +176,18 @@ def find_run_in_python(blob: bytearray, index: int) -> tuple[int, int, int, int]
     return at, before, first, run
 
 
-find_run: Final[Callable[[bytearray, int], tuple[int, int, int, int]]] = from_native(
-    "bits", "find_run", find_run_in_python
-)
-
-
-def _set_sparse(blob: bytearray, index: int, count: int, sparse_max_bytes: int) -> bool:
+def set_sparse_in_python(blob: bytearray, index: int, count: int, sparse_max_bytes: int) -> int:
+    """Raise a register of a sparse value, and return the outcome; the value has changed only with `_RAISED`."""
     if count > _SPARSE_VALUE_MAX:
-        return _promote_and_set(blob, index, count, sparse_max_bytes)
+        return _NEEDS_DENSE
     length = len(blob)
-    at, before, first, run = find_run(blob, index)
+    at, before, first, run = _find_run(blob, index)
     if at >= length:
-        raise CorruptHyperLogLog
+        return _CORRUPT
     opcode = blob[at]
     is_value = opcode >= 0x80
     if is_value and ((opcode >> 2) & 31) + 1 >= count:
-        return False
+        return _KEPT
     if run == 1 and opcode & 0xC0 != 0x40:
         blob[at] = _value_run(count, 1)
     else:
@@ -196,14 +202,17 @@ def _set_sparse(blob: bytearray, index: int, count: int, sparse_max_bytes: int) 
         old_size = 2 if opcode & 0xC0 == 0x40 else 1
         growth = len(split) - old_size
         if growth > 0 and length + growth > sparse_max_bytes:
-            return _promote_and_set(blob, index, count, sparse_max_bytes)
+            return _NEEDS_DENSE
         blob[at : at + old_size] = split
         # Only a corrupt value with an incomplete last run is now longer than it would be in Redis.
         if len(blob) > length + growth:
             del blob[length + growth :]
     _merge_value_runs(blob, before if before >= 0 else HEADER_SIZE)
     mark_stale(blob)
-    return True
+    return _RAISED
+
+
+set_sparse: Final[Callable[[bytearray, int, int, int], int]] = from_native("bits", "set_sparse", set_sparse_in_python)
 
 
 def _merge_value_runs(blob: bytearray, at: int) -> None:
@@ -224,11 +233,6 @@ def _merge_value_runs(blob: bytearray, at: int) -> None:
                 # The merged run may equal the next one too: compare again.
                 continue
         at += 1
-
-
-def _promote_and_set(blob: bytearray, index: int, count: int, sparse_max_bytes: int) -> bool:
-    make_dense(blob)
-    return set_register(blob, index, count, sparse_max_bytes)
 
 
 def make_dense(blob: bytearray) -> bool:

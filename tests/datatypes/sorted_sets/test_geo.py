@@ -136,6 +136,25 @@ def test_score_ranges_cover_every_place_inside_an_area(seed):
             assert by_ranges == by_measure
 
 
+def test_narrow_ranges_lose_no_place_at_the_edge_of_an_area():
+    chance = random.Random(1)
+    shares = []
+    for _ in range(300):
+        centre, size = (chance.uniform(-180, 180), chance.uniform(-85, 85)), 10 ** chance.uniform(-1, 6.5)
+        area = chance.choice([Circle(*centre, size), Box(*centre, size, size * 10 ** chance.uniform(-3, 0.3))])
+        both = area.narrow_ranges(), area.score_ranges()
+        west, south, east, north = area.bounding_box()
+        for _ in range(30):
+            across, up = (chance.choice([-1e-5, 1e-5, 0.5, chance.random(), 0.99999, 1.00001]) for _ in range(2))
+            place = west + across * (east - west), south + up * (north - south)
+            if is_position(*place) and area.distance_within_m(*position_of(score := score_of(*place))) >= 0:
+                narrow, wide = (sum(low <= score < high for low, high in ranges) for ranges in both)
+                assert narrow == wide
+        narrow, wide = (sum(high - low for low, high in ranges) for ranges in both)
+        shares.append(narrow / wide)
+    assert sum(shares) / len(shares) < 0.7
+
+
 def test_score_ranges_of_an_area_are_different():
     for area in (Circle(0.0, 0.0, 3e7), Circle(179.9, 10.0, 5000.0), Box(-30.0, -45.0, 1e7, 1e3)):
         ranges = area.score_ranges()

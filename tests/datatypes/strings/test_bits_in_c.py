@@ -15,13 +15,13 @@ from miniredis.datatypes.strings.bitmaps import combine_in_python, count_ones_in
 from miniredis.datatypes.strings.hyperloglog import (
     REGISTERS,
     count_registers_in_python,
-    find_run_in_python,
     greatest_registers_in_python,
     new_sparse,
     pack_registers_in_python,
     raise_registers_in_python,
     register_of_in_python,
     set_register,
+    set_sparse_in_python,
     unpack_registers_in_python,
     unpack_runs_in_python,
 )
@@ -97,10 +97,25 @@ def test_bit_functions_refuse_ranges_outside_the_value(native: ModuleType) -> No
         native.combine(["text"], 0)
 
 
+def set_in_both(native: ModuleType, blob: bytearray, index: int, count: int, limit: int = 3000) -> None:
+    twin = blob[:]
+    assert native.set_sparse(blob, index, count, limit) == set_sparse_in_python(twin, index, count, limit)
+    assert blob == twin
+
+
+def test_runs_are_split_and_merged_equally(native: ModuleType) -> None:
+    random = Random(1)
+    for _ in range(3000):
+        runs = random.choices(b"\0\0\1\x3f\x40\x40\x41\x80\x80\x81\x83\x84\xff", k=random.randrange(30))
+        blob = bytearray(16) + bytes(runs)
+        index = random.randrange(random.choice([4, 100, 1500]))
+        set_in_both(native, blob, index, random.choice([1, 1, 2, 32, 33]), len(blob) + random.randrange(5))
+
+
 @given(runs=st.binary(max_size=60), index=st.integers(0, 300) | st.integers(0, 16383))
 def test_the_run_of_a_register_is_found_equally(native: ModuleType, runs: bytes, index: int) -> None:
     blob = bytearray(16) + runs
-    assert native.find_run(blob, index) == find_run_in_python(blob, index)
+    set_in_both(native, blob, index, 32)
 
 
 def test_long_rows_of_runs_are_read_equally(native: ModuleType) -> None:
@@ -113,7 +128,7 @@ def test_long_rows_of_runs_are_read_equally(native: ModuleType) -> None:
         for damaged in (blob[:-1], blob + b"\0", blob + b"\x7f"):
             assert native.unpack_runs(damaged) == unpack_runs_in_python(damaged)
         for index in [*random.sample(range(400), 20), *random.sample(range(REGISTERS), 20), REGISTERS]:
-            assert native.find_run(blob, index) == find_run_in_python(blob, index)
+            set_in_both(native, blob, index, 32)
 
 
 @given(st.binary(max_size=40))
