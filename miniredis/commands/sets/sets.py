@@ -94,7 +94,7 @@ def srem(ctx: Context, argv: list[bytes]) -> object:
 )
 def smove(ctx: Context, argv: list[bytes]) -> object:
     source, destination, member = argv[1], argv[2], argv[3]
-    if not isinstance(ctx.db.peek(source), SetValue):
+    if source == destination or not isinstance(ctx.db.peek(source), SetValue):
         ctx.db.lookup_write(destination)  # a use of both keys, whatever the reply
     giving = write_set(ctx, source, argv)
     if giving is None:
