@@ -8,6 +8,9 @@ release wrote the same text in a line of its own.
 With aof-history-seconds there are time marks, `#HISTORY:<begin|time|end>:<unix seconds>`.  Unlike `#TS` they show where
 commands may have been written without them: before a `begin`, and after the last mark.
 
+A file begins with `#AFTER:<size in the manifest>:<size>` if the one before it has grown since the manifest was written.
+Those bytes were not synced yet, so a power failure can lose them and keep later ones.
+
 `AofReader` receives chunks and returns one event at a time.  It returns commands before it has read the checksum that
 covers them: the caller must discard everything it has loaded if a later call raises FormatError.
 """
@@ -54,6 +57,7 @@ MARK_BEGIN: Final = b"begin"
 MARK_TIME: Final = b"time"
 MARK_END: Final = b"end"
 HISTORY_MARK: Final = re.compile(rb"#HISTORY:(begin|time|end):([0-9]{1,11})")
+AFTER_LINE: Final = re.compile(rb"#AFTER:([0-9]{1,18}):([0-9]{1,18})\r\n")
 _SIZES: Final = [b"$%d\r\n" % size for size in range(256)]
 _COUNTS: Final = [b"*%d\r\n" % count for count in range(64)]
 
@@ -72,6 +76,10 @@ def encode_command(argv: list[bytes]) -> bytes:
 
 def position_line(position: bytes) -> bytes:
     return _POSITION_WORD + position + b"\r\n"
+
+
+def after_line(listed_size: int, size: int) -> bytes:
+    return b"#AFTER:%d:%d\r\n" % (listed_size, size) if size > listed_size else b""
 
 
 def timestamp_line(now_s: int) -> bytes:

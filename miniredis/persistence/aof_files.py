@@ -19,6 +19,7 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis.config.config import Config
+from miniredis.formats.aof import AFTER_LINE, MAX_ANNOTATION
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import (
     BASE,
@@ -314,6 +315,8 @@ class AofFiles:
         # If the first step of a rewrite failed, there is an empty file after the one that was still written.
         while last > 0 and disk.size(self.path(entries[last].name)) == 0:
             last -= 1
+        places = range(len(entries) - len(self.manifest.increments), last)
+        last = next((place for place in places if self._has_lost_end(entries[place], entries[place + 1])), last)
         files = [
             LoadedFile(self.path(entry.name), os.fsdecode(entry.name), is_log=True, may_be_torn=place >= last)
             for place, entry in enumerate(entries)
@@ -323,7 +326,19 @@ class AofFiles:
             file.may_be_torn = file.may_be_torn and not file.is_segment()
             file.is_shared = is_shared
             file.manifest = self.manifest_path()
+        for file in [] if is_shared else files[last + 1 :]:
+            file.follows_gap = disk.size(file.path) > 0
         return files
+
+    def _has_lost_end(self, entry: ManifestEntry, following: ManifestEntry) -> bool:
+        """Whether the power has failed before the last sync of an increment.  No later one was synced then."""
+        disk, path, later = self.disk, self.path(entry.name), self.path(following.name)
+        head = disk.read_part(later, 0, MAX_ANNOTATION)
+        if found := AFTER_LINE.match(head):
+            return entry.size == int(found[1]) <= disk.size_without_zeros(path, disk.size(path)) < int(found[2])
+        is_torn_line = head.startswith((b"#", b"\0")) and b"\n" not in head
+        is_last = following is self.manifest.increments[-1]
+        return is_torn_line and is_last and disk.size_without_zeros(later, disk.size(later)) < MAX_ANNOTATION
 
     def _check_file(self, entry: ManifestEntry, is_last: bool) -> None:
         path = self.path(entry.name)

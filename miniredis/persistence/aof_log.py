@@ -79,7 +79,7 @@ class AofLog(LogBuffer):
         self._checksum_bytes: int = 0  # approximate bytes of checksums in the file
         self._size_at_tick: int = 0
         self._stamped_s: int = 0
-        #: Time marks for aof-history-seconds, with which the next write starts.
+        #: Annotations with which the next write starts, such as the time marks of aof-history-seconds.
         self._marks: bytes = b""
         self._marked_s: int = -1  # the time of the last mark; -1 if the next one is a `begin`
         self._has_commands_since_mark: bool = False
@@ -108,7 +108,7 @@ class AofLog(LogBuffer):
             self._is_at_rest = _LAST_MARK.search(last) is not None
         self._mark_time()
 
-    def switch(self, path: str) -> None:
+    def switch(self, path: str, first_line: bytes = b"") -> None:
         """Continue in a new, empty file.  Call `write_out` first.  The old file is synced and closed in a thread."""
         new = self.disk.open_append(path)
         old = self.descriptor
@@ -133,7 +133,7 @@ class AofLog(LogBuffer):
         self._crc = 0
         self._checksum_bytes = 0
         self._stamped_s = 0
-        self._marks = b""
+        self._marks = first_line
         self._marked_s = -1
         self._mark_time()
         self.forget_database()

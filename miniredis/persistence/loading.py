@@ -54,6 +54,8 @@ class LoadedFile:
     manifest: str = ""
     #: Another server is writing it: an incomplete end is a write in progress, and must stay.
     is_shared: bool = False
+    #: Its commands build on some that a power failure has lost.
+    follows_gap: bool = False
     size: int = 0
     #: Path for a copy that is written while the file is read; it is synced after the whole file was valid.
     copy_path: str = ""
@@ -211,6 +213,8 @@ class Loading:
 
     def _open(self, file: LoadedFile) -> None:
         disk = self.disk
+        if file.follows_gap:
+            self._empty(file)
         file.size = disk.size(file.path)
         self._descriptor = disk.open_read(file.path)
         self._snapshot = None
@@ -232,6 +236,13 @@ class Loading:
             self._snapshot = loader
         else:
             self._begin_log(file, 0, first)
+
+    def _empty(self, file: LoadedFile) -> None:
+        text = f"{file.path} was begun just before a power failure, and the end of the file before it was not synced"
+        if not self.log_truncated:
+            raise LoadError(remedies.explained(text, "Start once with aof-load-truncated yes, which sets it aside"))
+        self.engine.log("warning", f"{text}. It is not loaded, and kept in {self.disk.keep_rest(file.path, 0)}")
+        self.disk.truncate(file.path, 0)
 
     def _begin_log(self, file: LoadedFile, base: int, first: bytes) -> None:
         self._text_end = max(self.disk.size_without_zeros(file.path, file.size), base)

@@ -199,6 +199,8 @@ class Persistence(Rewriting):
             files.save(manifest)
         log = self._new_log()
         if files.manifest.increments:
+            for entry in [] if self.checkpoints.is_passive else files.manifest.increments[-2:-1]:
+                self.disk.sync_path(files.path(entry.name))  # a killed server may not have done that
             last = loaded[-1]
             crc = last.uncovered_crc
             if crc < 0 and last.uncovered > 0:

@@ -15,6 +15,7 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
+from miniredis.formats.aof import after_line
 from miniredis.formats.manifest import LAST_SEGMENT_SEQUENCE, SEGMENT_SUFFIX, Manifest, ManifestEntry
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.aof_log import DISPLACED, AofLog
@@ -281,10 +282,12 @@ class Rewriting:
         """
         entry = self.files.next_increment(self._is_checkpoint)
         path = self.files.path(entry.name)
+        with suppress(OSError):  # `follow` tries again
+            log.write_out(with_checksum=True)
         # The old file may still grow until the new one is in use, so this is its minimum size.
         manifest = self.files.with_increment(entry, log.size)
         write = self.files.writing(manifest)
-        old = log.path
+        old, listed_size = log.path, log.size
 
         def work() -> None:
             # After a power cut the file must have that size.  The log's own sync reports a failure.
@@ -302,7 +305,7 @@ class Rewriting:
                 log.end_marks()
                 log.write_out(with_checksum=True)
                 size = log.size
-                log.switch(path)
+                log.switch(path, after_line(listed_size, size))
             except OSError as why:
                 self._cannot_rewrite(why)
                 return

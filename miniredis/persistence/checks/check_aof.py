@@ -308,6 +308,9 @@ class LogCheck:
             self._say(f"{path}: {report.problem}")
             self._renew_checksums(report)
             report = check_aof(path, disk=self._disk)
+        if is_renewed and not report.problem and entry in self._manifest.increments[:-1] and entry.size <= report.size:
+            entry.size = -1  # a start would take the removed commands for the loss of an end that was not synced
+            self._write_manifest()
         if not report.problem and report.size < entry.size and not is_last:
             if is_renewed:
                 entry.size = report.size

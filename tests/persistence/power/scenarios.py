@@ -168,6 +168,22 @@ def rewrite(run: Run) -> None:
     run.server.wait_for_child()
 
 
+def late_sync(run: Run) -> None:
+    """Both tails have writes that are not synced.  Then the server is killed, and the next one promises more."""
+    run.start(records=False, appendfsync="everysec")
+    run.start()
+    run.server.keeps_threads = True
+    run.call("BGREWRITEAOF")
+    work, done = run.server.threads.pop()
+    work()
+    run.write()
+    done(None)
+    run.write()
+    run.persistence.files.release()
+    run.start(records=False, appendfsync="always")
+    run.write()
+
+
 def snapshot(run: Run) -> None:
     run.start(appendonly="no")
     for command in ("SAVE", "BGSAVE"):
@@ -340,7 +356,7 @@ def edit(run: Run) -> None:
 SCENARIOS = {
     each.__name__: each
     for each in (
-        *(log, stop, rewrite, snapshot, unread_snapshot, snapshot_becomes_base, torn_log, kept_log),
+        *(log, stop, rewrite, late_sync, snapshot, unread_snapshot, snapshot_becomes_base, torn_log, kept_log),
         *(checkpoint, merge, spill, hot_memory, history, moved_history, next_generation, old_history),
         *(restoring, folder_backup, backup_command, edit),
     )
