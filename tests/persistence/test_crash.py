@@ -148,6 +148,46 @@ def test_acknowledged_writes_survive_kill_9(
             victim.kill()
 
 
+def page(number: int, version: int) -> bytes:
+    return random.Random(number * 1000 + version).randbytes(30_000)
+
+
+def write_page(number: int, version: int) -> list[list[bytes]]:
+    """A string is replaced, and a hash changes in place."""
+    text, name = page(number, version), b"hash:%d" % number
+    changes = [[b"SET", b"%d" % number, text], [b"HSET", name, b"page", text], [b"HINCRBY", name, b"version", b"1"]]
+    return [[b"MULTI"], *changes, [b"EXEC"]]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("policy", ["everysec", pytest.param("always", marks=pytest.mark.nightly)])
+def test_values_beyond_hot_memory_survive_kill_9(policy, tmp_path, count):
+    """Each round writes several times the limit, so the kill meets checkpoints and merges."""
+    chance, versions, unanswered = random.Random(policy), {}, set()
+    for _ in range(ROUNDS + 1):
+        victim = Victim(tmp_path, "--appendonly", "yes", "--appendfsync", policy, "--hot-memory", "1mb")
+        try:
+            client = victim.connect()
+            for number, version in versions.items():
+                found = versions[number] = int(client(b"HGET", b"hash:%d" % number, b"version").split()[1])
+                assert version <= found <= version + (number in unanswered)
+                texts = client.pipeline([[b"GET", b"%d" % number], [b"HGET", b"hash:%d" % number, b"page"]])
+                assert texts == [b"$30000\r\n%b\r\n" % page(number, found)] * 2
+            for number in chance.choices(range(60), k=chance.randrange(60, 90)):
+                versions[number] = versions.get(number, 0) + 1
+                assert client.pipeline(write_page(number, versions[number]))[-1].endswith(b":%d\r\n" % versions[number])
+                count("acknowledged", 1)
+            assert b"\ncold_bytes:0\r" not in client(b"INFO", b"persistence")
+            unanswered = chance.sample(sorted(versions), 5)
+            client.send(
+                b"".join(encode(words) for each in unanswered for words in write_page(each, versions[each] + 1))
+            )
+        finally:
+            victim.kill()
+        client.close()
+        count("kills", 1)
+
+
 @pytest.mark.slow
 def test_a_server_starts_with_the_whole_records_of_a_cut_log(tmp_path: Path, count: Callable[[str, int], None]) -> None:
     """The installed program starts with an incomplete log, some hundred times in `make crash`."""
