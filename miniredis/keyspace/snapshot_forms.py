@@ -190,7 +190,7 @@ class RdbForm(Form):
     ) -> None:  # fmt: skip
         super().__init__(keyspace, compress)
         self._wanted: int = version
-        self._needed: int = max([stored_version(each) for each in keyspace.databases])
+        self._needed: int = max([stored_version(each) for each in keyspace.databases], default=RDB_VERSION)
         self.version = fitting_version(version, self._needed)
         self.inspects = True
         if version >= VALKEY_RDB_VERSION and any(each.volatile_keys.size() > 0 for each in keyspace.databases):
