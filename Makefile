@@ -45,7 +45,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial waiting computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
-.PHONY: latest-compiled arm64 image mutants
+.PHONY: latest-compiled arm64 image mutants on-disk
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
 run: $(RUN_VENV)/installed
@@ -110,6 +110,13 @@ unit:
 compiled: build/compiled/installed $(TEST_VENV)/complete
 	@MAKEFLAGS= PYTHONPATH=build/compiled $(call tier,compiled --compiled $(PARALLEL))
 
+ON_DISK := $(addprefix tests/,commands modules scripting oracle/datatypes oracle/modules oracle/search)
+
+## on-disk: the tests of commands and their comparisons with real servers, with all values on disk before each command
+on-disk: build/compiled/installed $(TEST_VENV)/complete
+	@PYTHONPATH=build/compiled:tests $(PY) -P -m pytest --no-skips -q -p no:cacheprovider -p values_on_disk --compiled \
+	$(PARALLEL) -m 'not slow and not nightly' $(ON_DISK) $(ARGS)
+
 $(CLIENT_METHODS): $(TEST_VENV)/installed $(SOURCES)
 	@$(PY) tools/client_methods.py && $(PY) tools/module_commands.py
 	@touch $@
@@ -169,7 +176,7 @@ computing:
 nightly:
 	@sh tests/debian_packages.sh valgrind
 	@$(MAKE) -j 2 $(TEST_VENV)/system build/compiled/installed
-	@status=0; $(MAKE) -k unit windows types-macos latest-compiled arm64 image || status=1; \
+	@status=0; $(MAKE) -k unit on-disk windows types-macos latest-compiled arm64 image || status=1; \
 	$(MAKE) -k extended compiled processes alone simulations NIGHTLY=1 || status=1; exit $$status
 
 # These only compute: at the lowest priority they use the time in which the other tests wait.

@@ -90,6 +90,9 @@ class Backing:
         """The value for a caller that may change it; `value` is what the table has."""
         raise NotImplementedError
 
+    def take_back(self, key: bytes) -> None:
+        """The only caller that has this value will not change it, so it may leave memory during the command."""
+
     def note_write(self, key: bytes, address: bytes | None) -> None:
         """A key was stored or removed; it had this address if it was cold."""
 

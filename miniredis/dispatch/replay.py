@@ -12,6 +12,7 @@ from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.formats.aof import COMMAND, AofReader
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE, with_default_arguments
+from miniredis.keyspace.segments.segment import WRONG_CHECKSUM
 from miniredis.resp.errors import ReplyError, internal_error, no_lua
 
 #: Further failures are only counted.
@@ -97,7 +98,10 @@ class LogReplay:
         # The next commands would change another database, or the next rewrite would lose a library of functions.
         if command.name == b"select" or reply.message == no_lua().message:
             raise FormatError(f"{shown} fails reading the append only file: {reason}")
-        if isinstance(reply, UnreadableValue) and self._engine.config.flag("aof-checksum"):
+        config = self._engine.config
+        # Such a key goes on giving its error, and no other depends on the command.
+        is_contained = command.has_one_key and reason.endswith(WRONG_CHECKSUM) and config.int("hot-memory") > 0
+        if isinstance(reply, UnreadableValue) and config.flag("aof-checksum") and not is_contained:
             raise FormatError(f"{shown} fails: {reason}. With aof-checksum no, such commands are left out")
         self.failures += 1
         if reply.message != internal_error().message:  # the engine has counted that

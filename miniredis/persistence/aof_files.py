@@ -347,7 +347,9 @@ class AofFiles:
                 return
         manifest = self.manifest_path()
         remedy = remedies.without_log(manifest) if entry is self.manifest.files()[0] else remedies.cut(manifest)
-        if entry in self.manifest.segments:
+        if entry is self.manifest.base and self.manifest.segments:
+            remedy = remedies.empty_base(manifest)
+        elif entry in self.manifest.segments:
             remedy = (
                 remedies.without_log(manifest) if entry.name.endswith(SWAPS_SUFFIX) else remedies.drop_keys(manifest)
             )
@@ -463,7 +465,7 @@ class AofFiles:
         for name in found:
             with suppress(OSError):
                 self.disk.unlink(os.path.join(self.folder(), name))
-        return found
+        return [name for name in found if not name.endswith(RESERVE_SUFFIX)]
 
     def may_lack_lines(self) -> bool:
         """Whether the manifest has no checksum; files that it does not name then stay, for a corrected one."""

@@ -212,7 +212,7 @@ class AofLog(LogBuffer):
         if self.config.text("appendfsync") == b"always":
             self._settle_always()
             return
-        if not self._write() and not self.answers_unwritten:
+        if not self._write() and (not self.answers_unwritten or self.config.int("hot-memory") > 0):
             for port in list(self.held):
                 port.close(abort=True)
         # Without `always`, replies are sent even after a failed write, as in Redis; the data is kept and written again.
@@ -386,8 +386,10 @@ class AofLog(LogBuffer):
         self._has_commands_since_mark = False
 
     def _write_failed(self, problem: OSError) -> None:
-        self.write_error = problem.strerror or str(problem)
-        self.on_trouble()
+        text = problem.strerror or str(problem)
+        if text != self.write_error:
+            self.write_error = text
+            self.on_trouble()
 
     # -- syncing
 

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of
 from miniredis.engine_commands.debug_commands import add_subcommand
 from miniredis.formats.errors import FormatError
-from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
+from miniredis.keyspace.snapshot import LOADED, NEED_INPUT, SnapshotLoader, SnapshotWriter
+from miniredis.persistence.disk import Disk
 from miniredis.persistence.functions import StoredFunctions
-from miniredis.persistence.loading import LoadError
+from miniredis.persistence.loading import CHUNK, LoadError
 from miniredis.persistence.persistence import Persistence
 from miniredis.persistence.set_aside import SetAside, restore_module_data, saved_module_data
 from miniredis.resp.errors import ReplyError, error, syntax_error
@@ -135,20 +138,21 @@ def debug_reload(ctx: Context, argv: list[bytes]) -> object:
             functions = snapshots.functions
             if b"NOSAVE" not in words and not snapshots.save():
                 raise ReplyError(b"ERR")
-            loader.reader.feed(snapshots.disk.read_file(snapshots.path()))
+            chunks = _chunks_of(snapshots.disk, snapshots.path())
         else:
             writer = SnapshotWriter(ctx.keyspace)
             writer.begin([], functions.sources())
-            while chunk := writer.step():
-                loader.reader.feed(chunk)
-        loader.reader.finish()
+            chunks = iter(list(iter(writer.step, b"")))
         own = SetAside(engine, functions) if b"NOFLUSH" not in words else None
         try:
-            while loader.run() != LOADED:
-                pass
+            while (state := loader.run()) != LOADED:
+                if state == NEED_INPUT and (chunk := next(chunks, b"")):
+                    loader.reader.feed(chunk)
+                elif state == NEED_INPUT:
+                    loader.reader.finish()
             if own is not None:
                 functions.load(loader.functions)
-        except FormatError:
+        except (FormatError, OSError):
             if own is not None:
                 own.give_back()
             raise
@@ -190,3 +194,8 @@ def _note_flushed(ctx: Context) -> None:
 
 add_subcommand("LOADAOF", "Flush all data and load the append-only files.", 2, 2, debug_loadaof)
 add_subcommand("RELOAD [MERGE] [NOFLUSH] [NOSAVE]", "Save all keys and load them again.", 2, 5, debug_reload)
+
+
+def _chunks_of(disk: Disk, path: str) -> Iterator[bytes]:
+    for offset in range(0, disk.size(path), CHUNK):
+        yield disk.read_part(path, offset, CHUNK)

@@ -167,6 +167,8 @@ class Loading:
                 remedies.DAMAGED_SEGMENT if is_damaged else remedies.OTHER_WRITER,
                 remedies.drop_keys(file.manifest),
             ]
+        if file.name.endswith(".base.rdb") and self.files[0].is_segment():
+            return [remedies.OTHER_WRITER, remedies.empty_base(file.manifest)]
         fault = self._log.fault if self._log is not None else aof.NO_FAULT
         if fault == aof.NO_FAULT:
             return [remedies.OTHER_WRITER, remedies.without_log(file.manifest)]

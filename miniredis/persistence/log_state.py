@@ -75,6 +75,9 @@ class LogOnDisk:
         entry = next((each for each in manifest.increments if each.sequence == int(found[1])), None)
         return self._state_at(manifest, entry, int(found[2])) == state
 
+    def has_segments(self) -> bool:
+        return self._manifest is not None and len(self._manifest.segments) > 0
+
     def has_file(self, path: str) -> bool:
         return self._manifest is not None and path in map(self._path, reversed(self._manifest.files()))
 

@@ -391,7 +391,7 @@ class Persistence(Rewriting):
         """Begin a new log with the data in memory; the files that are there are kept."""
         if self.log is not None:
             self.kill_rewrite()
-            if self.checkpoints.load_all():
+            if not self.checkpoints.prepare_new_log():
                 return  # writes stay refused; SAVE can still read the files that are open
             self._turn_off()
         with suppress(OSError, Refused):  # the next check tries again
@@ -563,6 +563,8 @@ class Persistence(Rewriting):
         self.stop_failure = ""
         if self._is_log_lost():
             self.finish_first_base()
+        elif self.checkpoints.lacks_files:
+            self.finish_checkpoints()
         if self.is_writing_first_base() and not self._end_first_base():
             self.engine.log("warning", "Writing initial AOF, can't exit. SHUTDOWN FORCE stops without it.")
             return False

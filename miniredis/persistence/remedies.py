@@ -10,6 +10,7 @@ import re
 from typing import Final
 
 CHECK_AOF: Final = "miniredis-check-aof"
+IN_BASE: Final = "the functions, the definitions of indexes and other data outside keys"
 _PLAIN: Final = re.compile(r"[\w/\\:.@+=,-]+")
 
 
@@ -29,6 +30,10 @@ def cut(manifest: str) -> str:
 
 def drop_keys(manifest: str) -> str:
     return f"{_command('--fix --force', manifest)} drops only the damaged keys of that segment, and names them"
+
+
+def empty_base(manifest: str) -> str:
+    return f"{_command('--fix --force', manifest)} keeps all keys, and drops {IN_BASE}"
 
 
 def renew_checksums(manifest: str) -> str:

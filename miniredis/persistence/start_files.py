@@ -9,7 +9,7 @@ An RDB file contains the state of the log when it was written, in its field `log
 STATE changes with every byte of the log (log_state.py).  If there are both a log and an RDB file, a start loads:
 
     appendonly yes   the log, or the RDB file if it was written after the log; it then becomes the log's base
-    appendonly no    the RDB file; in a folder of `miniredis.open` the log, if it was on and has grown since
+    appendonly no    the RDB file; with segments or in a folder of `miniredis.open` the log, if it has grown since
 
 If there is only one of them, it is loaded, whatever `appendonly` says.  However, without an RDB file, a server that is
 configured to store nothing (no save points, no log) starts empty.  With `preload-file`, only that file is loaded.
@@ -95,7 +95,7 @@ class StartFiles:
         if not has_snapshot and not wants_log and not self.engine.config.save_points():
             self._compare_with_log((b"", b""))
             return []
-        if has_snapshot and not wants_log and not self._is_behind_embedded_log(path):
+        if has_snapshot and not wants_log and not self._is_left_behind(path):
             self._compare_with_log(self._log_state(path))
             return [self._snapshot(path, becomes_base=False)]
         files = self.log_files.open()
@@ -137,13 +137,15 @@ class StartFiles:
         kind, state = self._log_state(self.snapshots.path())
         return kind == b"on" and self.log_files.on_disk().is_at(state)
 
-    def _is_behind_embedded_log(self, path: str) -> bool:
-        """Whether the folder is one of `miniredis.open`, and its log has changed since this RDB file was written."""
-        if not self.disk.exists(os.path.join(os.path.dirname(path), PRIVATE_FOLDER)):
+    def _is_left_behind(self, path: str) -> bool:
+        """Whether the log has changed since this RDB file, in a folder whose stop may write no such file."""
+        log = self.log_files.on_disk()
+        if not log.has_segments() and not self.disk.exists(os.path.join(os.path.dirname(path), PRIVATE_FOLDER)):
             return False
         kind, state = self._log_state(path)
-        log = self.log_files.on_disk()
-        return kind == b"on" and bool(log.state()) and not log.is_at(state)
+        if kind != b"on":
+            return log.has_segments() and self.log_files.continues_snapshot(path)
+        return bool(log.state()) and not log.is_at(state)
 
     def _preloaded(self, kind: str, path: str) -> list[LoadedFile]:
         """The files of preload-file, which are never written to.  Raises LoadError if it is invalid."""

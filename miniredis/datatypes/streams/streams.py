@@ -20,6 +20,9 @@ from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, ma
 from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.value import Value
 
+#: Counters stop here, because files cannot hold more.  XSETID can set them to it.
+MAX_COUNT: Final = (1 << 63) - 1
+
 ID_BYTES: Final = 16
 MAX_BLOCK_BYTES: Final = 1 << 30
 STREAM_BYTES: Final = 500  # for the objects of a stream without its blocks and groups
@@ -187,7 +190,8 @@ class StreamValue(Value):
         blocks.at(-1).append(entry_id, items)
         self._flat = None
         self._length += 1
-        self.entries_added += 1
+        if self.entries_added != MAX_COUNT:
+            self.entries_added += 1
         self.last_id = entry_id
         if self._length == 1:
             self.first_id = entry_id
@@ -449,7 +453,7 @@ class StreamValue(Value):
         if entry_id > group.last_id:
             is_known = group.entries_read != UNKNOWN_READ and group.last_id >= self.first_id
             if is_known and not self.has_tombstones(group.last_id):
-                group.entries_read += 1
+                group.entries_read += int(group.entries_read != MAX_COUNT)
             elif self.entries_added > 0:
                 group.entries_read = self.entries_read_at(entry_id)
             group.last_id = entry_id

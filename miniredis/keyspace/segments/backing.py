@@ -60,6 +60,8 @@ class Backings:
         self.has_lent = False
         #: Whether the running command may change values without counting that.
         self.expects_change = False
+        #: Whether it may change their encodings, as a write without any effect can.
+        self.may_convert = False
         self._dirty_at_loan: int = 0
         self.lookups: int = 0
         self.misses: int = 0
@@ -74,6 +76,11 @@ class Backings:
         """Count all lent values as changed if anything has changed since the first was lent."""
         if self.has_lent:
             has_changes = self.expects_change or self._dirty_at_loan != self.keyspace.effects.dirty
+            if self.may_convert and not has_changes:
+                for index in range(self.keyspace.statistics.used_databases):
+                    table = self.keyspace.databases[index].table
+                    if isinstance(table.backing, TableBacking):
+                        table.backing.note_conversions(table)
             for backing in self.backings:
                 backing.settle(has_changes, is_between_commands)
             self.has_lent = not is_between_commands
@@ -192,6 +199,9 @@ class TableBacking(Backing):
                 shared.expects_change = True
         return value
 
+    def take_back(self, key: bytes) -> None:
+        self._lent.discard(key)
+
     # -- changes
 
     def settle(self, has_changes: bool, ends_loans: bool) -> None:
@@ -200,6 +210,14 @@ class TableBacking(Backing):
                 self.note_change(key)
         if ends_loans:
             self._lent.clear()
+
+    def note_conversions(self, table: Table) -> None:
+        for key in self._lent:
+            address = self.warm.peek(key)
+            if isinstance(address, bytes):
+                value = table.resident(key)
+                if isinstance(value, Value) and value.encoding() != cast(Value, self.stand_in(address)).encoding():
+                    self.note_change(key)
 
     def note_change(self, key: bytes) -> None:
         if key is not self._latest and (self.changed.contains(key) or self.warm.contains(key)):

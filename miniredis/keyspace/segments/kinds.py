@@ -76,6 +76,8 @@ class Kind(Value):
         if self.code in (PLAIN, TYPE_STRING):
             text = data if self.code == PLAIN else RdbSource(data).read_string()
             return bytearray(text) if self._encoding else text
+        if self._encoding == b"skiplist":  # a listpack on the way would turn the score -0 into 0
+            return self._load_with(registry, data, _LIMITS[self._encoding])
         value = self._load(registry, data)
         if isinstance(value, Value) and value.encoding() != self._encoding:
             if self._encoding in _LIMITS:

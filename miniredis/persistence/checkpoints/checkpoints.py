@@ -114,6 +114,8 @@ class Checkpoints:
         self.is_closing = False
         #: For BGREWRITEAOF: the segments up to this number are to lose all their waste; -1 for none.
         self.compacts_up_to = -1
+        #: Whether segments wait for a checkpoint to put them back.
+        self.lacks_files = False
         self.checkpoints = 0
         self.merges = 0
         #: Why the last checkpoint or spill has failed, if it has.
@@ -217,11 +219,23 @@ class Checkpoints:
         return self.reserve.spend()
 
     def are_in_place(self, count: int) -> bool:
-        """Check the next few files.  With hot-memory no new log could take their values, so only their keys fail."""
-        segments = [] if self.store.limit or self.is_passive else list(self.store.segments.values())
+        """Check the next few files.  With hot-memory a missing one is no loss of the log: a checkpoint puts it back."""
+        segments = [] if self.is_passive else list(self.store.segments.values())
         self._checked += count
         chosen = [segments[(self._checked + at) % len(segments)] for at in range(min(count, len(segments)))]
-        return all(file_of(segment).is_in_place() for segment in chosen)
+        if not self.store.limit:
+            return all(file_of(segment).is_in_place() for segment in chosen)
+        for segment in chosen:
+            if segment.is_committed and not self.lacks_files and file_of(segment).can_be_put_back():
+                self._engine.log("warning", f"Another program has deleted {segment.file.path}; it is written again")
+                self.lacks_files = True
+        return True
+
+    def prepare_new_log(self) -> bool:
+        """Whether all values can go to a new log, after the files of the old one were lost."""
+        if self.store.limit:
+            return all(file_of(segment).descriptor >= 0 for segment in self.store.segments.values())
+        return not self.load_all()
 
     # -- checkpoints
 
@@ -235,7 +249,7 @@ class Checkpoints:
             return False
         if store.pressure() >= CHECKPOINT_PRESSURE or (store.unsaved > store.limit > 0 and store.is_over_limit()):
             return True
-        if any(backing.segments and not backing.segments[-1].is_committed for backing in backings):
+        if self.lacks_files or any(backing.segments and not backing.segments[-1].is_committed for backing in backings):
             return True
         if config.int("auto-aof-rewrite-percentage") == 0 and not self.has_limits():
             return False
@@ -273,6 +287,7 @@ class Checkpoints:
         writer, self._writer = self._writer, None
         assert writer is not None
         self.failure = writer.message
+        self.lacks_files = self.lacks_files and writer.problem is not None
         self.on_write_error(writer.problem)
         self._merges_until = 3 * self.segments.written_bytes - 2 * self._written_before + 1
         self.wake()

@@ -85,6 +85,17 @@ class DiskSegment(SegmentFile):
             operating_system.is_at(self.descriptor, self.path) if self.descriptor >= 0 else self._disk.exists(self.path)
         )
 
+    def can_be_put_back(self) -> bool:
+        return self.descriptor >= 0 and not self._disk.exists(self.path)
+
+    def put_back(self) -> None:
+        """Write the file again if another program has deleted it, and it is still open."""
+        if self.can_be_put_back():
+            with self._disk.synced_file(self.path + ".tmp") as write:
+                for offset in range(0, self.size, PIECE_BYTES):
+                    write(self._disk.read_at(self.descriptor, offset, PIECE_BYTES))
+            self._disk.rename(self.path + ".tmp", self.path)
+
     def close(self) -> None:
         descriptor, self.descriptor = self.descriptor, -1
         if descriptor >= 0:
@@ -162,6 +173,7 @@ class SegmentFiles:
         segment, database = self._add(file, keys), keyspace.databases[keys.database]
         segment.is_committed = True
         self._listed.add(file.name)
+        self._number = max(self._number, file.number)
         return self._store.back(keyspace, database).load(database, segment, keys)
 
     def write(self, steps: Iterator[object], output: Output, is_merge: bool, cools: bool) -> Iterator[object]:

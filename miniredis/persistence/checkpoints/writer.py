@@ -15,7 +15,7 @@ from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
 from miniredis.keyspace.snapshot_forms import RdbForm
 from miniredis.persistence.aof_files import AofFiles
-from miniredis.persistence.checkpoints.segment_files import SegmentFiles, append, entry_of
+from miniredis.persistence.checkpoints.segment_files import SegmentFiles, append, entry_of, file_of
 from miniredis.persistence.checkpoints.task import Task, in_background
 from miniredis.persistence.snapshots import Snapshots
 from miniredis.persistence.writers import new_label
@@ -93,7 +93,11 @@ class CheckpointWriter:
             self.entries.append(entry)
             texts[self._files.path(entry.name)] = text
 
+        files = [file_of(segment) for backing in backings.values() for segment in backing.segments]
+
         def write() -> None:
+            for file in files:
+                file.put_back()
             for path, text in texts.items():
                 append(self._files.disk, path, [text], syncs=True)
 

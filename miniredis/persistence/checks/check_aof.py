@@ -34,6 +34,7 @@ from miniredis.persistence.disk import Disk
 from miniredis.persistence.history.archive import Archive
 from miniredis.persistence.loading import MAGICS
 from miniredis.persistence.log_lock import LOCK_SUFFIX, LogInUse, LogLock
+from miniredis.persistence.remedies import IN_BASE
 from miniredis.resp.quoting import quote
 
 USAGE = (
@@ -57,6 +58,7 @@ removes or replaces is kept as FILE.unread-1.
   -v, --version      show the version"""
 
 MANIFEST_SUFFIX = ".manifest"
+EMPTY_RDB = b"REDIS0010\xff"
 WRONG_CHECKSUM = " If only a checksum is wrong, --renew-checksums accepts the commands as they are."
 
 
@@ -188,6 +190,8 @@ class LogCheck:
         for entry in self._manifest.files():
             if entry.name.endswith((SEGMENT_SUFFIX, SWAPS_SUFFIX)):
                 self._check_segment(entry)
+            elif entry is self._manifest.base and self._manifest.segments:
+                self._check_base_of_segments(entry)
             elif entry in (entries := self._manifest.files()):  # else a repair has ended the log before it
                 self._check_file(entries.index(entry))
 
@@ -226,6 +230,22 @@ class LogCheck:
         self._say(f"{path}: written anew")
 
     # -- segments: they have no order in time, so the log is never ended within them
+
+    def _check_base_of_segments(self, entry: ManifestEntry) -> None:
+        disk, path = self._disk, self._path(entry)
+        problem = check_aof(path, disk=disk).problem if disk.exists(path) else "it does not exist"
+        if not problem:
+            self._check_file(0)
+            return
+        self._say(f"{path}: {problem}")
+        if not (self._options.fix and self._options.force):
+            raise LogCheckError(f"Put it back if you can. --fix --force keeps all keys, and drops {IN_BASE}.")
+        if disk.exists(path):
+            self._say(f"{path}: it is kept in {disk.keep_rest(path, 0)}")
+        entry.size = -1
+        self._write_manifest()
+        disk.replace(path, EMPTY_RDB + crc64(EMPTY_RDB).to_bytes(8, "little"), like=self._manifest_path)
+        self._say(f"{path}: written anew, without {IN_BASE}")
 
     def _check_segment(self, entry: ManifestEntry) -> None:
         disk, path, options = self._disk, self._path(entry), self._options

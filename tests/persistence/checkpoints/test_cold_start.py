@@ -11,6 +11,7 @@ from persistence.harness import Crash, CrashingDisk, FaultyDisk, only_the
 
 LARGE = Random(1).randbytes(40_000)
 KEYS = 25
+MOST = 2**63 - 1
 LIBRARY = b"#!lua name=lib\nredis.register_function('read', function(keys, args) return redis.call('GET', args[1]) end)"
 FILL = [
     "SET s{0} value-{0}",
@@ -303,3 +304,39 @@ def test_a_write_finds_the_keys_that_it_does_not_declare(begin, before, change, 
     server.checkpoint()
     for each in (replayed, begin("saved"), begin("whole", aof_checkpoints="no"), server):
         assert b"7" in run(each.client(), question)[-1]
+
+
+@pytest.mark.medium
+def test_with_hot_memory_damage_that_the_log_meets_stays_with_its_key(begin):
+    server = filled(begin)
+    run(server.client(), "APPEND large x; SET s1 new")
+    damage_large(server)
+    client = begin("copy", hot_memory="1mb").client()
+    assert client.run("GET s1") == b"$3\r\nnew\r\n"
+    assert b"its checksum is wrong" in client.run("GET large")
+    server.client().run("RENAME large s1")
+    with pytest.raises(LoadError, match="its checksum is wrong"):
+        begin("copy", hot_memory="1mb")
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "question"),
+    [
+        ("HSET k f v", "HEXPIRE k 9 FIELDS 1 missing", "OBJECT ENCODING k"),
+        ("SADD k a", "SADD k" + " a" * 200, "OBJECT ENCODING k"),
+        (f"ZADD k -0 {'x' * 70} -0 {'b' * 70}", "ZADD k -0 a -0 z", "ZMSCORE k a z"),
+        (f"XADD k 1 a b; XSETID k 1 ENTRIESADDED {MOST}", "XADD k 2 a b", "XINFO STREAM k"),
+        (
+            f"XADD k 1 a b; XADD k 2 a b; XSETID k 2 ENTRIESADDED {MOST}; XGROUP CREATE k g 1 ENTRIESREAD {MOST}",
+            "XREADGROUP GROUP g c STREAMS k >",
+            "XINFO GROUPS k",
+        ),
+    ],
+    ids=range(5),
+)
+def test_a_record_keeps_rare_states_of_a_value(begin, before, after, question):
+    server = begin()
+    for lines in (before, after):
+        run(server.client(), lines)
+        server.checkpoint()
+    assert begin("copy").client().run(question) == server.client().run(question)

@@ -254,3 +254,65 @@ def test_the_metrics_show_hot_and_cold_values(begin):
     }
     assert [found[f"miniredis_{name}_hits_total"] for name in ("hot", "cold")] == [2, 1]
     assert [found[f"miniredis_{name}_bytes"] // len(VALUE) for name in ("hot", "cold")] == [1, 3]
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("stops", [False, True])
+@pytest.mark.parametrize("event", ["folder deleted", "folder replaced", "segment deleted"])
+def test_deleted_segments_are_put_back_without_loading_their_values(begin, tmp_path, event, stops):
+    store(server := begin(), range(9))
+    close(server)
+    server = begin(hot_memory="1mb")
+    (segment,) = server.folder.glob("appendonlydir/*.seg.aof")
+    store(server, [9])
+    expected = server.digest()
+    if event == "segment deleted":
+        segment.unlink()
+    else:
+        segment.parent.rename(tmp_path / "away")
+        if event == "folder replaced":
+            shutil.copytree(tmp_path / "away", segment.parent)
+    if stops:
+        assert server.persistence.stop(save=False)
+    else:
+        for _ in range(5):
+            server.poll(1)
+        store(server, [9])
+    assert figure(server, "cold_hits") == 0
+    assert begin("copy").digest() == expected
+
+
+@pytest.mark.medium
+def test_a_write_that_not_even_the_reserve_has_room_for_is_not_answered(begin, disk):
+    store(server := begin(disk=disk, hot_memory="1mb"), range(2))
+    disk.room = 1
+    writer, cuts = server.client(), []
+    writer.close = lambda abort: cuts.append((abort, writer.received()))
+    writer.send(b"DEL k0\r\n")
+    assert cuts == [(True, b"")]
+    for _ in range(5):
+        server.poll()
+    assert VALUE in server.client().run("GET k1")
+    assert sum("Error writing to the AOF" in line for _, line in server.logged) == 1
+
+
+@pytest.mark.medium
+def test_sorting_by_fields_of_many_hashes_keeps_the_limit(begin):
+    client = (server := begin(rdbcompression="no")).client()
+    for number in range(100):
+        client.call(b"HSET", b"h%d" % number, b"rank", b"%d" % -number, b"text", VALUE)
+        client.run(f"SADD numbers {number}")
+    close(server)
+    server = begin(hot_memory="500kb")
+    assert server.client().run("SORT numbers BY h*->rank LIMIT 0 1") == b"*1\r\n$2\r\n99\r\n"
+    assert resident_bytes(server.engine.keyspace) < MB
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("with_log", ["yes", "no"])
+def test_a_start_without_the_options_does_not_prefer_an_old_snapshot(begin, with_log):
+    store(server := begin(appendonly=with_log), range(2))
+    assert server.persistence.stop(save=True)
+    store(server := begin(hot_memory="1mb"), range(9))
+    close(server)
+    assert begin(appendonly="no", aof_checkpoints="no").client().run("DBSIZE") == b":9\r\n"

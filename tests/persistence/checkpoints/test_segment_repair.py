@@ -5,6 +5,7 @@ import os
 import pytest
 
 from miniredis.persistence.checks.check_aof import run
+from miniredis.persistence.loading import LoadError
 
 NONE = b"$-1\r\n"
 
@@ -64,3 +65,14 @@ def test_an_edited_segment_gets_a_new_key_list(begin, segment, value):
     segment.write_bytes(segment.read_bytes().replace(b"$8\r\nprecious", value))
     assert check(segment, "--renew-checksums")[0] == 0
     assert begin().client().run("GET a") == value + b"\r\n"
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("damage", [None, lambda data: data[:20], lambda data: data[:-1] + bytes([data[-1] ^ 1])])
+def test_a_lost_base_costs_no_key(begin, segment, damage):
+    (base,) = segment.parent.glob("*.base.rdb")
+    base.write_bytes(damage(base.read_bytes())) if damage else base.unlink()
+    with pytest.raises(LoadError, match="--fix --force .* keeps all keys"):
+        begin("copy")
+    assert [check(segment, *words)[0] for words in (["--fix"], ["--fix", "--force"], [])] == [1, 0, 0]
+    assert begin().client().run("DBSIZE") == b":304\r\n"

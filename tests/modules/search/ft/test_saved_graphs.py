@@ -12,6 +12,7 @@ from random import Random
 import pytest
 
 from miniredis.datatypes.vectors.vector_index import IS_NATIVE
+from miniredis.formats.side_files import CHECKSUM_BYTES
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.ft.index_files import graph_file, links
 from miniredis.modules.search.index.vector import VectorField
@@ -150,7 +151,7 @@ def with_links(change: Callable[[bytes], bytes]) -> Callable[[bytes], bytes]:
 
     def changed(data: bytes) -> bytes:
         start = data.index(b"\n") + 1
-        ((name, (links, digests)),) = graph_file.split_file(memoryview(data)[start:-32]).items()
+        ((name, (links, digests)),) = graph_file.split_file(memoryview(data)[start:-CHECKSUM_BYTES]).items()
         parts = (name, change(bytes(links)), digests, b"")
         content = data[:start] + b"".join(struct.pack("<Q", len(part)) + part for part in parts)
         return content + sha256(content).digest()

@@ -11,6 +11,7 @@ from random import Random
 
 import pytest
 
+from miniredis.formats.side_files import CHECKSUM_BYTES
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.index_files import graph_file, term_file
 from modules.inverted_index import postings_of
@@ -283,7 +284,7 @@ def test_a_command_in_the_log_finds_the_documents_of_a_saved_index(tmp_path: Pat
 
 def with_checksum(change: Callable[[bytes], bytes]) -> Callable[[bytes], bytes]:
     def changed(data: bytes) -> bytes:
-        content = change(data[:-32])
+        content = change(data[:-CHECKSUM_BYTES])
         return content + sha256(content).digest()
 
     return changed
