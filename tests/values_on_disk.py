@@ -44,7 +44,7 @@ class Cooling(Rule):
     def __init__(self, engine):
         self.engine = engine
         self.store = SegmentStore(engine.keyspace)
-        self.store.limit = 1 << 50
+        self.store.limit = self.store.unsaved_limit = 1 << 50
         self.gate = DiskGate(engine, self.store, bool, bool)
 
     def apply(self, session, command, argv):

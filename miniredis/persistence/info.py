@@ -129,7 +129,7 @@ def checkpoint_fields(persistence: Persistence) -> Fields:
         ("cold_hits", store.misses),
         ("cold_errors", store.failures),
         ("maxdisk", persistence.engine.config.int("maxdisk")),
-        ("disk_data_bytes", store.data_bytes()),
+        ("disk_data_bytes", store.disk_bytes()),
         ("disk_read_bytes", files.time.bytes),
         ("disk_read_usec", files.time.nanoseconds // 1000),
         ("disk_written_bytes", files.written_bytes),

@@ -47,6 +47,8 @@ class SegmentStore(Backings):
 
     def __init__(self, keyspace: Keyspace) -> None:
         super().__init__(keyspace)
+        #: Writers wait while the changed keys take half of this; 0 without hot-memory and maxdisk.
+        self.unsaved_limit: int = 0
         self._free_slots: list[int] = []
         self._random = Random(0)  # its own, so that the replies of a seeded server do not depend on it
         #: The keys that leave next unless their stamp changes: those that a pass has loaded, then those of a sample.
@@ -161,17 +163,25 @@ class SegmentStore(Backings):
         return total
 
     def data_bytes(self) -> int:
-        """What maxdisk limits: the live records, and the changed keys by their memory."""
+        """The live records, and the changed keys by their memory."""
         total = self.unsaved
         for backing in self.backings:
             if not backing.is_abandoned:
                 total += int(backing.live_bytes)
         return total
 
+    def disk_bytes(self) -> int:
+        """What maxdisk limits.  Changed keys may compress well, so little more than their last records counts."""
+        most = max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES)
+        for backing in self.backings:
+            if not backing.is_abandoned:
+                most += int(backing.changed_bytes)
+        return self.data_bytes() - max(self.unsaved - most, 0)
+
     def pressure(self) -> int:
-        """How many quarters of the limit the changed keys take."""
+        """How many quarters of `unsaved_limit` the changed keys take."""
         unsaved = self.unsaved + self._lists - 3 * self._oversized // 2
-        return max(unsaved, 0) // max(self.limit // 4, MIN_UNSAVED_BYTES // 2) if self.limit > 0 else 0
+        return max(unsaved, 0) // max(self.unsaved_limit // 4, MIN_UNSAVED_BYTES // 2) if self.unsaved_limit else 0
 
     def is_over_limit(self, more: int = 0) -> bool:
         return self.limit > 0 and self.hot_bytes() + more > self.limit + self._oversized

@@ -134,7 +134,7 @@ class Checkpoints:
         self._logged_failure = ""
         engine.admission.disk_rule = self.gate
         engine.storage.is_behind = self.gate.is_behind
-        engine.memory.disk_bytes = self._data_bytes
+        engine.memory.disk_bytes = self._disk_bytes
 
     # -- settings
 
@@ -155,6 +155,8 @@ class Checkpoints:
     def apply_limits(self) -> None:
         engine, keyspace = self._engine, self._engine.keyspace
         self.store.limit = engine.config.int("hot-memory")
+        limits = [self.store.limit, -(-engine.config.int("maxdisk") // 4)]
+        self.store.unsaved_limit = min([each for each in limits if each], default=0)
         keyspace.while_loading = self._while_loading if self.store.limit else None
         engine.memory_limit.set_disk_limit(engine.config.int("maxdisk"))
         if self.store.limit and keyspace.databases[0].access is None:
@@ -166,9 +168,9 @@ class Checkpoints:
         """Call this before any table gets a backing."""
         self._engine.admission.gates |= GATE_DISK
 
-    def _data_bytes(self) -> int:
+    def _disk_bytes(self) -> int:
         self.store.measure()
-        return self.store.data_bytes()
+        return 0 if self.is_passive else self.store.disk_bytes()
 
     # -- periodic work
 

@@ -25,7 +25,7 @@ from miniredis.keyspace.segments.segment import LOCATION, DiskRead
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.resp.errors import ReplyError
 
-#: In quarters of hot-memory that changed keys take: a checkpoint begins; writers wait; those that cannot wait write
+#: In quarters of their limit that changed keys take: a checkpoint begins; writers wait; those that cannot wait write
 #: segments themselves.
 CHECKPOINT_PRESSURE: Final = 1
 WAITING_PRESSURE: Final = 2
@@ -92,7 +92,7 @@ class DiskGate(Rule):
         store.expects_change = store.may_convert and command.group == "stream"  # when a consumer was seen
         if flags & DENYOOM and self.refusal and not session.gates & GATE_PRIMARY_LINK and not engine.delivery.nesting:
             raise ReplyError(self.refusal)
-        if store.limit == 0:
+        if store.unsaved_limit == 0:
             return None
         if self._dirty != engine.effects.dirty:
             self._note_changes()

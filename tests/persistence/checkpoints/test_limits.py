@@ -316,3 +316,30 @@ def test_a_start_without_the_options_does_not_prefer_an_old_snapshot(begin, with
     store(server := begin(hot_memory="1mb"), range(9))
     close(server)
     assert begin(appendonly="no", aof_checkpoints="no").client().run("DBSIZE") == b":9\r\n"
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("source", ["dump", "memory", "client"])
+def test_maxdisk_does_not_count_values_by_their_size_before_compression(begin, source):
+    limits = {"maxdisk": "2mb", "maxmemory_policy": "allkeys-lru"}
+    server = begin(**{"client": limits, "dump": {"appendonly": "no"}, "memory": {"aof_checkpoints": "no"}}[source])
+    for number in range(60):
+        assert server.client().call(b"SET", b"k%d" % number, bytes(50_000)) == OK
+        server.advance(0.001)
+    if source == "dump":
+        assert server.persistence.stop(save=True)
+        server = begin(**limits)
+    assert server.client().run("CONFIG SET maxdisk 2mb maxmemory-policy allkeys-lru") == OK
+    store(server, [60])
+    server.poll()
+    assert server.client().run("DBSIZE") == b":61\r\n"
+    assert figure(server, "aof_checkpoints") > 0
+
+
+@pytest.mark.medium
+def test_maxdisk_limits_one_list_that_keeps_growing(begin):
+    client = (server := begin(maxdisk="3mb", rdbcompression="no")).client()
+    while (reply := client.call(b"RPUSH", b"list", *[VALUE] * 10)).startswith(b":"):
+        assert int(reply[1:]) * len(VALUE) < 5 * MB
+        server.poll()
+    assert b"maxdisk" in reply
