@@ -38,22 +38,19 @@ class Worker:
     has seen are hardly ever freed, and each would keep an arena of deleted data.
     """
 
-    def __init__(self, name: str, threads: int = 1) -> None:
-        """With several threads there is no order."""
-        self._pool = ThreadPool(0, threads, name)
+    def __init__(self, name: str) -> None:
+        self._pool = ThreadPool(0, 1, name)
         self._queue: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
 
     def run(self, work: Callable[[], None]) -> None:
         if not self._pool.started and not self._pool.joined:
             self._pool.start()
-            for _ in range(self._pool.max):
-                self._pool.callInThread(self._serve)
+            self._pool.callInThread(self._serve)
         self._queue.put(work)
 
     def stop(self) -> None:
         """Wait for the remaining functions, and end the thread.  Later ones do not run."""
-        for _ in range(self._pool.max):
-            self._queue.put(None)
+        self._queue.put(None)
         self._pool.stop()
 
     def _serve(self) -> None:
@@ -75,8 +72,9 @@ class PersistenceService(Service):
         self._worker = Worker("persistence")
         # Another one for snapshots without a fork, so that the syncs of the log do not wait for them.
         self._snapshot_worker = Worker("persistence-snapshots")
-        self._readers = Worker("persistence-readers", READERS)
-        engine.storage.in_reader = partial(self._in_thread, self._readers)
+        # Each with its number of reads.  A common queue would wake two threads for each read.
+        self._readers = {Worker("persistence-reader"): 0 for _ in range(READERS)}
+        engine.storage.in_reader = self._in_reader
         self._uses_threads = False
         self.persistence = Persistence(engine, disk or Disk(), partial(self._in_thread, self._worker))
         writers = self.persistence.snapshots.writers
@@ -108,6 +106,17 @@ class PersistenceService(Service):
             self.reactor.callFromThread(done, problem)
 
         worker.run(run)
+
+    def _in_reader(self, work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
+        readers = self._readers
+        worker = min(readers, key=readers.__getitem__)
+        readers[worker] += 1
+
+        def ended(problem: OSError | None) -> None:
+            readers[worker] -= 1
+            done(problem)
+
+        self._in_thread(worker, work, ended)
 
     # -- start
 
@@ -218,7 +227,7 @@ class PersistenceService(Service):
         if self._uses_threads:
             self._uses_threads = self.engine.storage.has_readers = False
             steps += [
-                ("ending a thread", worker.stop) for worker in (self._worker, self._snapshot_worker, self._readers)
+                ("ending a thread", worker.stop) for worker in (self._worker, self._snapshot_worker, *self._readers)
             ]
         run_stop_steps(self.engine, steps)
 
