@@ -136,7 +136,7 @@ class Engine(Server):
         self.pause = Pause(
             keyspace, self.admission, self.scripting, time, self.execute_delayed, self.begin_turn, self._after_delayed
         )
-        self.held_keys = HeldKeys(self.admission, self.execute_delayed)
+        self.held_keys = HeldKeys(self.admission, self.clients.waiting, self.execute_delayed)
         self.memory_limit = MemoryLimit(
             self.own_session(ClientConnection()), keyspace, config, self.memory, self.clients, self.admission,
             self.delivery, self.role, self.stats, self.timer,

@@ -1,30 +1,36 @@
 """Write locks on keys that MIGRATE is sending to another server.
 
 A command that writes such a key waits, and is checked again after the lock ends, since the key may then belong to
-another node.
+another node.  So does a command that may write it without naming it: a script, a write to another database, or a write
+that wakes a blocked client such as that of BLMOVE.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Final
 
 from twisted.internet.defer import Deferred
 
-from miniredis.commands.declaration import MAY_REPLICATE, WRITE, Command
+from miniredis.commands.declaration import MAY_REPLICATE, SCRIPT_RUNNER, WRITE, Command
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.clients.waiting import WaitingClients
 from miniredis.dispatch.gates import GATE_HELD_KEYS
 from miniredis.dispatch.routing import positions
 from miniredis.dispatch.rules import Rule
 
 Execute = Callable[[Session, list[bytes]], object]
 
+ACROSS_DATABASES: Final = (b"copy", b"move", b"swapdb")
+
 
 class HeldKeys(Rule):
     """The locked keys of one server, and the clients that wait for them."""
 
-    def __init__(self, admission: Admission, execute: Execute) -> None:
+    def __init__(self, admission: Admission, blocked: WaitingClients, execute: Execute) -> None:
         self._admission = admission
+        self._blocked = blocked
         self.execute = execute
         self._keys: dict[tuple[int, bytes], int] = {}  # (database, key) -> number of locks
         self._waiting: list[tuple[Session, list[bytes], Deferred[object]]] = []
@@ -67,11 +73,21 @@ class HeldKeys(Rule):
 
     def _touches(self, session: Session, command: Command, argv: list[bytes]) -> bool:
         if command.name == b"exec":
-            return any(self._writes(session, queued.command, queued.argv) for queued in session.queued)
+            return any(
+                queued.command.name == b"select" or self._writes(session, queued.command, queued.argv)
+                for queued in session.queued
+            )
+        if command.name == b"migrate" and self._waiting:
+            return True  # or overlapping migrations could delay a script for ever
         return self._writes(session, command, argv)
 
     def _writes(self, session: Session, command: Command, argv: list[bytes]) -> bool:
         if not command.flags & (WRITE | MAY_REPLICATE):
             return False
+        if command.flags & SCRIPT_RUNNER or command.name in ACROSS_DATABASES:
+            return True
         index = session.context.db.index
-        return any((index, argv[at]) in self._keys for at in positions(command, argv))
+        return any(
+            (index, argv[at]) in self._keys or self._blocked.at(index, argv[at]) is not None
+            for at in positions(command, argv)
+        )

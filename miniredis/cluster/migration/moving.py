@@ -32,6 +32,7 @@ Replies = list[object]
 group = CommandGroup("generic")
 
 DEFAULT_TIMEOUT_MS = 1000
+REFUSED = b"ERR Target instance replied with error: "
 
 
 class NotConnected(Exception):
@@ -245,6 +246,10 @@ class Move:
 
     def _send(self, target: Target) -> None:
         request = self.request
+        if target.credentials and not request.credentials:
+            target.close()
+            self._connect()
+            return
         commands: list[list[bytes]] = []
         if request.credentials != target.credentials:
             commands.append([b"AUTH", *request.credentials])
@@ -306,45 +311,35 @@ class Move:
         self._end(ReplyError(b"IOERR error or timeout reading to target instance"))
 
     def _answered(self, replies: Replies, target: Target) -> None:
-        problem: ReplyError | None = None
         for reply in replies[: self._prefix]:
             if isinstance(reply, ReplyError):
-                problem = problem or reply
+                # The keys stay even if RESTORE has succeeded: it ran in another database, or as another user.
+                target.close()
+                self._end(ReplyError(REFUSED + reply.message))
+                return
+        target.credentials = self.request.credentials
+        target.db_index = self.request.db_index
         if self._asks:
-            self._receive_version(problem, replies[self._prefix :], target)
+            target.form = format_of(replies[self._prefix :])
+            self._send(target)
             return
+        problem: ReplyError | None = None
         moved: list[bytes] = []
         for key, reply in zip(self._sent, replies[self._prefix :], strict=True):
             if isinstance(reply, ReplyError):
                 problem = problem or reply
             else:
                 moved.append(key)
-        if problem is None or not self._prefix:
-            target.credentials = self.request.credentials
-            target.db_index = self.request.db_index
-            self.links.give_back(target)
-        else:
-            target.credentials = [b"unknown"]
+        self.links.give_back(target)
         if moved and not self.request.copies:
             if self._has_new_role or self._term() != self._first_term:
                 self._end(error(b"The primary has changed during MIGRATE: the keys are on both servers"))
                 return
             self._remove(moved)
         if problem is not None:
-            self._end(ReplyError(b"ERR Target instance replied with error: " + problem.message))
+            self._end(ReplyError(REFUSED + problem.message))
         else:
             self._end(OK)
-
-    def _receive_version(self, problem: ReplyError | None, answers: Replies, target: Target) -> None:
-        """Continue with the version of the other server: now the keys can be sent."""
-        if problem is not None:
-            target.credentials = [b"unknown"]
-            self._end(ReplyError(b"ERR Target instance replied with error: " + problem.message))
-            return
-        target.form = format_of(answers)
-        target.credentials = self.request.credentials
-        target.db_index = self.request.db_index
-        self._send(target)
 
     def _remove(self, keys: list[bytes]) -> None:
         """Delete the keys like a client's DEL, with effects for the log and the replicas."""

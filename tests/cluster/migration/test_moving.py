@@ -195,6 +195,78 @@ def test_writes_to_a_migrating_key_wait_and_other_commands_do_not(pair: Pair) ->
     assert pair.there.call(b"GET", b"k") == b"$1\r\nv\r\n"
 
 
+@pytest.mark.parametrize(
+    ("before", "write"),
+    [
+        ([], b"EVAL return(redis.call('RPUSH','k','new')) 0"),
+        ([b"MULTI", b"EVAL return(redis.call('RPUSH','k','new')) 1 other"], b"EXEC"),
+        ([b"SELECT 1", b"RPUSH k new"], b"SWAPDB 0 1"),
+        ([b"SELECT 1", b"RPUSH k new"], b"MOVE k 0"),
+        ([b"SELECT 1", b"RPUSH other new"], b"COPY other k DB 0 REPLACE"),
+        ([b"SELECT 1", b"MULTI", b"SELECT 0", b"RPUSH k new"], b"EXEC"),
+        ([], b"RPUSH near new"),
+        ([], b"RPUSH far new"),
+    ],
+)
+def test_an_indirect_write_to_a_migrating_key_is_not_lost(pair: Pair, before: list[bytes], write: bytes) -> None:
+    pair.call(b"RPUSH", b"k", b"old")
+    writer, near, far = (pair.server.connect() for _ in range(3))
+    near.call(b"BRPOPLPUSH", b"near", b"k", b"0")
+    far.call(b"BRPOPLPUSH", b"far", b"near", b"0")
+    for line in before:
+        writer.call(*line.split())
+    pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000")
+    writer.call(*write.split())
+    pair.links.answer()
+    pair.server.run_woken()
+    assert pair.client.received() == OK
+    assert pair.call(b"LRANGE", b"k", b"0", b"-1") == encode_command([b"new"])
+    assert pair.there.call(b"LRANGE", b"k", b"0", b"-1") == encode_command([b"old"])
+
+
+def test_overlapping_migrations_do_not_starve_a_script(pair: Pair) -> None:
+    pair.call(b"MSET", b"k", b"v", b"l", b"v")
+    script, second = pair.server.connect(), pair.server.connect()
+    pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000")
+    assert script.call(b"EVAL_RO", b"return 1", b"0") == b":1\r\n"
+    assert script.call(b"EVAL", b"return 1", b"0") == b""
+    second.call(b"MIGRATE", b"other", b"6379", b"l", b"0", b"1000")
+    for client, reply in ((script, b":1\r\n"), (second, OK)):
+        pair.links.answer()
+        pair.server.run_woken()
+        assert client.received() == reply
+
+
+@pytest.mark.parametrize("write", [b"SET k v", b"HSETEX k EX 100 FIELDS 1 f v"])
+@pytest.mark.parametrize("rest", [b"99 1000", b"0 1000 AUTH2 nobody wrong"])
+def test_a_refused_database_or_login_keeps_the_key_and_ends_the_connection(
+    pair: Pair, write: bytes, rest: bytes
+) -> None:
+    pair.call(*write.split())
+    pair.call(b"MIGRATE", b"other", b"6379", b"k", *rest.split())
+    target = pair.links.asked.pop()
+    target.answer()
+    pair.server.run_woken()
+    assert pair.client.received().startswith(b"-ERR Target instance replied with error")
+    assert pair.call(b"EXISTS", b"k") == b":1\r\n"
+    assert b"connected_clients:1\r\n" in pair.there.call(b"INFO", b"clients")
+
+
+def test_the_connection_is_reused_after_a_refused_key(pair: Pair) -> None:
+    pair.call(b"SET", b"k", b"v")
+    pair.there.call(b"SET", b"k", b"w")
+    assert b"BUSYKEY" in pair.migrate()
+    assert pair.migrate(b"REPLACE") == OK
+    assert pair.links.connected == 1
+
+
+def test_migrate_without_a_password_does_not_use_an_earlier_login(pair: Pair) -> None:
+    pair.there.call(b"ACL", b"SETUSER", b"mover", b"on", b">secret", b"+@all", b"~k")
+    pair.call(b"MSET", b"k", b"v", b"l", b"v")
+    assert pair.migrate(b"AUTH2", b"mover", b"secret") == OK
+    assert pair.migrate(key=b"l") == OK
+
+
 def test_a_key_locked_twice_is_free_after_both_releases(pair: Pair) -> None:
     pair.call(b"MSET", b"k", b"v", b"l", b"v")
     second, writer = pair.server.connect(), pair.server.connect()
