@@ -19,9 +19,11 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_MULTI, GATE_SLOT_READS, GATE_SYNC
 from miniredis.dispatch.rules import Rule
+from miniredis.keyspace.database import Database
 from miniredis.keyspace.slots import COMING, COPYING, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, key_slot
 from miniredis.resp.bytework import mark_of_key
 from miniredis.resp.errors import ReplyError, error
+from miniredis.resp.numbers import parse_int64
 
 NOT_SERVED: Final = b"CLUSTERDOWN Hash slot not served"
 ONLY_READS: Final = b"CLUSTERDOWN The cluster is down and only accepts read commands"
@@ -86,7 +88,7 @@ class Routing(Rule):
             if command.has_one_key and mark_of_key(self._admission.served_slots, argv[1]) == OURS:
                 return None
         if command.name == b"exec" and not command.container:
-            self._admit_transaction(session, argv, asking)
+            self._admit_transaction(session, command, argv, asking)
         elif (command.key_specs or command.key_search is not None) and not self._is_in_transaction(session):
             self._decide(session, command, argv, positions(command, argv), asking)
         return None
@@ -95,7 +97,7 @@ class Routing(Rule):
         """Whether EXEC runs the command, and so has checked its keys already; scripts have a session of their own."""
         return not session.context.may_block and self._clients.sessions.get(session.id) is session
 
-    def _admit_transaction(self, session: Session, argv: list[bytes], asking: bool) -> None:
+    def _admit_transaction(self, session: Session, command: Command, argv: list[bytes], asking: bool) -> None:
         """Check the keys of the conditions and all queued commands together: they must be in one slot."""
         if not session.gates & GATE_MULTI or session.queue_is_bad:
             return
@@ -105,7 +107,7 @@ class Routing(Rule):
             writes = writes or queued.command.flags & WRITE != 0
             keys.extend([queued.argv[at] for at in positions(queued.command, queued.argv)])
         try:
-            self._decide_keys(session, keys, asking, writes, pubsub=False, migrates=False)
+            self._decide_keys(session, command, argv, keys, asking, writes)
         except ReplyError:
             session.end_queue()
             self._delivery.watching.unwatch(session)
@@ -123,17 +125,11 @@ class Routing(Rule):
 
     def _decide(self, session: Session, command: Command, argv: list[bytes], found: list[int], asking: bool) -> None:
         flags = command.flags
-        self._decide_keys(
-            session,
-            [argv[at] for at in found],
-            asking or flags & ASKING != 0,
-            flags & WRITE != 0,
-            flags & PUBSUB != 0,
-            command.name == b"migrate",
-        )
+        keys = [argv[at] for at in found]
+        self._decide_keys(session, command, argv, keys, asking or flags & ASKING != 0, flags & WRITE != 0)
 
     def _decide_keys(
-        self, session: Session, keys: list[bytes], asking: bool, writes: bool, pubsub: bool, migrates: bool
+        self, session: Session, command: Command, argv: list[bytes], keys: list[bytes], asking: bool, writes: bool
     ) -> None:
         """Raise an error or redirection unless this node can serve the keys."""
         if not keys:
@@ -148,6 +144,7 @@ class Routing(Rule):
             if key_slot(key) != slot:
                 raise cross_slot()
             several = several or key != first
+        pubsub = command.flags & PUBSUB != 0
         if not self.is_up:
             if pubsub:
                 if not self.pubsub_when_down:
@@ -160,10 +157,9 @@ class Routing(Rule):
             return
         moving = state in (LEAVING, COMING) and not pubsub
         if moving:
-            if migrates:
+            if command.name == b"migrate":
                 return
-            db = session.context.keyspace.databases[0]
-            missing = sum([1 for key in keys if not db.exists(key)])
+            missing = _count_missing(session, command, argv, keys)
             if state == LEAVING and missing:
                 if missing < len(keys):
                     raise try_again()
@@ -179,6 +175,33 @@ class Routing(Rule):
         if state == REPLICATED and (pubsub or (session.reads_replica and not writes)):
             return
         raise ReplyError(b"MOVED %d %s" % (slot, self.directory.owner(slot, session)))
+
+
+def _count_missing(session: Session, command: Command, argv: list[bytes], keys: list[bytes]) -> int:
+    """How many keys of a migrating slot are not here, each in the database that is selected when its command runs."""
+    db, databases = session.context.db, session.context.keyspace.databases
+    if len(databases) == 1:
+        return _absent(db, keys)
+    is_exec = command.name == b"exec"
+    missing = _absent(db, condition_keys(argv)) if is_exec and len(argv) > 1 else 0
+    for queued in session.queued:
+        if queued.command.name == b"select":
+            index = parse_int64(queued.argv[1])
+            if index is not None and 0 <= index < len(databases):
+                db = databases[index]
+        elif is_exec:
+            missing += _missing_for(db, queued.command, queued.argv)
+    return missing if is_exec else _missing_for(db, command, argv)
+
+
+def _missing_for(db: Database, command: Command, argv: list[bytes]) -> int:
+    if command.name == b"move" or (command.name == b"copy" and b"DB" in [word.upper() for word in argv[3:]]):
+        raise try_again()  # the destination may be on the other node
+    return _absent(db, [argv[at] for at in positions(command, argv)])
+
+
+def _absent(db: Database, keys: list[bytes]) -> int:
+    return sum([1 for key in keys if not db.exists(key)])
 
 
 def refusal_in_script(refusal: ReplyError) -> ReplyError:

@@ -8,7 +8,7 @@ from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.routing import Directory
 from miniredis.keyspace.slots import KeysBySlot, key_slot
 
-from cluster.harness import MemoryNode, alone, formed, nodes_of, quick_config
+from cluster.harness import MemoryCluster, MemoryNode, alone, formed, nodes_of, quick_config
 
 # Hash tags of slots that belong to the first and to the second of three nodes.
 OURS, SECOND = b"{06S}", b"{k}"
@@ -94,6 +94,42 @@ def test_a_migrating_slot_redirects_missing_keys_with_ask() -> None:
     # MIGRATE is not redirected: it handles keys that are being migrated and keys that have left.
     assert first.call("MIGRATE", "127.0.0.1", 7002, other, 0, 100) == b"+NOKEY\r\n"
     assert first.call("SPUBLISH", OURS, "m") == b":0\r\n"
+
+
+def test_keys_of_a_migrating_slot_are_looked_up_in_the_selected_database() -> None:
+    joined = MemoryCluster()
+    for _ in range(2):
+        config = quick_config()
+        config.assign("cluster-databases", b"2")
+        joined.add(config)
+    source, target = nodes_of(joined)
+    source.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    target.call("CLUSTER", "MEET", "127.0.0.1", source.port)
+    joined.run(5)
+    zero, one, ask = OURS + b"0", OURS + b"1", b"-ASK 0 127.0.0.1:7002\r\n"
+    source.call("SET", zero, 0)
+    source.call("SELECT", 1)
+    source.call("SET", one, 10)
+    assert source.call("CLUSTER", "SETSLOT", 0, "MIGRATING", target.id) == b"+OK\r\n"
+    assert source.call("INCR", one) == b":11\r\n"
+    assert source.call("INCR", zero) == ask
+    assert source.call("EVAL", "return redis.call('INCR', KEYS[1])", 1, one) == b":12\r\n"
+    assert source.call("MOVE", one, 0).startswith(b"-TRYAGAIN")
+    assert source.call("COPY", one, one, "db", 0).startswith(b"-TRYAGAIN")
+
+    source.call("MULTI")
+    for words in (("INCR", one), ("SELECT", 0), ("SELECT", 2), ("SELECT", "x"), ("INCR", zero)):
+        assert source.call(*words) == b"+QUEUED\r\n"
+    reply = source.call("EXEC")
+    assert reply.startswith(b"*5\r\n:13\r\n") and reply.endswith(b":1\r\n")
+
+    source.call("MULTI")
+    source.call("SELECT", 1)
+    source.call("INCR", one)
+    other = source.server.connect()
+    other.call(b"SELECT", b"1")
+    other.call(b"DEL", one)
+    assert source.call("EXEC") == ask
 
 
 @pytest.mark.medium
