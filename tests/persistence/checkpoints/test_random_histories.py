@@ -86,7 +86,8 @@ def test_replies_and_files_are_those_of_a_server_in_memory(begin, monkeypatch, s
             check_counts(server)
             persistence.snapshots.poll()
             if persistence.snapshots.child is None:
-                assert saved in (None, saved and begin("copy", appendonly="no").digest()), server.logged[-3:]
+                if saved is not None:
+                    assert begin("copy", appendonly="no", appenddirname="none").digest() == saved, server.logged[-3:]
                 saved = clients[0].call(b"DEBUG", b"DIGEST")
                 assert clients[1].call(random.choice([b"SAVE", b"BGSAVE", b"BGSAVE"])).startswith(b"+")
         else:  # a kill
