@@ -106,9 +106,6 @@ class ServerConnection:
 class BlockingConnection(ServerConnection, DirectConnection):
     """Mixin for a library's `Connection`."""
 
-    #: The parser in pure Python; others poll a file descriptor.
-    plain_parser: ClassVar[Any]
-
     def __init__(self, **options: Any) -> None:
         super().__init__(**{**options, "parser_class": self.plain_parser})
 

@@ -241,6 +241,8 @@ class DirectConnection:
     """Mixin for a library's blocking connection: passes arguments and replies directly, without encoding."""
 
     failure: ClassVar[type[Exception]]
+    #: The parser in pure Python; others poll a file descriptor.
+    plain_parser: ClassVar[Any]
     socket_timeout: Any
     health_check_interval: Any
     encoder: Any
@@ -248,7 +250,13 @@ class DirectConnection:
     _sock: Any
 
     def set_parser(self, parser_class: Any) -> None:
-        super().set_parser(memory_parser(parser_class))  # type: ignore[misc]
+        if hasattr(parser_class, "read_from_socket"):
+            # The cluster of older versions sets a parser for its errors: that of hiredis, if it is installed.
+            errors = {"EXCEPTION_CLASSES": parser_class.EXCEPTION_CLASSES}
+            chosen = type("MemoryParser", (memory_parser(self.plain_parser),), errors)
+        else:
+            chosen = memory_parser(parser_class)
+        super().set_parser(chosen)  # type: ignore[misc]
 
     def send_command(self, *args: Any, **options: Any) -> None:
         """Pass the arguments to the server directly, unless the library has to do more."""

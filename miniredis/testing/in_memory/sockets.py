@@ -22,6 +22,7 @@ class MemoryConnection(DirectConnection, Connection):
     """A connection of redis-py to a server in memory."""
 
     failure = ConnectionError
+    plain_parser = PlainParser
 
     def __init__(self, stage: MemoryStage, **options: Any) -> None:
         self._stage = stage

@@ -126,7 +126,10 @@ def test_replies_and_files_are_those_of_a_fully_loaded_server(begin, seed):
         assert server.persistence.is_log_current()
         assert server.persistence.snapshots.save()
         assert loaded(server) == before
-        assert begin("snapshot", appendonly="no").digest() == begin("log", aof_checkpoints="no").digest()
+        assert (
+            begin("snapshot", appendonly="no", appenddirname="none").digest()
+            == begin("log", aof_checkpoints="no").digest()
+        )
         assert server.digest() == whole.digest()
 
 
@@ -177,7 +180,7 @@ def test_a_snapshot_in_any_version_has_all_keys(begin, form, command):
     server = begin(rdb_format=form)
     server.client().run(command)
     server.wait_for_child()
-    assert begin("snapshot", appendonly="no").digest() == expected
+    assert begin("snapshot", appendonly="no", appenddirname="none").digest() == expected
 
 
 def test_maxmemory_counts_the_values_on_disk(begin):

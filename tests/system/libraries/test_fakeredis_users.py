@@ -6,6 +6,7 @@ import os
 import subprocess
 from pathlib import Path
 
+import hiredis
 import pytest
 
 from budget import nightly_except
@@ -22,7 +23,7 @@ def run(environment: str, folder: Path, *words: str) -> str:
     done = subprocess.run(
         [program("python"), "-P", *words],
         cwd=folder,
-        env={**os.environ, "PYTHONPATH": str(packages), "PYTEST_ADDOPTS": ""},
+        env={**os.environ, "PYTHONPATH": f"{packages}{os.pathsep}{folder / 'packages'}", "PYTEST_ADDOPTS": ""},
         capture_output=True,
         text=True,
         timeout=100,
@@ -37,6 +38,12 @@ def run(environment: str, folder: Path, *words: str) -> str:
 def test_servers_in_memory_work_with_each_major_version_of_redis_py(environment: str, tmp_path: Path) -> None:
     version = run(environment, tmp_path, str(USERS / "fake_clients.py"))
     assert version.startswith(environment.partition("-")[2])
+
+
+def test_they_work_with_an_old_version_beside_hiredis(tmp_path: Path) -> None:
+    (tmp_path / "packages").mkdir()
+    (tmp_path / "packages" / "hiredis").symlink_to(Path(hiredis.__file__).parent)
+    assert run("redis-4", tmp_path, str(USERS / "fake_clients.py")).startswith("4")
 
 
 def test_a_suite_for_fakeredis_passes_without_a_change(tmp_path: Path) -> None:
