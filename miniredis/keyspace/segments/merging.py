@@ -8,7 +8,7 @@ from typing import Final
 from miniredis.datatypes.table import Table
 from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.key_list import DEAD, DELETION, MAX_RECORDS
-from miniredis.keyspace.segments.output import Output
+from miniredis.keyspace.segments.output import MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES, Output
 from miniredis.keyspace.segments.reading import ReadBlock, read_blocks
 from miniredis.keyspace.segments.segment import Segment
 
@@ -20,8 +20,13 @@ SHORT_WASTE_PERCENT: Final = 1
 MIN_WASTE_BYTES: Final = 1 << 18
 #: Deletions alone may take this part of the others' bytes.
 DELETIONS_PART: Final = 8
-#: So many segments below this part of the full size are merged, since each one costs time at the start.
-SMALL_SEGMENTS: Final = ((16, 32), (256, 3))
+#: So many segments below this part of the full size, and below these bytes, are merged: each costs time at the start.
+#: Those that were full when the folder was smaller come last, or small changes would pay for copying them.
+SMALL_SEGMENTS: Final = (
+    (16, 32, MAX_SEGMENT_BYTES),
+    (256, 3, MIN_SEGMENT_BYTES * 3 // 4),
+    (1024, 3, MAX_SEGMENT_BYTES),
+)
 
 
 def needed_bytes(segment: Segment) -> int:
@@ -71,8 +76,9 @@ def choose(backing: TableBacking, size: int, is_short: bool, compacts_up_to: int
         oldest[0].file.number <= compacts_up_to or deletions > max(needed // DELETIONS_PART, MIN_WASTE_BYTES)
     ):
         return _first(oldest, size)
-    for count, part in SMALL_SEGMENTS:
-        small = [each for each in readable if each.total_bytes * part < size and len(each.states) * part < MAX_RECORDS]
+    for count, part, most in SMALL_SEGMENTS:
+        below = min(size // part, most)
+        small = [each for each in readable if each.total_bytes < below and len(each.states) * part < MAX_RECORDS]
         if len(small) >= count:
             return _first(small, size)
     return []
