@@ -12,6 +12,7 @@ import argparse
 import multiprocessing
 import os
 import shlex
+import statistics
 import sys
 import tempfile
 import time
@@ -169,21 +170,25 @@ def measure_passes(command: str, folder: str, keys: int) -> list[list[str]]:
 
 
 def measure_hot_keys(command: str, limit: str) -> list[list[str]]:
-    """CPU time with the directive for each without; the best of several rounds."""
+    """CPU time with the directive for each without; the median of rounds in which they take turns on one processor."""
     rows = []
     with started("plain", command) as plain, started("limited", f"{command} {limit}") as limited:
         pairs = [(server, Connection(server)) for server in (plain, limited)]
+        for server, _ in pairs:
+            os.sched_setaffinity(server.process.pid, [max(os.sched_getaffinity(0))])
         for name, *rest in (("SET", "x" * 100), ("GET",)):
             requests = [frame(name, each, *rest) for each in range(HOT_KEYS)]
             batches = [b"".join(requests[at : at + BATCH]) for at in range(0, HOT_KEYS, BATCH)]
-            best = [1e9, 1e9]
-            for _ in range(9):
-                for at, (server, connection) in enumerate(pairs):
+            ratios = []
+            for _ in range(31):
+                spent_s = []
+                for server, connection in pairs:
                     cpu_s = server.cpu_seconds()
-                    for batch in batches * 20:
+                    for batch in batches * 10:
                         connection.send(batch)
-                    best[at] = min(best[at], server.cpu_seconds() - cpu_s)
-            rows.append([f"CPU time of a hot {name}, without the limit 1", f"{best[1] / best[0]:.2f}"])
+                    spent_s.append(server.cpu_seconds() - cpu_s)
+                ratios.append(spent_s[1] / spent_s[0])
+            rows.append([f"CPU time of a hot {name}, without the limit 1", f"{statistics.median(ratios):.2f}"])
     return rows
 
 

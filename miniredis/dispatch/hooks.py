@@ -126,6 +126,8 @@ class StorageHooks:
         self.is_behind: Callable[[], bool] = bool
         #: If `has_readers`: runs a function in a thread that reads from the disk, and calls back in a later turn.
         self.in_reader: Callable[[Callable[[], None], Callable[[OSError | None], None]], None] = _no_reader
+        #: The commands that wait for values from the disk.
+        self.fetching: int = 0
         self.has_readers = False
         #: Added by modules: the kinds of indexes that are saved beside the snapshot.
         self.index_files: list[IndexFile] = []

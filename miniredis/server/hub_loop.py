@@ -88,7 +88,7 @@ class Hub(Turns):
         """Run further turns while clients send new requests within a millisecond, for at most LINGER_NS.
 
         A turn of the reactor costs as much as a request.  Do not linger if work is left for the reactor, or if replies
-        wait for the thread that writes the append-only file.
+        wait for the disk.
         """
         engine = self.engine
         if engine is None or not self.had_events:
@@ -96,7 +96,7 @@ class Hub(Turns):
         began_ns = engine.timer.mark_ns
         while not self.pending and not self.left_events and not self.is_closed:
             log = engine.replying.log_buffer
-            if log is not None and log.is_behind():
+            if (log is not None and log.is_behind()) or engine.storage.fetching > 0:
                 return
             events = self.poll.poll(LINGER_S, EVENTS_A_TURN)
             if not events:

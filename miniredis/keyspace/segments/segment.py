@@ -76,6 +76,10 @@ class DiskRead:
             self._data = None  # `result` tries again, and raises
         self.is_done = True
 
+    def run_if_cached(self) -> bool:
+        self._data = self._file.read_cached(self._offset, self._size)
+        return self._data is not None
+
     def result(self) -> bytes:
         data, self._data = self._data, None
         if data is not None:

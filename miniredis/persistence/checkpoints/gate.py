@@ -34,6 +34,10 @@ BLOCKING_PRESSURE: Final = 3
 COOLED_BYTES: Final = 1 << 16
 #: A larger value is read by a thread even from the system's cache.
 CACHED_BYTES: Final = 1 << 20
+#: A look into the cache also starts the read, and a fast disk ends it in less time than a thread costs.  So a single
+#: value is looked for again in so many turns of the reactor; after so many failures in a row, only one in so many.
+LOOKS: Final = 6
+FUTILE_LOOKS: Final = 16
 #: These commands name keys whose values they do not read; so does SET with at most an expiry.
 WITHOUT_VALUES: Final = frozenset({
     b"del", b"unlink", b"exists", b"type", b"ttl", b"pttl", b"expiretime", b"pexpiretime", b"watch", b"mset", b"setex",
@@ -75,6 +79,7 @@ class DiskGate(Rule):
         self.refusal: bytes = b""
         self.fetches: int = 0
         self.delayed_writes: int = 0
+        self._failed_looks: int = 0
         self._dirty: int = 0
         self._pressure: int = 0
         self._for_room: list[_Waiting] = []
@@ -147,7 +152,11 @@ class DiskGate(Rule):
             waiting = _Waiting(session, argv)
             waiting.reads = reads
             self.fetches += 1
-            self._engine.storage.in_reader(waiting.read, partial(self._fetched, waiting))
+            self._engine.storage.fetching += 1
+            self._failed_looks += 1
+            is_hopeful = self._failed_looks < FUTILE_LOOKS or self._failed_looks % FUTILE_LOOKS == 0
+            is_small = len(reads) == 1 and size_at(reads[0][1], LOCATION) <= CACHED_BYTES
+            self._read_later(waiting, LOOKS if is_hopeful and is_small else 0)
         session.last_command = command
         return waiting.deferred
 
@@ -193,7 +202,21 @@ class DiskGate(Rule):
             _warm_up(table, key, address, data)
         return reads
 
+    def _read_later(self, waiting: _Waiting, looks: int) -> None:
+        if looks > 0:
+            self._engine.time.call_later(0, partial(self._look_again, waiting, looks - 1))
+        else:
+            self._engine.storage.in_reader(waiting.read, partial(self._fetched, waiting))
+
+    def _look_again(self, waiting: _Waiting, looks: int) -> None:
+        if self._is_closed or waiting.reads[0][2].run_if_cached():
+            self._failed_looks = 0
+            self._fetched(waiting, None)
+        else:
+            self._read_later(waiting, looks)
+
     def _fetched(self, waiting: _Waiting, problem: OSError | None) -> None:
+        self._engine.storage.fetching -= 1
         self._engine.begin_turn()
         table = waiting.session.context.db.table
         for key, address, read in waiting.reads:

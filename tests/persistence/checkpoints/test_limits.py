@@ -343,3 +343,19 @@ def test_maxdisk_limits_one_list_that_keeps_growing(begin):
         assert int(reply[1:]) * len(VALUE) < 5 * MB
         server.poll()
     assert b"maxdisk" in reply
+
+
+@pytest.mark.parametrize(("misses", "threads"), [(3, 0), (99, 1)])
+def test_a_value_that_reaches_the_cache_soon_needs_no_thread(begin, disk, misses, threads):
+    store(server := begin(), range(2))
+    server.checkpoint()
+    looks = iter(range(1, misses + 1))
+    disk.read_cached = lambda *place: None if next(looks, 0) else disk.read_at(*place)
+    server = begin(disk=disk, hot_memory="1mb").stepwise()
+    reader = server.client()
+    assert (reader.run("GET k0"), server.engine.storage.fetching) == (b"", 1)
+    for _ in range(9):
+        server.advance(1)
+    assert server.engine.storage.fetching == threads
+    server.run_threads()
+    assert VALUE in reader.received()
