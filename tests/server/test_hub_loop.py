@@ -345,6 +345,16 @@ def test_linger_serves_a_client_that_sends_its_next_request_at_once(wire: Wire) 
         client.recv(100)
 
 
+def test_linger_does_not_wait_while_a_value_comes_from_the_disk(wire: Wire) -> None:
+    client, _ = wire.connect()
+    client.send(b"PING\r\n")
+    wire.hub.run_turn()
+    wire.engine.storage.fetching = 1
+    client.send(b"ECHO hi\r\n")
+    wire.hub.linger()
+    assert client.recv(100) == b"+PONG\r\n"
+
+
 def test_linger_returns_to_the_reactor_after_a_short_time(wire: Wire) -> None:
     client, _ = wire.connect()
     command = wire.engine.commands.by_name[b"TIME"]
