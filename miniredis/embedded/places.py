@@ -94,6 +94,7 @@ def _join_temporary(
         if isinstance(problem, OpenError):
             raise OpenError(name, problem.cause.replace(folder.path, name)) from None
         raise
+    _delete_abandoned(folder.path)  # a server that had just been killed may still have held its lock before
     return membership
 
 
