@@ -451,6 +451,14 @@ class AofFiles:
 
         return manifest, work
 
+    def sync_after_kill(self) -> None:
+        """Sync what an interrupted rewrite may not have, before anything is deleted or promised because of it."""
+        earlier = self.manifest.increments[-2:-1]
+        for entry in earlier:
+            self.disk.sync_path(self.path(entry.name))
+        if earlier or self.manifest.history or self._strays():
+            self.disk.sync_folder(self.folder())
+
     def delete_strays(self) -> list[str]:
         """Delete files that an interrupted rewrite left behind, and return their names."""
         strays = self._strays()

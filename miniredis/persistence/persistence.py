@@ -181,6 +181,8 @@ class Persistence(Rewriting):
             self.history.before_commit(manifest, continues=False)()
             files.save(manifest)
         files.begin_folder()
+        if not self.checkpoints.is_passive:
+            files.sync_after_kill()
         for name in files.delete_strays():
             self.engine.log("notice", f"Removed {name}, which an interrupted rewrite left")
         if strays := files.unread_strays():
@@ -199,8 +201,6 @@ class Persistence(Rewriting):
             files.save(manifest)
         log = self._new_log()
         if files.manifest.increments:
-            for entry in [] if self.checkpoints.is_passive else files.manifest.increments[-2:-1]:
-                self.disk.sync_path(files.path(entry.name))  # a killed server may not have done that
             last = loaded[-1]
             crc = last.uncovered_crc
             if crc < 0 and last.uncovered > 0:

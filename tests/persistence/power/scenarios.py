@@ -165,6 +165,8 @@ def rewrite(run: Run) -> None:
     run.server.keeps_threads = False
     run.server.run_threads()
     run.write()
+    demand(run.persistence.log.flush() and not run.persistence.log.trouble())
+    run.all_is_safe()
     run.server.wait_for_child()
 
 
@@ -181,6 +183,18 @@ def late_sync(run: Run) -> None:
     run.write()
     run.persistence.files.release()
     run.start(records=False, appendfsync="always")
+    run.write()
+
+
+def late_manifest(run: Run) -> None:
+    """The server is killed between renaming its manifest and syncing that."""
+    run.start(records=False)
+    run.start()
+    run.server.keeps_threads = True
+    run.call("BGREWRITEAOF")
+    with patch.object(run.disk, "put_in_place", run.disk.rename):
+        run.server.threads[0][0]()
+    run.start(records=False)
     run.write()
 
 
@@ -356,7 +370,8 @@ def edit(run: Run) -> None:
 SCENARIOS = {
     each.__name__: each
     for each in (
-        *(log, stop, rewrite, late_sync, snapshot, unread_snapshot, snapshot_becomes_base, torn_log, kept_log),
+        *(log, stop, rewrite, late_sync, late_manifest),
+        *(snapshot, unread_snapshot, snapshot_becomes_base, torn_log, kept_log),
         *(checkpoint, merge, spill, hot_memory, history, moved_history, next_generation, old_history),
         *(restoring, folder_backup, backup_command, edit),
     )
