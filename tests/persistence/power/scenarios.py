@@ -181,7 +181,7 @@ def late_sync(run: Run) -> None:
     run.write()
     done(None)
     run.write()
-    run.persistence.files.release()
+    demand(not run.persistence.log.trouble())
     run.start(records=False, appendfsync="always")
     run.write()
 
