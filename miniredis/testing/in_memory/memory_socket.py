@@ -250,7 +250,7 @@ class DirectConnection:
     _sock: Any
 
     def set_parser(self, parser_class: Any) -> None:
-        if hasattr(parser_class, "read_from_socket"):
+        if any(each.__name__.endswith("HiredisParser") for each in parser_class.__mro__):
             # The cluster of older versions sets a parser for its errors: that of hiredis, if it is installed.
             errors = {"EXCEPTION_CLASSES": parser_class.EXCEPTION_CLASSES}
             chosen = type("MemoryParser", (memory_parser(self.plain_parser),), errors)
