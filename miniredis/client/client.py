@@ -11,6 +11,7 @@ reserves a connection for each command.
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import Any, Self
 
 from twisted.internet.defer import Deferred, fail, succeed
@@ -23,7 +24,7 @@ from miniredis.client.errors import Loading, UsageError
 from miniredis.client.facts import facts_of
 from miniredis.client.link import Dialer, Link, Pool, pause_before
 from miniredis.client.methods import OneNodeMethods
-from miniredis.client.settings import Settings
+from miniredis.client.settings import Address, Settings
 from miniredis.client.shapes import T
 from miniredis.client.subscriber import Subscriber
 from miniredis.client.values import Value, encode, to_python, words_of
@@ -154,12 +155,12 @@ class Client(Watching[T], OneNodeMethods[T]):
     def release(self, connection: Connection) -> None:
         self.pool.give_back(connection)
 
-    def moved(self, why: str) -> None:
-        """The address of the server has changed: close all connections to the old one."""
-        self._link.reconnect(why)
-        self.pool.drop_all()
+    def moved(self, why: str, keep: Container[Address | None] = ()) -> None:
+        """The address of the server has changed: close all connections except those to an address in `keep`."""
+        self._link.reconnect(why, keep)
+        self.pool.drop_all(keep)
         for subscriber in self._subscribers:
-            subscriber.link.reconnect(why)
+            subscriber.link.reconnect(why, keep)
 
     def close(self) -> None:
         """Close all connections.  Waiting commands fail with ClientClosed, sent ones with ConnectionLost."""

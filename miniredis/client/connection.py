@@ -22,7 +22,7 @@ from miniredis.client.errors import (
     ReplyTimeout,
     exception_of,
 )
-from miniredis.client.settings import Settings
+from miniredis.client.settings import Address, Settings
 from miniredis.client.values import encode, words_of
 from miniredis.remote import protocol
 from miniredis.resp.errors import ProtocolError, ReplyError
@@ -72,6 +72,8 @@ class Connection(protocol.ClientProtocol[Request]):
         self._flushing = False
         self._problem: RedisError | None = None
         self.alive = False
+        #: The address that was dialled.
+        self.address: Address | None = None
         #: Number of replies and pushes; a connection without any counts as failed.
         self.received = 0
         #: The negotiated protocol version.

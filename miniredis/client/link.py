@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import random
 from collections import deque
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Container, Generator, Sequence
 from typing import Any
 
 from twisted.internet import ssl
@@ -108,6 +108,7 @@ class Dialer:
         factory = Factory.forProtocol(lambda: Connection(self.reactor, self.settings, subscribes))
         factory.noisy = False
         connection: Connection = yield self.endpoint(self.reactor, address, self.settings).connect(factory)
+        connection.address = address
         try:
             yield connection.greet(self.prepare)
             if self.check is not None:
@@ -240,9 +241,9 @@ class Link:
             self._count_failure(Failure(ConnectionFailed(f"the server closes each new connection: {problem}")))
         self._try_later()
 
-    def reconnect(self, problem: str) -> None:
-        """The server's address has changed: close this connection and open a new one."""
-        if self.connection is not None:
+    def reconnect(self, problem: str, keep: Container[Address | None] = ()) -> None:
+        """Close this connection and open a new one, unless it leads to an address in `keep`."""
+        if self.connection is not None and self.connection.address not in keep:
             self.connection.abort(ConnectionLost(problem))
 
     def close(self) -> None:
@@ -339,13 +340,15 @@ class Pool:
                 turn.callback(None)
                 return
 
-    def drop_all(self) -> None:
-        """Close all connections, also those in use, because the server's address has changed."""
-        idle, self._idle = self._idle, []
-        for connection in idle:
-            connection.close()
+    def drop_all(self, keep: Container[Address | None] = ()) -> None:
+        """Close the connections, also those in use, that do not lead to an address in `keep`."""
+        for connection in list(self._idle):
+            if connection.address not in keep:
+                self._idle.remove(connection)
+                connection.close()
         for connection in list(self._busy):
-            connection.abort(ConnectionLost("the server was replaced"))
+            if connection.address not in keep:
+                connection.abort(ConnectionLost("the server was replaced"))
 
     def close(self) -> None:
         self._closed = True

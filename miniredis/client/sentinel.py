@@ -152,6 +152,7 @@ class SentinelClient(Client[T]):
         endpoints: Endpoints = endpoint_of,
     ) -> None:
         self.sentinels = Sentinels(reactor, settings, addresses, name, endpoints)
+        self._wants_primary = settings.role == "primary"
         # Enough attempts to outlast a failover.
         attempts = max(settings.attempts, int(settings.failover_timeout) + 3)
         own = replace(settings, attempts=attempts, longest_pause=min(settings.longest_pause, 1.0))
@@ -164,8 +165,14 @@ class SentinelClient(Client[T]):
         Deferred.fromCoroutine(self.sentinels.discover()).addErrback(lambda failure: None)
 
     def _switched(self, message: Message[str]) -> None:
-        if message.data.split(" ")[0] == self.sentinels.name:
-            self.moved(f"{self.sentinels.name} is another server now")
+        """The message can arrive after a sentinel has named the new primary, so connections to that one stay."""
+        words = message.data.split(" ")  # the name, the old host and port, the new host and port
+        if words[0] != self.sentinels.name:
+            return
+        keep = []
+        if self._wants_primary and len(words) == 5 and words[4].isdecimal():
+            keep = [Address(words[3], int(words[4]), tls=tls) for tls in (False, True)]
+        self.moved(f"{self.sentinels.name} is another server now", keep)
 
     def close(self) -> None:
         super().close()

@@ -120,6 +120,25 @@ def test_a_failover_message_moves_the_client_to_the_new_primary(watchers):
     assert watchers.servers[7001].connect().call(b"PUBLISH", b"news", b"x") == b":1\r\n"
 
 
+def test_a_late_failover_message_keeps_the_connections_to_the_new_primary(watchers):
+    watchers.fail_over(tell=False)
+    client = watchers.client()
+    network = watchers.network
+    network.wait(client.ping())
+    network.wait(client.subscriber().subscribe("news"))
+    popped = client.blpop(["jobs"], 0)
+    network.advance(1)
+    network.wait(client.rpush("other", "x"))
+    network.wait(client.blpop(["other"], 0))  # leaves an idle connection in the pool
+    before = network.alive(7001)
+    assert len(before) == 4
+    watchers.fail_over(tell=True)
+    network.advance(2)
+    assert network.alive(7001) == before
+    network.wait(client.rpush("jobs", "first"))
+    assert list(network.wait(popped)) == [b"jobs", b"first"]
+
+
 def test_a_failover_without_a_message_is_found_after_a_lost_connection(watchers):
     client = watchers.client()
     network = watchers.network
