@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import atexit
 import sys
+from functools import cache
 from importlib import import_module
 from typing import Any
 
@@ -52,15 +53,21 @@ def use_tls_groups(context: Any, groups: bytes) -> None:
         raise ValueError("OpenSSL does not know one of these groups")
 
 
-def tls_addresses(connection: Any) -> tuple[int, int, int] | None:
-    """The addresses of SSL_read, SSL_write and the SSL of a pyOpenSSL connection; None if they are not found."""
+def tls_addresses(connection: Any) -> list[int] | None:
+    """The addresses that native/server/tls.c needs of a pyOpenSSL connection; None if they are not found."""
     try:
-        openssl = import_module("cryptography.hazmat.bindings._rust")._openssl
-        functions = [openssl.ffi.addressof(openssl.lib, name) for name in ("SSL_read", "SSL_write")]
-        read, write, ssl = (int(openssl.ffi.cast("uintptr_t", each)) for each in (*functions, connection._ssl))
+        ffi, functions = _openssl_functions()
+        objects = connection._ssl, connection._into_ssl, connection._from_ssl
+        return functions + [int(ffi.cast("uintptr_t", each)) for each in objects]
     except (ImportError, AttributeError, TypeError):
         return None
-    return read, write, ssl
+
+
+@cache
+def _openssl_functions() -> tuple[Any, list[int]]:
+    openssl = import_module("cryptography.hazmat.bindings._rust")._openssl
+    names = "SSL_read", "SSL_write", "SSL_get_error", "ERR_clear_error", "BIO_read", "BIO_write", "BIO_get_mem_data"
+    return openssl.ffi, [int(openssl.ffi.cast("uintptr_t", openssl.ffi.addressof(openssl.lib, name))) for name in names]
 
 
 def socket_of(connection: Any) -> Any:

@@ -73,7 +73,7 @@ def test_groups_reach_openssl():
 
 def test_the_addresses_of_openssl_are_found():
     addresses = private_names.tls_addresses(SSL.Connection(SSL.Context(SSL.TLS_METHOD)))
-    assert len(set(addresses) - {0}) == 3
+    assert len(set(addresses) - {0}) == 10
 
 
 def test_a_lock_knows_its_thread():

@@ -12,6 +12,7 @@ from selectors import EVENT_READ, EVENT_WRITE
 from typing import Any
 
 from miniredis import operating_system
+from miniredis.server.hub_loop import Hub
 from miniredis.server.protocol import SessionFactory, session_factory, session_protocol
 
 
@@ -25,7 +26,7 @@ class BusyTurns:
         #: Transports that have reported their end: the reactor will notice that again and close them.
         self._ended: set[Any] = set()
         self._is_running = False
-        #: Further work of each busy turn.
+        #: Further work of each busy turn of the hub.
         self.rounds: list[Callable[[], None]] = []
 
     def run(self) -> None:
@@ -41,11 +42,14 @@ class BusyTurns:
     def _run(self) -> None:
         reader = self.factory.hub
         if reader is not None:
-            reader.hub.run_busy_turn(reader.hub.serve_events)
-        for work in self.rounds:
-            work()
+            reader.hub.run_busy_turn(lambda: self._serve_hub(reader.hub))
         self.factory.turns.run_busy_turn(lambda: self._serve(self.reactor.getReaders(), EVENT_READ))
         self._serve(self.reactor.getWriters(), EVENT_WRITE)
+
+    def _serve_hub(self, hub: Hub) -> None:
+        hub.serve_events()
+        for work in self.rounds:
+            work()
 
     def _may_serve(self, descriptor: Any, interest: int) -> bool:
         """Whether this is one of the factory's ports or transports, and not the input of the running client."""

@@ -2,8 +2,8 @@
 
 Before that it is little more than a file descriptor: it has no session and no output, and OpenSSL allocates nothing
 before the first byte.  Its time is limited.  A handshake takes some tenths of a millisecond for a signature.
-Handshakes run in the reactor's turns between those of the hub, for a few milliseconds at a time, so that a thousand new
-connections do not delay the existing clients.
+The hub continues one handshake for each batch of events.  Further ones run in the reactor's turns between those of the
+hub, for a few milliseconds at a time, so that a thousand new connections do not delay the existing clients.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from __future__ import annotations
 import socket
 from collections import deque
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from OpenSSL import SSL
 
@@ -35,15 +35,15 @@ TIMED_OUT: Final = "the handshake timed out"
 class Handshakes:
     """The handshakes in progress.
 
-    `new_connection` creates OpenSSL's connection for a socket.  `enter` is called with the session and that connection
-    when the handshake is complete.
+    `new_connection` creates OpenSSL's connection.  `enter` is called with the session and that connection when the
+    handshake is complete.
     """
 
     def __init__(
         self,
         engine: Engine,
         reactor: Any,
-        new_connection: Callable[[socket.socket], Any],
+        new_connection: Callable[[], Any],
         enter: Callable[[Session, Any], None],
     ) -> None:
         self.engine = engine
@@ -55,6 +55,8 @@ class Handshakes:
         self._deadlines: dict[Handshake, int] = {}
         self._ready: deque[Handshake] = deque()
         self._turn: Any = None
+        #: The hub's count of events when it last continued a handshake itself.
+        self._stepped_at = -1
 
     def __len__(self) -> int:
         return len(self._deadlines)
@@ -67,8 +69,18 @@ class Handshakes:
         self._deadlines.pop(handshake, None)
         self._deadlines[handshake] = self.engine.time.monotonic_ns() + HANDSHAKE_SECONDS * 1_000_000_000
 
+    def proceed(self, handshake: Handshake) -> None:
+        """Continue with this handshake: at once if it is the only one, since a turn of the reactor is slow."""
+        if self._ready or self._stepped_at == handshake.hub.events:
+            self.put_off(handshake)
+        else:
+            self._stepped_at = handshake.hub.events
+            handshake.step()
+            self.engine.begin_turn()  # reads the clock, by which the hub limits its turn
+
     def put_off(self, handshake: Handshake) -> None:
         """Continue with this handshake in the reactor's next turn."""
+        handshake.watch(0)
         self._ready.append(handshake)
         self._plan_turn()
 
@@ -124,6 +136,7 @@ class Handshake(HubConnection):
         self.peer = address_text(peer)
         self.addresses = peer, local
         self.connection: Any = None
+        self._tls: TlsSocket | None = None
         self.is_ended = False
         self.is_overdue = False
         #: The states of OpenSSL in which it has waited.
@@ -154,30 +167,41 @@ class Handshake(HubConnection):
         if self.is_ended:
             return
         try:
-            if self.connection is None:
-                self.connection = self.handshakes.new_connection(self.sock)
+            if self._tls is None:
+                self.connection = self.handshakes.new_connection()
+                self._tls = TlsSocket(self.sock, self.connection)
                 self._states = (self.connection.get_state_string(),)
-            self.connection.do_handshake()
-        except SSL.WantReadError:
-            self._wait(READABLE)
-        except SSL.WantWriteError:
-            self._wait(WRITABLE)
-        except SSL.Error as problem:
+            interest = self._exchange(self._tls)
+        except (SSL.Error, OSError) as problem:
             self.handshakes.fail(self, reason_of(problem))
         except Exception as defect:
             self.fail(defect)
         else:
-            self._end()
-            acknowledge_handshake(self.sock)
-            self._enter()
+            if interest:
+                self._wait(interest)
+            else:
+                self._enter(self._tls)
 
-    def _enter(self) -> None:
-        engine = self.handshakes.engine
-        engine.begin_turn()
-        tls: Any = TlsSocket(self.sock, self.connection)
-        client = add_client(self.hub, self.factory, tls, *self.addresses).client
-        if client is not None:
-            self.handshakes.enter(client.session, self.connection)
+    def _exchange(self, tls: TlsSocket) -> int:
+        """Receive and send; return the event to wait for, or 0 if the handshake is complete."""
+        try:
+            tls.shake_hands()
+        except SSL.WantReadError:
+            return WRITABLE if tls.has_unsent() else READABLE
+        return WRITABLE if tls.has_unsent() else 0
+
+    def _enter(self, tls: TlsSocket) -> None:
+        self._end()
+        acknowledge_handshake(self.sock)
+        self.handshakes.engine.begin_turn()
+        transport = add_client(self.hub, self.factory, cast(socket.socket, tls), *self.addresses)
+        try:
+            if transport.client is not None:
+                self.handshakes.enter(transport.client.session, self.connection)
+            if data := tls.take_first_data():
+                transport.deliver(data)
+        except Exception as defect:
+            transport.fail(defect)
 
     def _end(self) -> None:
         self.is_ended = True
@@ -187,8 +211,7 @@ class Handshake(HubConnection):
     # -- called by the hub
 
     def receive(self) -> None:
-        self.watch(0)
-        self.handshakes.put_off(self)
+        self.handshakes.proceed(self)
 
     def send_kept(self) -> None:
         if not self.is_ended and self.interest == WRITABLE:

@@ -1,33 +1,86 @@
-"""Reads and writes TLS records by direct calls of OpenSSL, if native/server/tls.c was built.
+"""Encrypts and decrypts the records of a pyOpenSSL connection that has memory buffers instead of a socket.
 
-The overhead of pyOpenSSL for such a call is about the time of a command.  Calls that do not succeed are repeated
-through pyOpenSSL, which handles their errors.
+The overhead of pyOpenSSL for one call is about the time of a command, so native/server/tls.c calls OpenSSL directly if
+it was built.  Those buffers never shrink, so data passes through them in small pieces.
 """
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Callable
-from functools import partial
+from contextlib import suppress
 from typing import Any, Final
+
+from OpenSSL import SSL
 
 from miniredis.native import native_module
 from miniredis.private_names import tls_addresses
 
-#: ReadRecord returns b"" if there is no record; WriteRecord returns whether the whole record was written.
-ReadRecord = Callable[[], bytes]
-WriteRecord = Callable[["bytes | memoryview"], bool]
+#: The maximum size of a record's data.
+RECORD_BYTES: Final = 16384
+FED_BYTES: Final = 4096
 
+#: States of the input: more may follow; the peer has sent close_notify; a fatal error.
+OPEN: Final = 0
+CLOSED: Final = 1
+BROKEN: Final = 2
+
+Decrypt = Callable[[Any, bytes], tuple[bytes, bytes, int]]
+Encrypt = Callable[[Any, bytes], bytes]
 
 _NATIVE: Final = native_module("tls")
 
 
-def direct_calls(connection: Any, native: Any = _NATIVE) -> tuple[ReadRecord, WriteRecord] | None:
-    """Functions to read and to write a record of this pyOpenSSL connection.
+def decrypt_in_python(connection: Any, records: bytes) -> tuple[bytes, bytes, int]:
+    """Return the data of all complete records, OpenSSL's answer for the peer (such as an alert), and the state."""
+    pieces: list[bytes] = []
+    state = OPEN
+    for at in range(0, max(len(records), 1), FED_BYTES):
+        try:
+            if records:
+                connection.bio_write(records[at : at + FED_BYTES])
+            while True:
+                pieces.append(connection.recv(RECORD_BYTES))
+        except SSL.WantReadError:
+            continue
+        except SSL.Error as problem:
+            state = CLOSED if isinstance(problem, SSL.ZeroReturnError) else BROKEN
+            break
+    return b"".join(pieces), _take_output(connection), state
 
-    None if pyOpenSSL or cryptography does not have the expected internals.
-    """
+
+def encrypt_in_python(connection: Any, data: bytes) -> bytes:
+    """Return OpenSSL's earlier output and the records of `data`.  Raises ConnectionAbortedError after a fatal error."""
+    if not data:
+        return _take_output(connection)
+    records = []
+    at = 0
+    while at < len(data):
+        try:
+            at += connection.send(data[at : at + RECORD_BYTES])
+        except SSL.Error as problem:
+            raise ConnectionAbortedError("TLS has ended") from problem
+        records.append(_take_output(connection))
+    return b"".join(records)
+
+
+def _take_output(connection: Any) -> bytes:
+    most = 2 * RECORD_BYTES
+    try:
+        output: bytes = connection.bio_read(most)
+    except SSL.WantReadError:
+        return b""
+    return output + _take_output(connection) if len(output) == most else output
+
+
+def write_close_notify(connection: Any) -> None:
+    with suppress(SSL.Error):
+        connection.shutdown()
+
+
+def record_calls(connection: Any, native: Any = _NATIVE) -> tuple[Decrypt, Encrypt, object]:
+    """Both functions and their first argument: in C, unless pyOpenSSL or cryptography lacks the expected internals."""
     addresses = None if native is None else tls_addresses(connection)
     if addresses is None:
-        return None
-    read, write, ssl = addresses
-    return partial(native.read_record, read, ssl), partial(native.write_record, write, ssl)
+        return decrypt_in_python, encrypt_in_python, connection
+    return native.decrypt, native.encrypt, struct.pack(f"{len(addresses)}P", *addresses)

@@ -1,32 +1,22 @@
-"""A TLS connection with the methods of a socket, so that the hub's loop serves it like any other connection.
+"""A TLS connection with the methods of a socket, so that the hub's loop serves it like any other.  It is compiled.
 
-OpenSSL reads and writes the socket itself, one record per turn in each direction, so the data is not copied through
-buffers.  OpenSSL keeps no received record back, as long as whole records are requested: unread data stays in the
-kernel, and epoll reports it.
+OpenSSL works on memory buffers.  On the socket itself it would need two system calls to read each record and one to
+write it, and after a failed write it would refuse to read the requests of a client that has left.
 
-If the kernel does not accept a record, OpenSSL requires that the same record is written again.  The caller may split
-its data differently the next time, so the record is kept here.  If it is longer than the data passed then, the rest is
-skipped when the caller passes it.
-
-After a failed write OpenSSL also refuses to read, so the requests that the kernel holds of a client that has left would
-be lost.  Therefore the socket is tested before each write, except directly after a short read, for which epoll has just
-done that.
+Epoll knows only the socket, so two rules hold.  Every complete record that was received is decrypted at once.  And while
+records are unsent, `send` does not report the last byte of their data as accepted, so that the caller calls again.
 """
 
 from __future__ import annotations
 
 import socket
-from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any, Final
-
-from OpenSSL import SSL
+from typing import Any
 
 from miniredis import operating_system
-from miniredis.server.tls_records import direct_calls
-
-#: The maximum size of a record.
-RECORD_BYTES: Final = 16384
+from miniredis.server import tls_records
+from miniredis.server.receiving import receive
+from miniredis.server.tls_records import BROKEN, OPEN, RECORD_BYTES
 
 
 def acknowledge_handshake(sock: socket.socket) -> None:
@@ -39,19 +29,18 @@ def acknowledge_handshake(sock: socket.socket) -> None:
 
 
 class TlsSocket:
-    """A TLS connection after its handshake."""
+    """A non-blocking socket and its pyOpenSSL connection."""
 
     def __init__(self, sock: socket.socket, connection: Any) -> None:
         self._socket = sock
+        self._fd = sock.fileno()
         self._connection = connection
-        self._is_ended = False
-        self._is_broken = False
-        self._calls = direct_calls(connection)
-        #: The record that must be written again.
-        self._retry: bytes | memoryview = b""
-        #: Bytes that were sent with such a record, but that the caller has not passed again yet.
+        self._decrypt, self._encrypt, self._handle = tls_records.record_calls(connection)
+        self._state = OPEN
+        #: Records that the kernel has not accepted yet.
+        self._unsent = b""
+        #: The number of bytes that are encrypted, but were not reported as accepted: the caller passes them again.
         self._ahead = 0
-        self._is_tested = False
 
     def fileno(self) -> int:
         return self._socket.fileno()
@@ -62,134 +51,92 @@ class TlsSocket:
     def getsockopt(self, level: int, option: int) -> int:
         return self._socket.getsockopt(level, option)
 
-    def recv(self, most: int) -> bytes:
-        """Like recv() of a socket: b"" at the end, BlockingIOError without data, OSError for a broken connection."""
-        if self._is_ended:
-            return b""
-        data = b"" if self._calls is None else self._calls[0]()
-        if not data:
-            try:
-                data = self._connection.recv(RECORD_BYTES)
-            except SSL.Error as problem:
-                self._raise_for(problem)
-                return b""
-        self._is_tested = len(data) < RECORD_BYTES
-        if self._is_tested:
-            return data
-        return self._receive_more(data, most)
+    # -- the handshake
 
-    def _receive_more(self, first: bytes, most: int) -> bytes:
-        """Read the records after a full one, which is seldom the last."""
-        records = [first]
-        size = len(first)
-        while size + RECORD_BYTES <= most:
-            try:
-                data = self._connection.recv(RECORD_BYTES)
-            except SSL.WantReadError:
-                break
-            except SSL.Error:
-                # Report this error with the next call, after the data received before it: the kernel must report the
-                # socket again.
-                self._is_ended = True
-                with suppress(OSError):
-                    self._socket.shutdown(socket.SHUT_RD)
-                break
-            records.append(data)
-            size += len(data)
-            if len(data) < RECORD_BYTES:
-                break
-        return b"".join(records)
-
-    def _raise_for(self, problem: Exception) -> None:
-        """Raise the OSError that matches an error of OpenSSL; return if the stream has ended."""
-        if isinstance(problem, SSL.WantReadError):
-            raise BlockingIOError from None
-        if isinstance(problem, SSL.ZeroReturnError):
-            return
-        # One case is a peer that requests a key update but does not read, so that OpenSSL cannot send its response.
-        self._is_broken = True
-        raise ConnectionAbortedError("TLS has ended") from problem
-
-    def send(self, data: bytes | memoryview) -> int:
-        """Send data and return how many bytes were accepted; raises BlockingIOError if none were."""
-        size = len(data)
-        sent = 0
-        if self._ahead:
-            sent = min(self._ahead, size)
-            self._ahead -= sent
-        if self._retry:
-            if not self._write(self._retry):
-                return self._taken(sent)
-            length = len(self._retry)
-            self._retry = b""
-            offered = size - sent
-            if length > offered:
-                self._ahead = length - offered
-                return size
-            sent += length
-        if sent == 0 and 0 < size <= RECORD_BYTES:
-            return size if self._write(data) else self._taken(0)
-        view = memoryview(data)
-        while sent < size:
-            record = view[sent : sent + RECORD_BYTES]
-            if not self._write(record):
-                return self._taken(sent)
-            sent += len(record)
-        return sent
-
-    def sendmsg(self, pieces: Sequence[bytes | memoryview]) -> int:
-        """Send several pieces; small ones share a record."""
-        total = 0
-        small: list[bytes | memoryview] = []
-        size = 0
+    def shake_hands(self) -> None:
+        """Continue the handshake.  Raises OSError and pyOpenSSL's errors, WantReadError until it is complete."""
+        if not self._unsent:
+            self._receive_handshake()
         try:
-            for piece in pieces:
-                if small and size + len(piece) > RECORD_BYTES:
-                    sent = self.send(b"".join(small))
-                    total += sent
-                    if sent < size:
-                        return total
-                    small, size = [], 0
-                small.append(piece)
-                size += len(piece)
-            if small:
-                total += self.send(b"".join(small) if len(small) > 1 else small[0])
+            self._connection.do_handshake()
+        finally:
+            self._send_own(self._encrypt(self._handle, b""))
+
+    def _receive_handshake(self) -> None:
+        try:
+            records = self._socket.recv(RECORD_BYTES)
         except BlockingIOError:
-            if total == 0:
-                raise
-        return total
+            return
+        if not records:
+            raise ConnectionAbortedError("the client has closed the connection")
+        self._connection.bio_write(records)
 
-    def _write(self, record: bytes | memoryview) -> bool:
-        """Write one record; returns False if the kernel does not accept it now."""
-        if self._is_tested:
-            self._is_tested = False
-        else:
-            try:
-                self._socket.send(b"")
-            except BlockingIOError:
-                pass
-            except OSError as problem:
-                raise ConnectionAbortedError("TLS has ended") from problem
-        if self._calls is not None and self._calls[1](record):
-            return True
+    def has_unsent(self) -> bool:
+        return len(self._unsent) > 0
+
+    def take_first_data(self) -> bytes:
+        """The requests that arrived together with the end of the handshake."""
+        return self._open_records(b"")
+
+    def _send_own(self, records: bytes) -> None:
+        """Send messages of OpenSSL itself.  If the peer has left, a read reports that, after its last requests."""
+        self._unsent += records
         try:
-            self._connection.send(record)
-        except (SSL.WantWriteError, SSL.WantReadError):
-            self._retry = record if isinstance(record, bytes) else bytes(record)
-            return False
-        except SSL.Error as problem:
-            self._is_broken = True
-            raise ConnectionAbortedError("TLS has ended") from problem
-        return True
+            if self._unsent:
+                self._unsent = self._unsent[self._socket.send(self._unsent) :]
+        except BlockingIOError:
+            pass
+        except OSError:
+            self._unsent = b""
 
-    def _taken(self, sent: int) -> int:
-        if sent == 0:
-            raise BlockingIOError
-        return sent
+    # -- data
+
+    def receive(self) -> bytes | None:
+        """The next data: b"" at the end of the stream, None if no record is complete.  Raises OSError."""
+        if self._state == BROKEN:
+            raise ConnectionAbortedError("TLS has ended")
+        if self._state != OPEN:
+            return b""
+        records = receive(self._fd)
+        if records is None or len(records) == 0:
+            return records
+        data = self._open_records(records)
+        if len(data) > 0:
+            return data
+        return None if self._state == OPEN else self.receive()
+
+    def _open_records(self, records: bytes) -> bytes:
+        data, answer, self._state = self._decrypt(self._handle, records)
+        if len(answer) > 0:
+            self._send_own(answer)
+            if self._unsent:  # a peer that provokes answers and reads none would fill the memory
+                self._state = BROKEN
+        if self._state != OPEN:
+            with suppress(OSError):  # so that epoll reports the socket again, for the end that follows this data
+                self._socket.shutdown(socket.SHUT_RD)
+        return data
+
+    def send(self, data: bytes) -> int:
+        """Send data and return how many bytes were accepted.  Raises OSError, also BlockingIOError."""
+        if self._ahead == 0:
+            self._unsent += self._encrypt(self._handle, data)
+            self._ahead = len(data)
+        sent = self._socket.send(self._unsent)
+        if sent == len(self._unsent):
+            self._unsent = b""
+            accepted = min(self._ahead, len(data))
+        else:
+            self._unsent = self._unsent[sent:]
+            accepted = max(min(self._ahead - 1, len(data), sent), 0)
+        self._ahead -= accepted
+        return accepted
+
+    def sendmsg(self, pieces: list[bytes | memoryview]) -> int:
+        return self.send(b"".join(pieces))
 
     def close(self) -> None:
         """Notify the peer if that is possible without waiting, and close the socket."""
-        if not self._is_broken and not self._retry:
-            with suppress(SSL.Error):
-                self._connection.shutdown()
+        if self._state != BROKEN and not self._unsent:
+            tls_records.write_close_notify(self._connection)
+            self._send_own(self._encrypt(self._handle, b""))
         self._socket.close()

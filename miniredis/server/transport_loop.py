@@ -8,7 +8,7 @@ neither replies nor requests.  And it knows the `SessionConnection` above it, fo
 from __future__ import annotations
 
 from collections.abc import Iterable
-from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY, socket
+from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY, SocketType, socket
 from typing import Any, Final, cast
 
 from twisted.internet.error import ConnectionAborted, ConnectionLost
@@ -19,7 +19,7 @@ from twisted.python.failure import Failure
 from miniredis.operating_system import GatheringSocket
 from miniredis.server.hub_loop import DORMANT, READABLE, WRITABLE, Hub, HubConnection
 from miniredis.server.output_queue import OutputQueue
-from miniredis.server.receiving import RECEIVE_BYTES, receive, receive_into
+from miniredis.server.receiving import receive, receive_into
 from miniredis.server.session_loop import SessionConnection
 
 #: Bytes to receive at once of an argument that is known to be large.
@@ -49,7 +49,7 @@ class HubTransport(HubConnection):
     def __init__(self, hub: Hub, sock: socket, peer: object, host: object) -> None:
         super().__init__(hub, sock.fileno())
         self.sock = sock
-        self.is_tls = not isinstance(sock, socket)
+        self.is_tls = not isinstance(sock, SocketType)
         self.protocol: Any = None
         self.client: SessionConnection | None = None
         #: Whether input may go straight to `client`: `dataReceived` would only pass it on.
@@ -137,29 +137,30 @@ class HubTransport(HubConnection):
         if self._is_paused or self.has_input_ended:
             return
         client = self.client
-        most = RECEIVE_BYTES
         if client is not None:
             if client.is_running or (client.has_more and client.is_pending):
                 return  # another turn follows anyway, and a pause would take two system calls
-            if client.session.decoder.is_gathering():
-                if self.may_bypass and not self.is_tls:
-                    self._receive_big(client)
-                    return
-                most = RECEIVE_BIG_BYTES
+            if client.session.decoder.is_gathering() and self.may_bypass and not self.is_tls:
+                self._receive_big(client)
+                return
         try:
-            data = self.sock.recv(most) if self.is_tls else receive(self.fd)
-        except BlockingIOError:
-            return
+            data: bytes | None = cast(Any, self.sock).receive() if self.is_tls else receive(self.fd)
         except OSError:
             self._end_input(is_broken=True)
             return
         if data is None:
             return
-        if not data:
+        if len(data) == 0:
             self._end_input(is_broken=False)
-        elif self.disconnecting:
+        else:
+            self.deliver(data)
+
+    def deliver(self, data: bytes) -> None:
+        """Pass received data to the protocol."""
+        if self.disconnecting:
             return
-        elif self.may_bypass and client is not None:
+        client = self.client
+        if self.may_bypass and client is not None:
             client.receive(data)
         else:
             self.protocol.dataReceived(data)

@@ -1,70 +1,139 @@
-/* Reads and writes TLS records in C.  miniredis/server/tls_socket.py does the same through pyOpenSSL, which is used if
- * this file was not compiled, and whenever a call does not succeed.  The functions are those of the OpenSSL library in
- * the cryptography package; Python passes their addresses and that of a connection.
+/* Encrypts and decrypts TLS records.  miniredis/server/tls_records.py does the same through pyOpenSSL, documents it, and
+ * is used if this file was not compiled.  The functions are those of the OpenSSL library in the cryptography package;
+ * Python passes their addresses and those of a connection.
  */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
+#include <string.h>
 
 #define RECORD_BYTES 16384
+#define FED_BYTES 4096
+#define RECEIVE_BYTES 65536
+#define SSL_ERROR_WANT_READ 2
+#define SSL_ERROR_ZERO_RETURN 6
 
-typedef int (*Read)(void *connection, void *to, int most);
-typedef int (*Write)(void *connection, const void *from, int count);
+enum { OPEN, CLOSED, BROKEN };
 
-/* Read both pointers from the arguments; 0 with an exception. */
+/* In the order of tls_addresses in miniredis/private_names.py. */
+typedef struct {
+    int (*SSL_read)(void *, void *, int);
+    int (*SSL_write)(void *, const void *, int);
+    int (*SSL_get_error)(const void *, int);
+    void (*ERR_clear_error)(void);
+    int (*BIO_read)(void *, void *, int);
+    int (*BIO_write)(void *, const void *, int);
+    long (*BIO_get_mem_data)(void *, char **);
+    void *ssl, *incoming, *outgoing;
+} Tls;
+
+/* Both functions take the packed addresses and a byte string; -1 with an exception. */
 static int
-pointers(PyObject *const *args, Py_ssize_t nargs, Py_ssize_t expected, void **function, void **connection)
+parse_arguments(PyObject *const *args, Py_ssize_t nargs, Tls *tls)
 {
-    if (nargs != expected) {
-        PyErr_SetString(PyExc_TypeError, "read_record(function, connection), write_record(function, connection, record)");
-        return 0;
+    if (nargs != 2 || !PyBytes_Check(args[0]) || PyBytes_GET_SIZE(args[0]) != sizeof *tls || !PyBytes_Check(args[1])) {
+        PyErr_SetString(PyExc_TypeError, "expected the packed addresses of a connection, and bytes");
+        return -1;
     }
-    *function = PyLong_AsVoidPtr(args[0]);
-    *connection = PyLong_AsVoidPtr(args[1]);
-    if (*function == NULL || *connection == NULL) {
-        if (!PyErr_Occurred())
-            PyErr_SetString(PyExc_ValueError, "the addresses of the function and the connection must not be 0");
-        return 0;
-    }
-    return 1;
+    memcpy(tls, PyBytes_AS_STRING(args[0]), sizeof *tls);
+    return 0;
 }
 
-/* read_record(function: int, connection: int) -> bytes; empty if OpenSSL returns no data */
-static PyObject *
-read_record(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+static inline int
+buffered(const Tls *tls, void *buffer)
 {
-    char record[RECORD_BYTES];
-    void *function, *connection;
-    int count;
-    if (!pointers(args, nargs, 2, &function, &connection))
-        return NULL;
-    count = ((Read)function)(connection, record, RECORD_BYTES);
-    return PyBytes_FromStringAndSize(record, count > 0 ? count : 0);
+    char *unused;
+    return (int)tls->BIO_get_mem_data(buffer, &unused);
 }
 
-/* write_record(function: int, connection: int, record: bytes | memoryview) -> bool */
+/* decrypt(addresses: bytes, records: bytes) -> (data, answer, state) */
 static PyObject *
-write_record(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+decrypt_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
-    void *function, *connection;
-    Py_buffer record;
-    int count = 0;
-    if (!pointers(args, nargs, 3, &function, &connection) || PyObject_GetBuffer(args[2], &record, PyBUF_SIMPLE) < 0)
+    /* The GIL is held throughout.  Earlier input is at most a part of a record, or the last read of the handshake. */
+    static char plain[RECEIVE_BYTES + 2 * RECORD_BYTES];
+    Tls tls;
+    PyObject *data, *answer, *code, *result;
+    int size, fed = 0, filled = 0, state = OPEN;
+    if (parse_arguments(args, nargs, &tls) < 0)
         return NULL;
-    if (record.len > 0 && record.len <= RECORD_BYTES)
-        count = ((Write)function)(connection, record.buf, (int)record.len);
-    PyBuffer_Release(&record);
-    return PyBool_FromLong(count > 0);
+    if (PyBytes_GET_SIZE(args[1]) + buffered(&tls, tls.incoming) > RECEIVE_BYTES)
+        return PyErr_Format(PyExc_ValueError, "at most %d bytes can be decrypted at once", RECEIVE_BYTES);
+    size = (int)PyBytes_GET_SIZE(args[1]);
+    do {
+        const int piece = Py_MIN(size - fed, FED_BYTES);
+        if (piece > 0 && tls.BIO_write(tls.incoming, PyBytes_AS_STRING(args[1]) + fed, piece) != piece)
+            state = BROKEN;
+        fed += piece;
+        /* OpenSSL does not read ahead and there is room for a whole record, so it keeps no complete one back. */
+        while (state == OPEN && buffered(&tls, tls.incoming) > 0) {
+            const int count = tls.SSL_read(tls.ssl, plain + filled, (int)sizeof plain - filled);
+            const int error = count > 0 ? 0 : tls.SSL_get_error(tls.ssl, count);
+            if (count > 0)
+                filled += count;
+            else if (error == SSL_ERROR_WANT_READ)
+                break;
+            else
+                state = error == SSL_ERROR_ZERO_RETURN ? CLOSED : BROKEN;
+        }
+    } while (state == OPEN && fed < size);
+    if (state == BROKEN)
+        tls.ERR_clear_error();
+    data = PyBytes_FromStringAndSize(plain, filled);
+    answer = PyBytes_FromStringAndSize(NULL, buffered(&tls, tls.outgoing));
+    if (answer != NULL && PyBytes_GET_SIZE(answer) > 0)
+        tls.BIO_read(tls.outgoing, PyBytes_AS_STRING(answer), (int)PyBytes_GET_SIZE(answer));
+    code = PyLong_FromLong(state);
+    result = data == NULL || answer == NULL || code == NULL ? NULL : PyTuple_Pack(3, data, answer, code);
+    Py_XDECREF(data);
+    Py_XDECREF(answer);
+    Py_XDECREF(code);
+    return result;
+}
+
+/* encrypt(addresses: bytes, data: bytes) -> bytes */
+static PyObject *
+encrypt_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Tls tls;
+    PyObject *records = NULL;
+    Py_ssize_t left, filled = 0;
+    const char *at;
+    if (parse_arguments(args, nargs, &tls) < 0)
+        return NULL;
+    at = PyBytes_AS_STRING(args[1]);
+    left = PyBytes_GET_SIZE(args[1]);
+    do {
+        const int taken = left == 0 ? 0 : tls.SSL_write(tls.ssl, at, (int)Py_MIN(left, RECORD_BYTES));
+        const int size = buffered(&tls, tls.outgoing);
+        Py_ssize_t room;
+        if (left > 0 && taken <= 0) {
+            tls.ERR_clear_error();
+            Py_XDECREF(records);
+            return PyErr_Format(PyExc_ConnectionAbortedError, "TLS has ended");
+        }
+        at += taken;
+        left -= taken;
+        room = filled + size + left + left / 64; /* with an estimate for the headers and tags of later records */
+        if (records == NULL)
+            records = PyBytes_FromStringAndSize(NULL, room);
+        else if (left == 0 || filled + size > PyBytes_GET_SIZE(records))
+            _PyBytes_Resize(&records, room);
+        if (records != NULL && size > 0)
+            tls.BIO_read(tls.outgoing, PyBytes_AS_STRING(records) + filled, size);
+        filled += size;
+    } while (records != NULL && left > 0);
+    return records;
 }
 
 static PyMethodDef methods[] = {
-    {"read_record", (PyCFunction)(void (*)(void))read_record, METH_FASTCALL, NULL},
-    {"write_record", (PyCFunction)(void (*)(void))write_record, METH_FASTCALL, NULL},
+    {"decrypt", (PyCFunction)(void (*)(void))decrypt_records, METH_FASTCALL, NULL},
+    {"encrypt", (PyCFunction)(void (*)(void))encrypt_records, METH_FASTCALL, NULL},
     {NULL, NULL, 0, NULL},
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_tls", "Records of TLS in C; see miniredis/server/tls_socket.py.", -1, methods, NULL, NULL, NULL,
+    PyModuleDef_HEAD_INIT, "_tls", "Records of TLS in C; see miniredis/server/tls_records.py.", -1, methods, NULL, NULL, NULL,
     NULL,
 };
 

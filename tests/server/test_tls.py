@@ -232,7 +232,7 @@ def test_delays_of_the_server_do_not_end_a_handshake(start: Start, files: Path, 
         for handshake in edge.tls.handshakes._deadlines:
             assert select.select([handshake.sock], [], [], 30)[0]
             if is_queued:
-                handshake.receive()
+                edge.tls.handshakes.put_off(handshake)
         for _ in range(2):
             edge.memory.advance(HANDSHAKE_SECONDS + 1)
             edge.tls.tick()

@@ -1,180 +1,244 @@
-"""A TLS socket whose OpenSSL refuses writes at random: refused data must be sent again, and nothing twice."""
+"""A TLS socket between real connections, in C and in Python, over a kernel that accepts any part of the output."""
 
 from __future__ import annotations
 
+import select
 import socket
-from typing import Any
+from contextlib import suppress
+from functools import partial
+from random import Random
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+import trustme
 from OpenSSL import SSL
 
-from miniredis.server.tls_socket import RECORD_BYTES, TlsSocket
+from miniredis.server import tls_records
+from miniredis.server.receiving import RECEIVE_BYTES
+from miniredis.server.tls_records import RECORD_BYTES, decrypt_in_python, record_calls
+from miniredis.server.tls_socket import TlsSocket
+from native_build import build_native
 
 
-class StrictConnection:
-    """As strict as OpenSSL: a refused record must be sent again, with the same bytes at its start."""
+class NarrowSocket(socket.socket):
+    """Accepts `room()` bytes at a time, and collects them in `output`."""
 
-    def __init__(self, refusals: list[bool]) -> None:
-        self.refusals = refusals
-        self.refused: bytes | None = None
-        self.taken = bytearray()
-        self.records: list[int] = []
-        self.incoming: list[bytes | Exception] = []
-        self.is_shut = False
-
-    def send(self, record: bytes | memoryview) -> int:
-        data = bytes(record)
-        assert 0 < len(data) <= RECORD_BYTES
-        if self.refused is not None:
-            assert data[: len(self.refused)] == self.refused
-            assert len(data) >= len(self.refused)
-        if self.refusals and self.refusals.pop():
-            self.refused = data
-            raise SSL.WantWriteError
-        self.refused = None
-        self.taken += data
-        self.records.append(len(data))
-        return len(data)
-
-    def recv(self, most: int) -> bytes:
-        if not self.incoming:
-            raise SSL.WantReadError
-        item = self.incoming.pop(0)
-        if isinstance(item, Exception):
-            raise item
-        return item
-
-    def shutdown(self) -> bool:
-        self.is_shut = True
-        return False
+    def send(self, data):
+        taken = data[: self.room()]
+        if data and not taken:
+            raise BlockingIOError
+        self.output.append(taken)
+        return len(taken)
 
 
-class PlainSocket:
-    def __init__(self) -> None:
-        self.is_closed = False
-        self.shut: list[int] = []
+class Ends:
+    """The server's socket and a client."""
 
-    def fileno(self) -> int:
-        return 7
+    def __init__(self, context):
+        near, self.far = socket.socketpair()
+        self.plain = NarrowSocket(fileno=near.detach())
+        self.plain.setblocking(False)
+        self.plain.output, self.plain.room = [], lambda: 1 << 30
+        self.server, self.client = SSL.Connection(context), SSL.Connection(SSL.Context(SSL.TLS_METHOD))
+        self.server.set_accept_state()
+        self.client.set_connect_state()
+        self.sock = TlsSocket(self.plain, self.server)
 
-    def send(self, data: bytes) -> int:
-        assert not data
-        return 0
+    def records(self, *requests):
+        for request in requests:
+            self.client.sendall(request)
+        with suppress(SSL.WantReadError):
+            return self.client.bio_read(1 << 20)
+        return b""
 
-    def shutdown(self, how: int) -> None:
-        self.shut.append(how)
+    def replies(self):
+        if output := b"".join(self.plain.output):
+            self.client.bio_write(output)
+        self.plain.output.clear()
+        received = b""
+        with suppress(SSL.WantReadError):
+            while True:
+                received += self.client.recv(RECORD_BYTES)
+        return received
 
-    def close(self) -> None:
-        self.is_closed = True
+    def shake_hands(self):
+        for _ in range(100):
+            self.replies()
+            self.far.sendall(self.records())
+            with suppress(SSL.WantReadError):
+                self.sock.shake_hands()
+                if not self.sock.has_unsent():
+                    self.replies()
+                    return self
+        raise AssertionError("the handshake does not end")
 
-
-def pair(refusals: list[bool] | None = None) -> tuple[TlsSocket, StrictConnection, PlainSocket]:
-    plain: Any = PlainSocket()
-    connection = StrictConnection(refusals or [])
-    return TlsSocket(plain, connection), connection, plain
-
-
-@given(st.data())
-@pytest.mark.medium
-def test_all_bytes_are_sent_in_order_however_they_are_split(data: st.DataObject) -> None:
-    refusals = data.draw(st.lists(st.booleans(), max_size=40))
-    sock, connection, _ = pair(refusals)
-    size = data.draw(st.integers(1, 70_000))
-    whole = bytes(number * 7 % 251 for number in range(size))
-    at = 0
-    while at < size:
-        try:
-            if data.draw(st.booleans()):
-                at += sock.send(whole[at : at + data.draw(st.integers(1, size))])
-            else:
-                cuts = data.draw(st.lists(st.integers(1, 20_000), min_size=1, max_size=6))
-                pieces, begin = [], at
-                for cut in cuts:
-                    if begin < size:
-                        pieces.append(whole[begin : begin + cut])
-                        begin += cut
-                at += sock.sendmsg(pieces)
-        except BlockingIOError:
-            continue
-    assert connection.taken == whole
+    def is_readable(self):
+        poll = select.poll()
+        poll.register(self.plain, select.POLLIN)
+        return bool(poll.poll(0))
 
 
-def test_small_pieces_share_a_record() -> None:
-    sock, connection, _ = pair()
-    assert sock.sendmsg([b"a" * 100] * 50) == 5000
-    assert connection.records == [5000]
-    assert sock.sendmsg([b"b" * 10_000, b"c" * 10_000, b"d"]) == 20_001
-    assert connection.records[1:] == [10_000, 10_001]
+@pytest.fixture(scope="module")
+def native(tmp_path_factory):
+    return build_native("tls", tmp_path_factory.mktemp("native"))
 
 
-def test_recv_goes_on_reading_after_a_full_record() -> None:
-    sock, connection, _ = pair()
-    connection.incoming = [b"a" * RECORD_BYTES, b"b" * RECORD_BYTES, b"c"]
-    assert len(sock.recv(65536)) == 2 * RECORD_BYTES + 1
-    connection.incoming = [b"a" * RECORD_BYTES]
-    assert len(sock.recv(65536)) == RECORD_BYTES
-    connection.incoming = [b"a" * RECORD_BYTES] * 5
-    assert len(sock.recv(65536)) == 4 * RECORD_BYTES
-    assert len(connection.incoming) == 1
-    connection.incoming = [b"c"] * 2
-    assert sock.recv(65536) == b"c"
+@pytest.fixture(scope="module")
+def certificate():
+    return trustme.CA().issue_cert("localhost")
 
 
-def test_recv_without_data_raises_blocking_io_error() -> None:
-    with pytest.raises(BlockingIOError):
-        pair()[0].recv(10)
+@pytest.fixture(params=["C", "Python"])
+def new_ends(request, native, certificate, monkeypatch):
+    monkeypatch.setattr(
+        tls_records, "record_calls", partial(record_calls, native=native if request.param == "C" else None)
+    )
+    made = []
+
+    def new(version=SSL.TLS1_3_VERSION):
+        context = SSL.Context(SSL.TLS_METHOD)
+        context.set_max_proto_version(version)
+        context.set_options(SSL.OP_NO_RENEGOTIATION)
+        certificate.configure_cert(context)
+        made.append(Ends(context))
+        return made[-1]
+
+    yield new
+    for each in made:
+        each.plain.close()
+        each.far.close()
 
 
-def test_recv_returns_full_records_before_the_end_of_the_stream() -> None:
-    sock, connection, plain = pair()
-    connection.incoming = [b"a" * RECORD_BYTES, SSL.ZeroReturnError()]
-    assert len(sock.recv(65536)) == RECORD_BYTES
-    assert plain.shut == [socket.SHUT_RD]
-    assert sock.recv(65536) == b""
+@pytest.fixture
+def ends(new_ends):
+    return new_ends().shake_hands()
 
 
-def test_close_notify_ends_the_stream() -> None:
-    sock, connection, plain = pair()
-    connection.incoming = [SSL.ZeroReturnError()]
-    assert sock.recv(10) == b""
-    sock.close()
-    assert connection.is_shut and plain.is_closed
+@pytest.mark.parametrize("version", [SSL.TLS1_2_VERSION, SSL.TLS1_3_VERSION])
+def test_all_bytes_are_sent_in_order_however_they_are_split(new_ends, version):
+    ends, random = new_ends(version).shake_hands(), Random(1)
+    ends.plain.room = lambda: random.choice([0, 1, 20, 5000, 1 << 20])
+    for _ in range(100):
+        whole = random.randbytes(random.choice([1, 2, 30, RECORD_BYTES, RECORD_BYTES + 1, 70_000]))
+        at = 0
+        while at < len(whole):
+            part = whole[at : at + random.choice([random.randint(1, len(whole)), len(whole)])]
+            with suppress(BlockingIOError):
+                at += (
+                    ends.sock.send(part)
+                    if random.random() < 0.5
+                    else ends.sock.sendmsg([part[:9], memoryview(part)[9:]])
+                )
+        assert ends.replies() == whole
 
 
-@pytest.mark.parametrize("problem", [SSL.Error([("", "", "bad record mac")]), SSL.WantWriteError()])
-def test_close_sends_no_close_notify_after_a_fatal_error(problem: Exception) -> None:
-    sock, connection, plain = pair()
-    connection.incoming = [problem]
-    with pytest.raises(OSError):
-        sock.recv(10)
-    sock.close()
-    assert plain.is_closed and not connection.is_shut
+def test_all_bytes_are_received_however_the_records_are_split(ends):
+    random = Random(1)
+    for _ in range(40):
+        requests = [random.randbytes(random.choice([1, 50, RECORD_BYTES, 40_000])) for _ in range(5)]
+        records, received = ends.records(*requests), b""
+        while records:
+            size = random.choice([1, 4, 100, RECORD_BYTES + 21, RECEIVE_BYTES])
+            ends.far.sendall(records[:size])
+            records = records[size:]
+            while ends.is_readable():
+                data = ends.sock.receive()
+                assert data != b""
+                received += data or b""
+        assert received == b"".join(requests)
+    assert ends.sock.receive() is None
 
 
-def test_a_connection_that_breaks_during_send_raises_an_error() -> None:
-    sock, connection, _ = pair()
+def test_small_pieces_share_a_record_and_records_share_a_system_call(ends):
+    assert ends.sock.sendmsg([b"a" * 100] * 50) == 5000
+    assert ends.sock.send(b"b" * 40_000) == 40_000
+    assert list(map(len, ends.plain.output)) == [5000 + 22, 40_000 + 3 * 22]
 
-    def fail(record: bytes) -> int:
-        raise SSL.SysCallError(32, "EPIPE")
 
-    connection.send = fail  # type: ignore[assignment, method-assign]
+def test_a_handshake_waits_for_room_in_the_kernel(new_ends):
+    ends = new_ends()
+    ends.plain.room = lambda: 100
+    ends.shake_hands().sock.send(b"PONG")
+    assert ends.replies() == b"PONG"
+
+
+def test_requests_that_come_with_the_end_of_the_handshake_are_not_lost(new_ends):
+    ends = new_ends()
+    ends.replies()
+    ends.far.sendall(ends.records())
+    with pytest.raises(SSL.WantReadError):
+        ends.sock.shake_hands()
+    ends.replies()
+    ends.far.sendall(ends.records(b"PI", b"NG"))
+    ends.sock.shake_hands()
+    assert not ends.is_readable()
+    assert ends.sock.take_first_data() == b"PING"
+
+
+@pytest.mark.parametrize("requests", [[], [b"a" * RECORD_BYTES], [b"PING"]], ids=["alone", "full", "short"])
+def test_close_notify_ends_the_stream_after_the_data(ends, requests):
+    records = ends.records(*requests)
+    ends.client.shutdown()
+    ends.far.sendall(records + ends.records())
+    assert [ends.sock.receive() for _ in requests] == requests
+    assert ends.is_readable()
+    assert ends.sock.receive() == b""
+    assert ends.sock.send(b"PONG") == 4
+    assert ends.replies() == b"PONG"
+    ends.sock.close()
+    assert ends.sock.fileno() == ends.plain.fileno() == -1
+    with pytest.raises(SSL.ZeroReturnError):
+        ends.replies()
+
+
+def test_a_damaged_record_breaks_only_its_connection_and_gets_an_alert(ends, new_ends):
+    other = new_ends().shake_hands()
+    records = ends.records(b"PING", b"lost")
+    ends.far.sendall(records[:-1] + bytes([records[-1] ^ 1]))
+    assert ends.sock.receive() == b"PING"
+    other.far.sendall(other.records(b"PING")[:7])
+    assert other.sock.receive() is None
     with pytest.raises(ConnectionAbortedError):
-        sock.send(b"x")
-
-
-def test_fileno_is_that_of_the_plain_socket() -> None:
-    assert pair()[0].fileno() == 7
-
-
-def test_openssl_does_not_write_to_a_broken_socket_since_it_would_read_no_more(monkeypatch: pytest.MonkeyPatch) -> None:
-    sock, connection, plain = pair()
-
-    def fail(data: bytes) -> int:
-        raise BrokenPipeError
-
-    monkeypatch.setattr(plain, "send", fail)
-    monkeypatch.setattr(connection, "send", pytest.fail)
+        ends.sock.receive()
     with pytest.raises(ConnectionAbortedError):
-        sock.send(b"x")
+        ends.sock.send(b"PONG")
+    with pytest.raises(SSL.Error, match="bad record mac"):
+        ends.replies()
+    ends.sock.close()
+    assert not ends.plain.output
+
+
+def test_a_peer_that_provokes_an_answer_and_does_not_read_is_disconnected(new_ends):
+    ends = new_ends(SSL.TLS1_2_VERSION).shake_hands()
+    ends.plain.room = lambda: 0
+    assert ends.client.renegotiate()
+    with pytest.raises(SSL.WantReadError):
+        ends.client.do_handshake()
+    ends.far.sendall(ends.records())
+    with pytest.raises(ConnectionAbortedError):
+        ends.sock.receive()
+
+
+def test_the_requests_of_a_client_that_has_left_are_read_after_a_failed_write(ends):
+    ends.far.sendall(ends.records(b"PING"))
+    ends.far.close()
+    ends.plain.room = lambda: socket.socket.send(ends.plain, b"x")
+    with pytest.raises(BrokenPipeError):
+        ends.sock.send(b"PONG")
+    assert [ends.sock.receive(), ends.sock.receive()] == [b"PING", b""]
+
+
+def test_direct_calls_need_the_native_module_and_the_internals_of_pyopenssl(native):
+    connection = SSL.Connection(SSL.Context(SSL.TLS_METHOD))
+    assert record_calls(connection, native)[0] is native.decrypt
+    assert record_calls(connection, None)[0] is record_calls(object(), native)[0] is decrypt_in_python
+
+
+def test_invalid_arguments_of_the_native_calls_are_refused(native):
+    connection = SSL.Connection(SSL.Context(SSL.TLS_METHOD))
+    *calls, addresses = record_calls(connection, native)
+    for call in calls:
+        for arguments in [(addresses,), (addresses, "x"), (addresses[1:], b"x"), (1, b"x")]:
+            with pytest.raises(TypeError):
+                call(*arguments)
+    with pytest.raises(ValueError, match="at most"):
+        native.decrypt(addresses, bytes(RECEIVE_BYTES + 1))

@@ -136,10 +136,10 @@ class ServerTls:
             self.busy.rounds.append(self.handshakes.run)  # the reactor's next turn comes only after the slow command
         return listen_tcp(self.reactor, factory, address, backlog, partial(TlsSessionPort, handshakes=self.handshakes))
 
-    def _new_connection(self, sock: Any) -> Any:
+    def _new_connection(self) -> Any:
         from OpenSSL import SSL
 
-        connection = SSL.Connection(self.contexts.client, sock)
+        connection = SSL.Connection(self.contexts.client)
         connection.set_accept_state()
         return connection
 
