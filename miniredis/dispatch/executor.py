@@ -45,10 +45,10 @@ from miniredis.dispatch.gates import (
     GATE_TRACKING,
 )
 from miniredis.dispatch.held_keys import HeldKeys
-from miniredis.dispatch.hooks import ProcessHooks, ScriptHooks, StorageHooks
+from miniredis.dispatch.hooks import ModuleList, ProcessHooks, ScriptHooks, StorageHooks
 from miniredis.dispatch.memory_limit import MemoryLimit
 from miniredis.dispatch.parts import Parts
-from miniredis.dispatch.registry import CommandTable
+from miniredis.dispatch.registry import CommandTable, find_within
 from miniredis.dispatch.replying import Replying
 from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.routing import read_from_replica
@@ -97,8 +97,7 @@ class Engine(Server):
         self.commands = commands
         self._by_name: dict[bytes, Command] = commands.by_name
         self.run_id = b"%040x" % random.getrandbits(160)
-        #: The entries of MODULE LIST and HELLO.
-        self.module_list: list[MapReply] = []
+        self.module_list = ModuleList([])
 
         # The outside.
         self.time = time
@@ -207,7 +206,7 @@ class Engine(Server):
             if session.is_replica:
                 self.stats.counters.replication_bytes_out += session.bytes_out
         self.blocking.forget(session)
-        if session.watched:
+        if len(session.watched) > 0:
             self.delivery.unwatch(session)
         for callback in list(session.on_closed):
             callback(session)
@@ -388,8 +387,8 @@ class Engine(Server):
         command = self._by_name.get(argv[0])
         try:
             if command is None or command.subcommands is not None:
-                command = None  # so that errors are not counted for the container command
-                command = self._find(session, argv)
+                container, command = command, None  # so that errors are not counted for the container command
+                command = self._find(session, argv) if container is None else find_within(container, argv)
                 if command is None:
                     return Preencoded(b"")
             count = len(argv)
@@ -469,7 +468,7 @@ class Engine(Server):
             self.keyspace.effects.replay_nothing()
 
     def _find(self, session: Session, argv: list[bytes]) -> Command | None:
-        """Look up a subcommand or an unusual spelling; None if the client is a browser and was disconnected."""
+        """Look up an unusual spelling or an unused command; None if the client is a browser and was disconnected."""
         if 4 <= len(argv[0]) <= 5 and argv[0].lower() in CROSS_PROTOCOL:
             warning = "Possible SECURITY ATTACK detected: a browser may be talking to this port. Closed."
             self.log.about_client("warning", warning, session.id)

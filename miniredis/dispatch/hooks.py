@@ -10,6 +10,8 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.environment import EngineLog
+from miniredis.resp.encoder import encode_reply
+from miniredis.resp.replies import MapReply
 
 
 @dataclass(eq=False)
@@ -140,3 +142,17 @@ def _no_reader(work: Callable[[], None], done: Callable[[OSError | None], None])
 def _nothing_to_keep() -> bool:
     """The default of `keep_copy`, for a server without files."""
     return True
+
+
+class ModuleList:
+    """The entries of MODULE LIST.  They are most of the reply to HELLO, so their encoding is cached."""
+
+    def __init__(self, entries: list[MapReply]) -> None:
+        self.entries = entries
+        self._encoded: dict[int, bytes] = {}
+
+    def encoded(self, resp: int) -> bytes:
+        data = self._encoded.get(resp)
+        if data is None:
+            data = self._encoded[resp] = encode_reply(self.entries, resp)
+        return data

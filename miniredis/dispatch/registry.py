@@ -182,15 +182,7 @@ class CommandTable:
                 command = self.named(name)
             if command is None:
                 raise unknown_command(argv)
-        subcommands = command.subcommands
-        if subcommands is not None and len(argv) > 1:
-            subcommand = subcommands.get(argv[1].lower())
-            if subcommand is not None:
-                if subcommand.is_shared:
-                    subcommand = subcommands[subcommand.name] = own_copy(subcommand)
-                return subcommand
-            raise unknown_subcommand(argv[1], command.name)
-        return command
+        return find_within(command, argv)
 
     def find_original(self, name: bytes) -> Command | None:
         """A command by its original name in lower case, even if it was renamed: `get`, `config|get`."""
@@ -217,6 +209,19 @@ class CommandTable:
     def __iter__(self) -> Iterator[Command]:
         """All commands, each followed by its subcommands, but none of modules that are not imported yet."""
         yield from with_subcommands(self.commands.values())
+
+
+def find_within(command: Command, argv: list[bytes]) -> Command:
+    """The subcommand of a request, or the command itself if it has none; raise an error reply for an unknown one."""
+    subcommands = command.subcommands
+    if subcommands is not None and len(argv) > 1:
+        subcommand = subcommands.get(argv[1].lower())
+        if subcommand is not None:
+            if subcommand.is_shared:
+                subcommand = subcommands[subcommand.name] = own_copy(subcommand)
+            return subcommand
+        raise unknown_subcommand(argv[1], command.name)
+    return command
 
 
 def with_subcommands(commands: Iterable[Command]) -> Iterator[Command]:

@@ -12,14 +12,18 @@ from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_NO_AUTH
 from miniredis.engine_commands.client_commands import check_name
+from miniredis.resp.encoder import append_bulk, encode_reply
 from miniredis.resp.errors import ReplyError, error, printed, syntax_error
 from miniredis.resp.numbers import parse_int64
-from miniredis.resp.replies import OK, MapReply
+from miniredis.resp.replies import OK, EncodedItems
 
 group = CommandGroup("connection")
 
 #: Clients choose features by this version: redis-py uses client-side caching only with Redis 7.4 or later.
 HELLO_VERSION: Final = REDIS_VERSION.encode()
+SERVER_FIELDS: Final = b"".join([encode_reply(word, 2) for word in (b"server", b"redis", b"version", HELLO_VERSION)])
+#: The names and values in every reply to HELLO.
+HELLO_ITEMS: Final = 14
 
 
 def wrong_password() -> ReplyError:
@@ -96,23 +100,18 @@ def hello(ctx: Context, argv: list[bytes]) -> object:
     if name is not None:
         session.name = name
     ctx.resp = resp
+    return _description(engine, session, resp)
+
+
+def _description(engine: Engine, session: Session, resp: int) -> EncodedItems:
+    mode, role = engine.role.mode, engine.role.name()
+    pieces = [
+        b"%b$5\r\nproto\r\n:%d\r\n$2\r\nid\r\n:%d\r\n$4\r\nmode\r\n$%d\r\n%b\r\n$4\r\nrole\r\n$%d\r\n%b\r\n$7\r\nmodules\r\n%b"
+        % (SERVER_FIELDS, resp, session.id, len(mode), mode, len(role), role, engine.module_list.encoded(resp))
+    ]
     zone = engine.config.text("availability-zone")
-    return MapReply(
-        [
-            b"server",
-            b"redis",
-            b"version",
-            HELLO_VERSION,
-            b"proto",
-            resp,
-            b"id",
-            session.id,
-            b"mode",
-            engine.role.mode,
-            b"role",
-            engine.role.name(),
-            b"modules",
-            engine.module_list,
-            *([b"availability_zone", zone] if zone else []),
-        ]
-    )
+    if not zone:
+        return EncodedItems(HELLO_ITEMS, pieces, b"%")
+    append_bulk(pieces, b"availability_zone")
+    append_bulk(pieces, zone)
+    return EncodedItems(HELLO_ITEMS + 2, pieces, b"%")

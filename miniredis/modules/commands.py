@@ -98,7 +98,7 @@ def module_unload(ctx: Context, argv: list[bytes]) -> object:
     tips="nondeterministic_output_order",
 )
 def module_list(ctx: Context, argv: list[bytes]) -> object:
-    return engine_of(ctx).module_list
+    return engine_of(ctx).module_list.entries
 
 
 group.help("MODULE", since="5.0.0")

@@ -20,6 +20,7 @@ from miniredis.config.config import SetFailed, may_be_of_module
 from miniredis.config.module_libraries import is_known_library, library_name, read_arguments
 from miniredis.config.reader import ConfigError, name_of
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.hooks import ModuleList
 from miniredis.modules.api import LoadRefused, Module, ModuleServer, ModuleServers, refuse_coroutine
 from miniredis.modules.builtin import BUILT_IN, BuiltIn
 from miniredis.modules.by_release import ByRelease
@@ -379,10 +380,11 @@ class LoadedModules(ModuleServers):
 
     def _list_modules(self) -> None:
         """Build the module list that MODULE LIST, HELLO and INFO reply, once after each change."""
-        self.engine.module_list = [
+        entries = [
             MapReply([b"name", name, b"ver", version, b"path", path.encode(), b"args", list[object](arguments)])
             for name, version, path, _, arguments in self._modules()
         ]
+        self.engine.module_list = ModuleList(entries)
         self._info_fields: list[tuple[str, object]] = [
             (
                 "module",

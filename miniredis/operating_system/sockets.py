@@ -91,14 +91,14 @@ def acknowledge_now(connection: socket.socket) -> None:
 def tune_client_socket(client: socket.socket, keepalive_s: int) -> None:
     """Send replies without delay, and probe a peer that is silent for `keepalive_s` (0: never).  Raises `OSError`."""
     client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    client.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, keepalive_s > 0)
     if keepalive_s <= 0:
         return
-    client.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for option, value in _keepalive_options(keepalive_s):
         try:  # noqa: SIM105 - `suppress` takes longer than the system call
             client.setsockopt(socket.IPPROTO_TCP, option, value)
         except OSError:
-            pass  # Linux refuses times above 32,767 seconds; its default then applies
+            pass  # Linux refuses times above 32,767 seconds; the socket then keeps its time
 
 
 @lru_cache(maxsize=1)

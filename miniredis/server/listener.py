@@ -6,7 +6,7 @@ import errno
 import os
 import socket
 import sys
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import lru_cache
 from typing import Any
 
@@ -24,6 +24,7 @@ from miniredis.server.protocol import session_factory
 from miniredis.server.transport_loop import add_client
 
 ACCEPTS_A_TURN = 128
+NO_DELAY = socket.IPPROTO_TCP, socket.TCP_NODELAY
 #: How long to stop accepting after the process has run out of file descriptors.
 PAUSE_WITHOUT_DESCRIPTORS_S = 0.1
 #: A host and a port, or a socket that listens already.
@@ -40,8 +41,8 @@ def bind_addresses(words: list[bytes]) -> list[tuple[str, bool]]:
     return [({"*": "0.0.0.0", "::*": "::"}.get(host, host), is_optional) for host, is_optional in hosts]
 
 
-def bind_tcp(host: str, port: int, backlog: int) -> socket.socket:
-    """A listening socket; raises OSError if the address cannot be used."""
+def bind_tcp(host: str, port: int, backlog: int, keepalive_s: int | None = None) -> socket.socket:
+    """A listening socket, with the options of a client's if `keepalive_s` is given.  Raises OSError."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     listening = socket.socket(family, socket.SOCK_STREAM)
     try:
@@ -49,6 +50,8 @@ def bind_tcp(host: str, port: int, backlog: int) -> socket.socket:
             listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         if family == socket.AF_INET6:
             listening.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+        if keepalive_s is not None:
+            operating_system.tune_client_socket(listening, keepalive_s)
         listening.setblocking(False)  # noqa: FBT003
         listening.bind((host, port))
         listening.listen(backlog)
@@ -111,7 +114,8 @@ class Listener:
                 if problem.errno in (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM):
                     self._pause_accepting()
                 return
-            accepted = socket.socket(*self._kind, descriptor)
+            # The base class of sockets is in C; the methods that `socket.socket` adds are slow and not needed.
+            accepted: Any = socket.SocketType(*self._kind, descriptor)
             accepted.setblocking(False)  # noqa: FBT003
             self._take(accepted, address)
 
@@ -144,13 +148,23 @@ class SessionPort(Listener):
         self.reader = reader
         self.address = address
         self.backlog = backlog
+        #: The keepalive time of the listening socket, whose options new connections inherit.
+        self._inherited_keepalive_s = -1
+        #: The local address of all connections; None if the port listens on every interface.
+        self._local: IPv4Address | IPv6Address | None = None
+
+    def adopt(self, listening: socket.socket) -> None:
+        local = tcp_address(listening.getsockname())
+        self._local = None if local.host in ("0.0.0.0", "::") else local
+        super().adopt(listening)
 
     def startListening(self) -> None:
         """Bind and listen; raises CannotListenError if the address cannot be used."""
         if not isinstance(self.address, tuple):
             return self.adopt(self.address)
         try:
-            return self.adopt(bind_tcp(*self.address, self.backlog))
+            self._inherited_keepalive_s = self.sessions.keepalive_s()
+            return self.adopt(bind_tcp(*self.address, self.backlog, self._inherited_keepalive_s))
         except OSError as problem:
             raise CannotListenError(*self.address, problem) from problem
 
@@ -159,9 +173,12 @@ class SessionPort(Listener):
         return tcp_address(self.socket.getsockname())
 
     def _take(self, accepted: socket.socket, address: Any) -> None:
+        keepalive_s = self.sessions.keepalive_s()
         try:
-            operating_system.tune_client_socket(accepted, self.sessions.keepalive_s())
-            local = _local_address(accepted.getsockname())
+            # Linux passes the options on, which saves five calls; the test is for systems that emulate it.
+            if keepalive_s != self._inherited_keepalive_s or not accepted.getsockopt(*NO_DELAY):
+                operating_system.tune_client_socket(accepted, keepalive_s)
+            local = self._local or _local_address(accepted.getsockname())
         except OSError:  # the peer has already disconnected
             accepted.close()
             return
@@ -208,7 +225,7 @@ class UnixSessionPort(Listener):
     def _take(self, accepted: socket.socket, address: Any) -> None:
         try:
             if self._reader is None:
-                with accepted:  # the reactor makes a copy
+                with closing(accepted):  # the reactor makes a copy
                     self.reactor.adoptStreamConnection(accepted.fileno(), accepted.family, self.factory)
             else:
                 add_client(self._reader.hub, self.factory, accepted, *self._addresses)

@@ -28,7 +28,7 @@ FAILED = b"-ERR Error loading the extension. Please check the server logs.\r\n"
 def names_of_others(server: MemoryServer) -> list[object]:
     """The modules in MODULE LIST that are not built in."""
     built_in = {each.name for each in BUILT_IN}
-    return [each.flat[1] for each in server.engine.module_list if each.flat[1] not in built_in]
+    return [each.flat[1] for each in server.engine.module_list.entries if each.flat[1] not in built_in]
 
 
 def test_loadmodule_loads_a_module_with_arguments():

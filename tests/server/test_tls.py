@@ -16,7 +16,7 @@ from OpenSSL import SSL
 
 from miniredis.config.config import SetFailed
 from miniredis.server.tls_port import HANDSHAKE_SECONDS
-from server.tls_edge import Client, Edge, make_files, trusting
+from server.tls_edge import MAX_TURNS, Client, Edge, make_files, trusting
 
 PING, PONG = b"PING\r\n", b"+PONG\r\n"
 
@@ -189,7 +189,32 @@ def test_renegotiation_is_refused(start: Start, files: Path) -> None:
     assert hello(edge, files).ask(PING) == PONG
 
 
+def test_new_connections_have_the_present_keepalive_time(start: Start, files: Path) -> None:
+    edge = start(**{"tcp-keepalive": "60"})
+    for seconds in (60, 0, 7, 60):
+        edge.set(("tcp-keepalive", str(seconds)))
+        assert hello(edge, files).ask(PING) == PONG
+        transport = list(edge.sessions.protocols)[-1].transport
+        assert transport.getTcpNoDelay()
+        assert transport.getHost().port == edge.port
+        idle_s = transport.getHandle().getsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE)
+        assert (idle_s if transport.getTcpKeepAlive() else 0) == seconds
+
+
 # -- handshakes
+
+
+def test_a_request_in_the_last_packet_of_the_handshake_runs_as_the_certificates_user(start: Start, files: Path) -> None:
+    edge = start(**{"tls-auth-clients-user": "CN"})
+    assert edge.memory.connect().run("ACL SETUSER default resetpass") == b"+OK\r\n"
+    client = Client(edge, trusting(files))
+    for _ in range(MAX_TURNS):
+        with suppress(ssl.SSLWantReadError):
+            client.tls.do_handshake()
+            break
+        client.move()
+    assert client.outgoing.pending
+    assert client.ask(PING) == PONG
 
 
 def test_a_client_without_tls_is_disconnected(edge: Edge) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Container
 from typing import Final
 
+from mypy_extensions import i64
+
 from miniredis.dispatch.clients.client_memory import REGISTRATION_BYTES, ClientMemory, words_bytes
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import WaitingClients
@@ -56,7 +58,11 @@ class ClientTable:
 
 
 def is_printable(text: bytes) -> bool:
-    return all(FIRST_PRINTABLE <= text[at] <= LAST_PRINTABLE for at in range(len(text)))
+    for at in range(i64(len(text))):
+        letter: i64 = text[at]
+        if letter < FIRST_PRINTABLE or letter > LAST_PRINTABLE:
+            return False
+    return True
 
 
 def type_of(session: Session) -> bytes:

@@ -9,6 +9,7 @@ import pytest
 
 from miniredis.cluster.migration.slot_feed import SlotFeed
 from miniredis.cluster.migration.slot_senders import ValkeySender
+from miniredis.dispatch.hooks import ModuleList
 from miniredis.dispatch.replay import LogReplay
 from miniredis.formats.aof import AofReader
 from miniredis.resp.encoder import encode_command
@@ -130,7 +131,7 @@ def test_a_value_type_unknown_to_the_target_fails_the_migration() -> None:
     for says, words in ((VALKEY, ("ARSET", KEY % 0, 0, "a")), (REDIS, ("JSON.SET", KEY % 0, "$", "1"))):
         pair = Pair(says, 0)
         pair.source.call(*words)
-        pair.target.engine.module_list = []
+        pair.target.engine.module_list = ModuleList([])
         pair.push()
         pair.run()
         assert pair.state(pair.source) == b"failed"
