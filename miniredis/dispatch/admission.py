@@ -57,7 +57,7 @@ from miniredis.resp.errors import ReplyError, loading, no_authentication
 from miniredis.resp.replies import QUEUED
 
 #: Commands that run at once even within MULTI.
-NEVER_QUEUED: Final = (b"exec", b"discard", b"multi", b"watch", b"quit", b"reset")
+NEVER_QUEUED: Final = {b"exec", b"discard", b"multi", b"watch", b"quit", b"reset"}
 
 
 #: Gates of the server's state that refuse some or all commands.

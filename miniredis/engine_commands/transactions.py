@@ -102,8 +102,8 @@ def watch(ctx: Context, argv: list[bytes]) -> object:
         raise ReplyError(b"ERR WATCH inside MULTI is not allowed")
     if not session.watch_is_broken:
         engine = engine_of(ctx)
-        for key in argv[1:]:
-            engine.delivery.watching.watch(session, key)
+        for at in range(1, len(argv)):
+            engine.delivery.watching.watch(session, argv[at])
         engine.delivery.refresh_listening()
     return OK
 

@@ -48,7 +48,7 @@ DRAWN_AHEAD_BYTES: Final = 16 * 1024 * 1024
 BORROWED_GATES: Final = GATE_TRACKING | GATE_NO_TOUCH | GATE_PRIMARY_LINK | GATE_ACL
 
 
-@mypyc_attr(acyclic=True)
+@mypyc_attr(acyclic=True, free_list_len=1)
 class QueuedCommand:
     """A command that waits in a transaction."""
 
@@ -57,6 +57,20 @@ class QueuedCommand:
     def __init__(self, command: Command, argv: list[bytes]) -> None:
         self.command = command
         self.argv = argv
+
+
+class WatchedKey:
+    """A key that clients watch; see watching.py."""
+
+    __slots__ = ("db_index", "key", "may_expire", "states")
+
+    def __init__(self, db_index: int, key: bytes) -> None:
+        self.db_index = db_index
+        self.key = key
+        #: Each client -> the state of the key at its WATCH.
+        self.states: dict[Session, int] = {}
+        #: Whether it had an expiry at a WATCH.  Setting one later is a change.
+        self.may_expire = False
 
 
 class Session(Client):
@@ -126,7 +140,7 @@ class Session(Client):
         # Transactions.
         self.queued: list[QueuedCommand] = []
         self.queue_is_bad = False
-        self.watched: dict[tuple[int, bytes], int] = {}  # (database, key) -> its state at WATCH, see watching.py
+        self.watched: list[WatchedKey] = []
         self.watch_is_broken = False
         # Memory.
         #: The total of all clients, while this one is among them.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.dispatch.clients.client_memory import REGISTRATION_BYTES
-from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.clients.session import Session, WatchedKey
 from miniredis.keyspace.effects import Effects
 from miniredis.keyspace.keyspace import Keyspace
 
@@ -16,46 +16,60 @@ EXPIRED: Final = 2  # stored, but expired
 
 
 class WatchedKeys:
-    """(database, key) -> the clients that watch it."""
+    """The keys that clients watch."""
 
     def __init__(self, keyspace: Keyspace) -> None:
         self.keyspace = keyspace
-        self._by_key: dict[tuple[int, bytes], dict[Session, None]] = {}
+        self._by_database: dict[int, dict[bytes, WatchedKey]] = {}
+        self._count = 0
 
     def is_empty(self) -> bool:
-        return len(self._by_key) == 0
+        return self._count == 0
 
     def count(self) -> int:
-        return len(self._by_key)
+        return self._count
+
+    def _keys_of(self, db_index: int) -> dict[bytes, WatchedKey]:
+        keys = self._by_database.get(db_index)
+        if keys is None:
+            keys = self._by_database[db_index] = {}
+        return keys
 
     def watch(self, session: Session, key: bytes) -> None:
-        place = (session.context.db.index, key)
-        if place in session.watched:
+        db_index = session.context.db.index
+        keys = self._keys_of(db_index)
+        watched = keys.get(key)
+        if watched is None:
+            watched = keys[key] = WatchedKey(db_index, key)
+            self._count += 1
+        elif session in watched.states:
             return
-        session.watched[place] = self._state_of(place[0], key)
-        self._by_key.setdefault(place, {})[session] = None
+        watched.states[session] = self._read_state(watched)
+        session.watched.append(watched)
         session.count(REGISTRATION_BYTES + len(key))
 
-    def _state_of(self, db_index: int, key: bytes) -> int:
-        db = self.keyspace.databases[db_index]
-        return EXPIRED if db.is_expired(key) else PRESENT if db.table.contains(key) else MISSING
+    def _read_state(self, watched: WatchedKey) -> int:
+        table = self.keyspace.databases[watched.db_index].table
+        at_ms = table.expiry(watched.key)
+        if at_ms < 0:
+            return PRESENT if table.contains(watched.key) else MISSING
+        watched.may_expire = True
+        return EXPIRED if at_ms <= self.keyspace.clock.now_ms else PRESENT
 
     def unwatch(self, session: Session) -> None:
-        self._forget_keys(session)
+        for watched in session.watched:
+            if len(watched.states) > 1:
+                del watched.states[session]
+            else:
+                del self._by_database[watched.db_index][watched.key]
+                self._count -= 1
+            session.count(-REGISTRATION_BYTES - len(watched.key))
+        session.watched.clear()
         session.watch_is_broken = False
-
-    def _forget_keys(self, session: Session) -> None:
-        for place in session.watched:
-            sessions = self._by_key[place]
-            del sessions[session]
-            session.count(-REGISTRATION_BYTES - len(place[1]))
-            if not sessions:
-                del self._by_key[place]
-        session.watched = {}
 
     def _fail(self, session: Session) -> None:
         """Make the client's next EXEC fail; until then its keys need not be watched any more."""
-        self._forget_keys(session)
+        self.unwatch(session)
         session.watch_is_broken = True
 
     def on_effects(self, effects: Effects) -> None:
@@ -64,41 +78,33 @@ class WatchedKeys:
             if event.modified:
                 self._break(event.db_index, event.key)
         for index in effects.flushed:
-            for db_index, key in list(self._by_key):
-                if db_index == index:
-                    self._break_by_flush(db_index, key)
+            self._break_all(index, is_swap=False)
         for first, second in effects.swapped:
-            for db_index, key in list(self._by_key):
-                if db_index in (first, second):
-                    self._break_by_swap(db_index, key)
+            self._break_all(first, is_swap=True)
+            self._break_all(second, is_swap=True)
 
     def _break(self, db_index: int, key: bytes) -> None:
-        for session in list(self._by_key.get((db_index, key), ())):
+        watched = self._keys_of(db_index).get(key)
+        if watched is None:
+            return
+        for session, before in list(watched.states.items()):
             # Deleting a key that had already expired when it was watched is not a change.
-            if not (
-                session.watched[(db_index, key)] == EXPIRED
-                and not self.keyspace.databases[db_index].table.contains(key)
-            ):
+            if before != EXPIRED or self.keyspace.databases[db_index].table.contains(key):
                 self._fail(session)
 
-    def _break_by_flush(self, db_index: int, key: bytes) -> None:
-        """Mark the transactions that watch this key, unless it did not exist or had expired when WATCH was called."""
-        for session in list(self._by_key.get((db_index, key), ())):
-            if session.watched[(db_index, key)] == PRESENT:
-                self._fail(session)
-
-    def _break_by_swap(self, db_index: int, key: bytes) -> None:
-        """Mark the transactions that watch this key, unless it was missing or expired and now is so too."""
-        state = self._state_of(db_index, key)
-        for session in list(self._by_key.get((db_index, key), ())):
-            if state == PRESENT or session.watched[(db_index, key)] == PRESENT:
-                self._fail(session)
-            else:
-                session.watched[(db_index, key)] = state
+    def _break_all(self, db_index: int, is_swap: bool) -> None:
+        """A flush or a swap changes every key, except those that are missing or expired both before and after it."""
+        for watched in list(self._keys_of(db_index).values()):
+            for session, before in list(watched.states.items()):
+                after = self._read_state(watched) if is_swap else before
+                if before == PRESENT or after == PRESENT:
+                    self._fail(session)
+                else:
+                    watched.states[session] = after
 
     def expired_since(self, session: Session) -> bool:
         """Whether a watched key has expired since WATCH, even if it is not deleted yet."""
-        for (db_index, key), before in session.watched.items():
-            if before != EXPIRED and self.keyspace.databases[db_index].is_expired(key):
+        for watched in session.watched:
+            if watched.may_expire and watched.states[session] != EXPIRED and self._read_state(watched) == EXPIRED:
                 return True
         return False
