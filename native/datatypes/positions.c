@@ -44,84 +44,76 @@ bits_of(double score)
     return score < 0 ? (uint64_t)(int64_t)score : (uint64_t)score;
 }
 
-/* within(members, scores, start, stop, longitude, latitude, most_m) -> list of (distance, member, score) */
+/* Whether a position is at most `half_width` metres east or west of a meridian; `v` is the sine of half the angle. */
+static int
+is_within_width(double cosine, double v, double half_width)
+{
+    return isinf(half_width) || !(2.0 * EARTH_RADIUS_M * asin(sqrt(cosine * cosine * v * v)) > half_width);
+}
+
+/* within(scores, first_rank, [longitude, latitude, half_width_m, half_height_m], most_m, found) */
 static PyObject *
 within(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
-    double longitude, latitude, most, cosine, reach, highest, widest;
-    Py_ssize_t index, start, stop;
-    PyObject *found;
-    if (nargs != 7 || !PyList_CheckExact(args[0]) || !PyList_CheckExact(args[1])
-        || PyList_GET_SIZE(args[0]) != PyList_GET_SIZE(args[1])) {
-        PyErr_SetString(PyExc_TypeError, "within(members, as many scores, start, stop, longitude, latitude, most_m)");
+    double longitude, latitude, half_width, half_height, most, cosine, highest, widest;
+    Py_ssize_t first_rank;
+    if (nargs != 5 || !PyList_CheckExact(args[0]) || !PyList_CheckExact(args[2]) || PyList_GET_SIZE(args[2]) != 4
+        || !PyList_CheckExact(args[4])) {
+        PyErr_SetString(PyExc_TypeError, "within(scores, first_rank, extent, most_m, found)");
         return NULL;
     }
-    start = PyLong_AsSsize_t(args[2]);
-    stop = PyLong_AsSsize_t(args[3]);
-    longitude = PyFloat_AsDouble(args[4]) * RADIANS_PER_DEGREE;
-    latitude = PyFloat_AsDouble(args[5]) * RADIANS_PER_DEGREE;
-    most = PyFloat_AsDouble(args[6]);
+    first_rank = PyLong_AsSsize_t(args[1]);
+    longitude = PyFloat_AsDouble(PyList_GET_ITEM(args[2], 0)) * RADIANS_PER_DEGREE;
+    latitude = PyFloat_AsDouble(PyList_GET_ITEM(args[2], 1)) * RADIANS_PER_DEGREE;
+    half_width = PyFloat_AsDouble(PyList_GET_ITEM(args[2], 2));
+    half_height = PyFloat_AsDouble(PyList_GET_ITEM(args[2], 3));
+    most = PyFloat_AsDouble(args[3]);
     if (PyErr_Occurred())
         return NULL;
-    if (start < 0 || stop > PyList_GET_SIZE(args[0])) {
-        PyErr_SetString(PyExc_IndexError, "the ranks are out of range");
-        return NULL;
-    }
     cosine = cos(latitude);
-    /* The haversine of the greatest distance, rounded up: members beyond it need no square root and arcsine. */
-    reach = most / (2 * EARTH_RADIUS_M);
-    reach = reach < 1.57 ? sin(reach) * sin(reach) * (1 + 1e-9) + 1e-18 : 2.0;
-    /* The greatest difference in latitude, rounded up: most members beyond it need no sine either. */
-    highest = reach < 1 ? 2 * asin(sqrt(reach)) * (1 + 1e-9) : 4.0;
-    /* The same for the longitude, unless the circle is close to a pole. */
-    widest = highest + fabs(latitude) < 1.5 ? asin(sin(highest) / cosine) * (1 + 1e-9) + 1e-12 : 7.0;
-    found = PyList_New(0);
-    for (index = start; found != NULL && index < stop && index < PyList_GET_SIZE(args[0]); index++) {
-        PyObject *member = PyList_GET_ITEM(args[0], index), *score = PyList_GET_ITEM(args[1], index), *item,
-                 *number;
-        double there, across, up, u, v, haversine, distance;
+    /* The greatest difference in latitude, rounded up: members beyond it need no sine. */
+    highest = fmin(most, half_height) / EARTH_RADIUS_M * (1 + 1e-9) + 1e-12;
+    /* The same for the longitude.  Within that band no cosine is below `cosine - highest`, and an angle of up to 0.2
+     * exceeds its chord by less than 1%. */
+    widest = fmin(most, half_width) / EARTH_RADIUS_M / fmax(cosine - highest, 1e-300) * 1.01 + 1e-12;
+    if (!(widest < 0.2))
+        widest = INFINITY;
+    for (Py_ssize_t index = 0; index < PyList_GET_SIZE(args[0]); index++) {
+        PyObject *score = PyList_GET_ITEM(args[0], index), *item, *metres, *rank;
+        double there, across, up, v, distance;
         uint64_t bits;
-        if (!PyFloat_Check(score)) {
-            PyErr_SetString(PyExc_TypeError, "a score must be a float");
-            Py_CLEAR(found);
-            break;
-        }
+        int status;
+        if (!PyFloat_Check(score))
+            return PyErr_Format(PyExc_TypeError, "a score must be a float");
         bits = bits_of(PyFloat_AS_DOUBLE(score));
         up = middle(gather(bits), LATITUDE_LIMIT) * RADIANS_PER_DEGREE;
         if (fabs(up - latitude) > highest)
             continue;
         there = middle(gather(bits >> 1), LONGITUDE_LIMIT) * RADIANS_PER_DEGREE;
         across = fabs(there - longitude);
-        if (across > widest && 360 * RADIANS_PER_DEGREE - across > widest)
-            continue;
-        u = sin((up - latitude) / 2);
-        if (u * u > reach)
+        distance = EARTH_RADIUS_M * fabs(up - latitude);
+        if ((across > widest && 360 * RADIANS_PER_DEGREE - across > widest) || distance > half_height)
             continue;
         v = sin((there - longitude) / 2);
-        if (v == 0.0)
-            distance = EARTH_RADIUS_M * fabs(up - latitude);
-        else {
-            haversine = u * u + cosine * cos(up) * v * v;
-            if (haversine > reach)
+        if (v != 0.0) {
+            const double u = sin((up - latitude) / 2), its_cosine = cos(up);
+            if (!is_within_width(its_cosine, v, half_width))
                 continue;
-            distance = 2.0 * EARTH_RADIUS_M * asin(sqrt(haversine));
+            distance = 2.0 * EARTH_RADIUS_M * asin(sqrt(u * u + cosine * its_cosine * v * v));
         }
         if (!(distance <= most))
             continue;
-        item = PyTuple_New(3);
-        number = PyFloat_FromDouble(distance);
-        if (item != NULL) {
-            PyTuple_SET_ITEM(item, 0, number);
-            PyTuple_SET_ITEM(item, 1, Py_NewRef(member));
-            PyTuple_SET_ITEM(item, 2, Py_NewRef(score));
-        }
-        else
-            Py_CLEAR(number);
-        if (number == NULL || PyList_Append(found, item) < 0)
-            Py_CLEAR(found);
+        metres = PyFloat_FromDouble(distance);
+        rank = PyLong_FromSsize_t(first_rank + index);
+        item = metres == NULL || rank == NULL ? NULL : PyTuple_Pack(3, metres, rank, score);
+        status = item == NULL ? -1 : PyList_Append(args[4], item);
+        Py_XDECREF(metres);
+        Py_XDECREF(rank);
         Py_XDECREF(item);
+        if (status < 0)
+            return NULL;
     }
-    return found;
+    Py_RETURN_NONE;
 }
 
 static PyMethodDef methods[] = {

@@ -3,12 +3,5 @@
 from miniredis.datatypes.sorted_sets.geo import Found
 
 def within(
-    members: list[bytes],
-    scores: list[object],
-    start: int,
-    stop: int,
-    longitude: float,
-    latitude: float,
-    most_m: float,
-    /,
-) -> list[Found]: ...
+    scores: list[object], first_rank: int, extent: list[float], most_m: float, found: list[Found], /
+) -> None: ...

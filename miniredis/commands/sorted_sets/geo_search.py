@@ -41,7 +41,6 @@ BY_OPTIONS: Final = 2  # GEOSEARCH
 UNSORTED: Final = 0
 NEAREST_FIRST: Final = 1
 FARTHEST_FIRST: Final = 2
-SURPLUS: Final = 1024  # members beyond COUNT that are gathered before the farthest are dropped
 _DISTANCE: Final = itemgetter(0)
 
 RADIUS_KEYS: Final = (
@@ -234,10 +233,10 @@ class GeoQuery:
             end = value.count_below(high, inclusive=False)
             for start in range(value.count_below(low, inclusive=False), end, BATCH):
                 stop = min(start + BATCH, end)
-                found += area.members_within(value.members(start, stop), value.scores(start, stop), reach_m)
+                area.collect(value.scores(start, stop), start, reach_m, found)
                 if self.any and len(found) >= count:
                     return self._ordered(found[:count])
-                if count and self.order == NEAREST_FIRST and len(found) >= count + SURPLUS:
+                if count and self.order == NEAREST_FIRST and len(found) >= 2 * count:
                     found = self._ordered(found)[:count]
                     reach_m = found[-1][0]
         found = self._ordered(found)
@@ -248,12 +247,12 @@ class GeoQuery:
             found.sort(key=_DISTANCE, reverse=self.order == FARTHEST_FIRST)
         return found
 
-    def reply(self, found: list[Found]) -> list[object]:
+    def reply(self, found: list[Found], members: list[bytes]) -> object:
         if not (self.with_distance or self.with_hash or self.with_coordinates):
-            return [member for _, member, _ in found]
+            return members
         rows: list[object] = []
-        for distance, member, score in found:
-            row: list[object] = [member]
+        for at, (distance, _, score) in enumerate(found):
+            row: list[object] = [members[at]]
             if self.with_distance:
                 row.append(format_distance(distance / self.unit_m))
             if self.with_hash:
@@ -269,14 +268,15 @@ def run_search(ctx: Context, argv: list[bytes], kind: int, may_store: bool = Fal
     value = read_sorted_set(ctx, argv[2] if storing else argv[1])
     query = GeoQuery(argv, value, kind, may_store, storing)
     found = [] if value is None else query.search(value)
+    members = [] if value is None else value.members_at([rank for _, rank, _ in found])
     if query.store_key is None:
-        return query.reply(found)
+        return query.reply(found, members)
     limits = ctx.keyspace.limits
     result = SortedSet(limits)
     if len(found) > limits.zset_max_listpack_entries:
         result.become_skiplist()
-    for distance, member, score in found:
-        result.put(member, distance / query.unit_m if query.store_distance else score)
+    for at, (distance, _, score) in enumerate(found):
+        result.put(members[at], distance / query.unit_m if query.store_distance else score)
     return store_sorted_set(ctx, query.store_key, result, b"geosearchstore" if storing else b"georadiusstore")
 
 

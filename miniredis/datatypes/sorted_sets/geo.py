@@ -94,25 +94,28 @@ def meridian_distance_m(latitude1: float, latitude2: float) -> float:
     return EARTH_RADIUS_M * math.fabs(latitude2 * RADIANS_PER_DEGREE - latitude1 * RADIANS_PER_DEGREE)
 
 
-#: A member found by a search: its distance from the centre in metres, its name, its score.
-Found = tuple[float, bytes, float]
+#: A member found by a search: its distance from the centre in metres, its rank, its score.
+Found = tuple[float, int, float]
+
+
+def _collect_each(area: SearchArea, scores: list[object], first_rank: int, most_m: float, found: list[Found]) -> None:
+    for at, score in enumerate(scores):
+        assert isinstance(score, float)
+        longitude, latitude = position_of(score)
+        distance = area.distance_within_m(longitude, latitude)
+        if 0 <= distance <= most_m:
+            found.append((distance, first_rank + at, score))
 
 
 def within_in_python(
-    members: list[bytes], scores: list[object], start: int, stop: int, longitude: float, latitude: float, most_m: float
-) -> list[Found]:
-    """Those of members[start:stop] at most `most_m` metres from a position; `scores` has the score of each."""
-    found: list[Found] = []
-    for member, score in zip(members[start:stop], scores[start:stop], strict=True):
-        assert isinstance(score, float)
-        there, up = position_of(score)
-        distance = distance_m(longitude, latitude, there, up)
-        if distance <= most_m:
-            found.append((distance, member, score))
-    return found
+    scores: list[object], first_rank: int, extent: list[float], most_m: float, found: list[Found]
+) -> None:
+    """`SearchArea.collect` for a box.  `extent` has its centre, half its width and half its height; they may be infinite."""
+    longitude, latitude, half_width_m, half_height_m = extent
+    _collect_each(Box(longitude, latitude, 2 * half_width_m, 2 * half_height_m), scores, first_rank, most_m, found)
 
 
-within: Final[Callable[[list[bytes], list[object], int, int, float, float, float], list[Found]]] = from_native(
+within: Final[Callable[[list[object], int, list[float], float, list[Found]], None]] = from_native(
     "positions", "within", within_in_python
 )
 
@@ -142,16 +145,9 @@ class SearchArea(ABC):
     def distance_within_m(self, longitude: float, latitude: float) -> float:
         """The distance of a position from the centre, or -1 when it is outside."""
 
-    def members_within(self, members: list[bytes], scores: list[object], most_m: float) -> list[Found]:
-        """The members inside the area, at most `most_m` metres from the centre; `scores` has the score of each."""
-        found: list[Found] = []
-        for member, score in zip(members, scores, strict=True):
-            assert isinstance(score, float)
-            longitude, latitude = position_of(score)
-            distance = self.distance_within_m(longitude, latitude)
-            if 0 <= distance <= most_m:
-                found.append((distance, member, score))
-        return found
+    def collect(self, scores: list[object], first_rank: int, most_m: float, found: list[Found]) -> None:
+        """Add those of successive members to `found` that are in the area, and at most `most_m` from its centre."""
+        _collect_each(self, scores, first_rank, most_m, found)
 
     def bounding_box(self) -> tuple[float, float, float, float]:
         """West, south, east, north; may exceed the range of valid positions."""
@@ -232,14 +228,14 @@ class Circle(SearchArea):
 
     def __init__(self, longitude: float, latitude: float, radius_m: float) -> None:
         super().__init__(longitude, latitude, radius_m, 2 * radius_m, 2 * radius_m)
+        self._extent = [longitude, latitude, math.inf, math.inf]
 
     def distance_within_m(self, longitude: float, latitude: float) -> float:
         distance = distance_m(self.longitude, self.latitude, longitude, latitude)
         return distance if distance <= self.reach_m else -1.0
 
-    def members_within(self, members: list[bytes], scores: list[object], most_m: float) -> list[Found]:
-        reach_m = min(most_m, self.reach_m)
-        return within(members, scores, 0, len(members), self.longitude, self.latitude, reach_m)
+    def collect(self, scores: list[object], first_rank: int, most_m: float, found: list[Found]) -> None:
+        within(scores, first_rank, self._extent, min(most_m, self.reach_m), found)
 
 
 class Box(SearchArea):
@@ -250,11 +246,15 @@ class Box(SearchArea):
         half_height_m = height_m / 2
         reach_m = math.sqrt(half_width_m * half_width_m + half_height_m * half_height_m)  # ** can overflow
         super().__init__(longitude, latitude, reach_m, width_m, height_m)
+        self._extent = [longitude, latitude, half_width_m, half_height_m]
+
+    def collect(self, scores: list[object], first_rank: int, most_m: float, found: list[Found]) -> None:
+        within(scores, first_rank, self._extent, most_m, found)
 
     def distance_within_m(self, longitude: float, latitude: float) -> float:
         if meridian_distance_m(latitude, self.latitude) > self.height_m / 2:
             return -1.0
-        if distance_m(longitude, latitude, self.longitude, latitude) > self.width_m / 2:
+        if self.width_m < math.inf and distance_m(longitude, latitude, self.longitude, latitude) > self.width_m / 2:
             return -1.0
         return distance_m(self.longitude, self.latitude, longitude, latitude)
 
@@ -315,9 +315,9 @@ def steps_for(reach_m: float, latitude: float) -> int:
     while reach_m < MERCATOR_REACH_M:
         reach_m *= 2
         step += 1
-    if abs(latitude) > 66:
+    if math.fabs(latitude) > 66:
         step -= 1
-        if abs(latitude) > 80:
+        if math.fabs(latitude) > 80:
             step -= 1
     return max(1, min(STEPS, step))
 
@@ -356,8 +356,8 @@ def _cell_of(longitude: float, latitude: float, step: int, latitude_limit: float
 def _bounds(cell: int, step: int) -> tuple[float, float, float, float]:
     """West, south, east and north of a cell."""
     scale = float(1 << step)
-    up = _gather(cell)
-    across = _gather(cell >> 1)
+    up = float(_gather(cell))
+    across = float(_gather(cell >> 1))
     return (
         -LONGITUDE_LIMIT + (across / scale) * (2 * LONGITUDE_LIMIT),
         -LATITUDE_LIMIT + (up / scale) * (2 * LATITUDE_LIMIT),

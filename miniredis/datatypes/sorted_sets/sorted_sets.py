@@ -196,6 +196,15 @@ class SortedSet(Collection):
         """Members in order."""
         return cast("list[bytes]", self._read(start, stop, MEMBERS))
 
+    def members_at(self, ranks: list[int]) -> list[bytes]:
+        if self.tree is not None:
+            return cast("list[bytes]", self.tree.pairs.pick(ranks, MEMBERS))
+        if len(ranks) == 0:
+            return []
+        first = min(ranks)
+        members = self.members(first, max(ranks) + 1)
+        return [members[rank - first] for rank in ranks]
+
     def scores(self, start: int, stop: int) -> list[object]:
         """Scores in order, as float objects."""
         return self._read(start, stop, SCORES)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from math import inf
+from random import Random
 from types import ModuleType
 
 import pytest
@@ -14,6 +16,7 @@ from native_build import build_native
 
 scores = st.integers(0, (1 << 52) - 1).map(float) | st.floats(allow_nan=False)
 latitudes = st.floats(-LATITUDE_LIMIT, LATITUDE_LIMIT)
+lengths = st.floats(0, 3e7) | st.just(inf)
 
 
 @pytest.fixture(scope="session")
@@ -21,20 +24,30 @@ def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
     return build_native("positions", tmp_path_factory.mktemp("native"))
 
 
+def found_by(within, scores, extent, most_m):
+    found = []
+    within(scores, 7, extent, most_m, found)
+    return found
+
+
 @settings(max_examples=examples(300))
-@given(st.lists(scores, max_size=20), st.floats(-180, 180), latitudes, st.floats(0, 3e7) | st.just(float("inf")))
-def test_within_is_equal_in_c_and_python(
-    native: ModuleType, found: list[object], longitude: float, latitude: float, most_m: float
-) -> None:
-    members = [b"member %d" % number for number in range(len(found))]
-    near = within_in_python(members, found, 0, len(found), longitude, latitude, most_m)
-    assert native.within(members, found, 0, len(found), longitude, latitude, most_m) == near
-    part = (members, found, len(found) // 3, len(found) // 2, longitude, latitude, most_m)
-    assert native.within(*part) == within_in_python(*part)
+@given(st.lists(scores, max_size=20), st.tuples(st.floats(-180, 180), latitudes, lengths, lengths).map(list), lengths)
+def test_within_is_equal_in_c_and_python(native, found, extent, most_m):
+    near = found_by(within_in_python, found, extent, most_m)
+    assert found_by(native.within, found, extent, most_m) == near
     for distance, _, _ in near:  # the radius is inclusive
-        assert native.within(members, found, 0, len(found), longitude, latitude, distance) == [
-            each for each in near if each[0] <= distance
-        ]
+        assert found_by(native.within, found, extent, distance) == [each for each in near if each[0] <= distance]
+
+
+def test_the_quick_bounds_skip_no_place_near_the_border(native):
+    random = Random(1)
+    for _ in range(150):
+        latitude, degrees = random.uniform(-85, 85), 10 ** random.uniform(-5, 1)
+        places = [(random.uniform(-5, 5) * degrees, latitude + random.uniform(-1, 1) * degrees) for _ in range(100)]
+        found = [score_of(*place) for place in places if abs(place[1]) < LATITUDE_LIMIT]
+        size_m = degrees * 100_000
+        for extent, most_m in (([0.0, latitude, inf, inf], size_m), ([0.0, latitude, size_m, size_m], inf)):
+            assert found_by(native.within, found, extent, most_m) == found_by(within_in_python, found, extent, most_m)
 
 
 @pytest.mark.parametrize("latitude", [0.0, 60.0, -84.0])
@@ -44,7 +57,7 @@ def test_circles_are_complete_near_the_poles_and_the_date_line(
 ) -> None:
     places = [(east, latitude + north / 2) for east in range(-180, 181) for north in range(-2, 3)]
     found: list[object] = [float(score_of(*place)) for place in places]
-    members = [b"%d" % number for number in range(len(found))]
+    extent = [longitude, latitude, inf, inf]
     for most_m in (100_000.0, 500_000.0, 700_000.0):
-        near = within_in_python(members, found, 0, len(found), longitude, latitude, most_m)
-        assert native.within(members, found, 0, len(found), longitude, latitude, most_m) == near != []
+        near = found_by(within_in_python, found, extent, most_m)
+        assert found_by(native.within, found, extent, most_m) == near != []

@@ -9,7 +9,7 @@ from array import array
 from bisect import bisect_left
 from typing import Final
 
-from miniredis.datatypes.sorted_sets.geo import Circle
+from miniredis.datatypes.sorted_sets.geo import Circle, Found
 from miniredis.modules.search.base.ast import GeoRadius, Keys, Node, Shape, VectorQuery
 from miniredis.modules.search.base.doc_sets import Numbers, distinct, mark
 from miniredis.modules.search.base.errors import Code, search_error
@@ -117,9 +117,9 @@ class CircleSearch(DocumentSearch):
         begin, end = bisect_left(scores, low), bisect_left(scores, high)
         near: list[object] = []
         near += scores[begin:end].tolist()
-        names = [b""] * len(near)
-        within = {score for _, _, score in self._circle.members_within(names, near, self._circle.reach_m)}
-        found = [numbers[at] for at in range(begin, end) if scores[at] in within]
+        within: list[Found] = []
+        self._circle.collect(near, begin, self._circle.reach_m, within)
+        found = [numbers[at] for _, at, _ in within]
         self.found.add([number for number in found if self._alive[number]] if self._has_deleted else found)
 
 
