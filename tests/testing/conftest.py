@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Iterator
+from unittest.mock import patch
 
 import pytest
 
@@ -31,3 +33,12 @@ def start() -> Iterator[Start]:
     yield one
     for server in reversed(started):
         server.stop()
+
+
+@pytest.fixture
+def no_other_threads() -> Iterator[None]:
+    """Threads of the test runner or of earlier tests would make every wait a real one."""
+    before = set(threading.enumerate())
+    every = threading.enumerate
+    with patch("threading.enumerate", lambda: [each for each in every() if each not in before]):
+        yield

@@ -117,6 +117,7 @@ def test_transactions_scripts_streams_and_documents_work(client: Any):
         assert client.exists("lock")
 
 
+@pytest.mark.usefixtures("no_other_threads")
 def test_blocking_commands_return_at_once_if_no_other_client_exists(client: Any):
     before = client.time()[0]
     began = time.monotonic()

@@ -57,6 +57,7 @@ def test_a_blocking_command_waits_for_another_task():
     run(work())
 
 
+@pytest.mark.usefixtures("no_other_threads")
 def test_a_blocking_command_returns_at_once_without_other_tasks():
     async def work() -> None:
         client = FakeAsyncRedis()

@@ -11,18 +11,12 @@ from unittest.mock import patch
 
 import pytest
 import redis
+import tqdm
 
 from miniredis.testing import FakeAsyncRedis, FakeRedis, FakeServer, MiniRedis
 from miniredis.testing.fakes.fake_stage import FakeStage
 
-
-@pytest.fixture(autouse=True)
-def no_other_threads() -> Iterator[None]:
-    """Threads of the test runner or of earlier tests would make every wait a real one."""
-    before = set(threading.enumerate())
-    every = threading.enumerate
-    with patch("threading.enumerate", lambda: [each for each in every() if each not in before]):
-        yield
+pytestmark = pytest.mark.usefixtures("no_other_threads")
 
 
 @pytest.fixture
@@ -44,6 +38,16 @@ def test_a_lone_wait_takes_no_time_and_leaves_the_clock_alone(pauses: Any):
     assert client.get("key") == b"v"
     assert abs(client.time()[0] - time.time()) < 600
     assert pauses.call_count == 0
+
+
+def test_the_thread_that_a_progress_bar_leaves_does_not_make_waits_real(pauses: Any):
+    pauses.side_effect = AssertionError("the client waits")
+    monitor = tqdm.TMonitor(tqdm.tqdm, 3600)
+    monitor.name = "tqdm_monitor"  # old versions of tqdm give it no name
+    try:
+        assert FakeRedis().blpop("queue", timeout=3600) is None
+    finally:
+        monitor.exit()
 
 
 def test_polling_does_not_expire_keys(pauses: Any):

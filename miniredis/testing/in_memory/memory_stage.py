@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 
     from miniredis.testing.disk import FullDisk
 
-#: Threads that never use a server themselves.
-IDLE_THREADS: Final = ("miniredis reactor", "pytest_timeout")
+#: Threads that never use a server themselves.  That of tqdm runs from the first progress bar to the end of the process.
+IDLE_THREADS: Final = ("miniredis reactor", "pytest_timeout", "tqdm_monitor")
 #: Wait at most this long for other threads.
 PATIENCE_S: Final = 1.0
 #: Stop waiting after so many timers have run without a result for the client.
