@@ -13,7 +13,6 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from decimal import Decimal
 from enum import Enum
 from typing import Any, Final, NamedTuple
 
@@ -30,8 +29,6 @@ TRUTHS: Final = {"true": True, "false": False}
 NAMED_TRUTHS: Final = TRUTHS | {"yes": True, "no": False, "y": True, "n": False, "t": True, "f": False}
 #: With more different cells that are no numbers, a column is plainly text, and the user is not told why.
 MAX_STRAYS: Final = 3
-#: A JSON document keeps this many digits of any fraction.
-EXACT_DIGITS: Final = 15
 _PLAIN: Final = r"-?(?:[1-9]\d{0,17}+|0|[1-8]\d{18})(?:[%s]\d++)?+"
 #: Cells, each followed by a line feed, that are empty or have nothing but digits and this decimal mark.
 _ALL_PLAIN: Final = {mark: re.compile(rf"(?:(?:{_PLAIN % mark})?\n)*+", re.ASCII) for mark in MARKS}
@@ -390,11 +387,6 @@ class Conversion:
     def values(self, lines: Sequence[int], cells: Sequence[str], is_json: bool, notes: Notes) -> Sequence[Any]:
         """An empty text stands for no value.  A cell that does not fit stays text."""
         values = self._values(lines, cells, is_json, notes)
-        if is_json and self.type is Type.NUMBER and max(map(len, values)) > EXACT_DIGITS:
-            for line, value in zip(lines, values, strict=True):
-                if isinstance(value, Number) and "." in value and Decimal(kept := repr(float(value))) != Decimal(value):
-                    notes.converted(self.name, "as a number of 64 bits", line, value, kept)
-                    break
         if is_json and self.type is Type.NUMBER and (padded := _PADDED.search("\n".join(values))):
             line = lines[values.index(padded[0])] if padded[0] in values else lines[0]
             notes.converted(self.name, "without its last zeros", line, padded[0], repr(float(padded[0])))

@@ -13,6 +13,8 @@ KEY_COLUMN: Final = "_key"
 AS_MEMBER: Final = "_as"
 #: The limit of JSON documents in the server.
 MAX_DEPTH: Final = 128
+#: A JSON document keeps this many digits of any number.
+EXACT_DIGITS: Final = 15
 #: A batch ends at either limit.
 BATCH_RECORDS: Final = 1000
 BATCH_BYTES: Final = 1 << 20
@@ -86,6 +88,24 @@ def to_json(value: Any) -> str:
     if isinstance(value, list):
         return "[" + ",".join(map(to_json, value)) + "]"
     return "null" if value is None else "true" if value else "false"
+
+
+def first_rounded(value: Any) -> Number | None:
+    """The first number in a value that loses digits in a JSON document, which has 64-bit integers and doubles."""
+    if type(value) is not Number:
+        children = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
+        return next(filter(None, map(first_rounded, children)), None)
+    if len(value) <= EXACT_DIGITS and "e" not in value.lower():
+        return None
+    if len(value) <= 20 and value.lstrip("-").isdecimal() and -(1 << 63) <= int(value) < 1 << 64:
+        return None
+    kept = repr(float(value))
+    # The server refuses a number that is too large for a double.
+    return None if kept in (value, "inf", "-inf") or _significant_digits(kept) == _significant_digits(value) else value
+
+
+def _significant_digits(number: str) -> str:
+    return number.lower().partition("e")[0].replace(".", "").strip("-0")
 
 
 def to_text(value: object) -> str:

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from miniredis.transfer.database import Command, Database, ErrorReply
 from miniredis.transfer.indexes import Field, dotted, is_vector, packed
-from miniredis.transfer.records import AS_MEMBER, KEY_COLUMN, Number, Record, flattened, to_json, to_text
+from miniredis.transfer.records import AS_MEMBER, KEY_COLUMN, Number, Record, first_rounded, flattened, to_json, to_text
 from miniredis.transfer.report import Findings, Notes, shown
 
 #: A key that is replaced stays if the new value is refused.  The first line makes the server refuse the whole script
@@ -56,6 +56,7 @@ class Shaper:
     def command(self, line: int, key: bytes, record: Record, is_json: bool) -> Command:
         """Raises ValueError with the reason if a shaped record cannot be stored."""
         if is_json:
+            self._report_rounding(line, record)
             return [b"JSON.SET", key, b"$", to_json(record).encode()]
         if not record:
             raise ValueError("no values, and a hash cannot be empty")
@@ -63,6 +64,12 @@ class Shaper:
             return [b"HSET", key, *map(str.encode, chain.from_iterable(record.items()))]
         pairs = ((name.encode(), self._value(line, name, value)) for name, value in record.items())
         return [b"HSET", key, *chain.from_iterable(pairs)]
+
+    def _report_rounding(self, line: int, record: Record) -> None:
+        for name, value in record.items():
+            if type(value) is not str and (number := first_rounded(value)):
+                self._notes.converted(name, "as a number of 64 bits", line, number, repr(float(number)))
+                self._notes.add("--type COLUMN=text or --as hash keeps all digits.")
 
     def _value(self, line: int, name: str, value: Any) -> bytes:
         field = self._fields.get(name)

@@ -166,6 +166,35 @@ def test_the_types_of_parquet_become_those_of_json(desk):
     assert desk.documents() == {f"shop:{2**60}": dict(zip(columns, [*values, {"a": 1}, "/w==", None], strict=False))}
 
 
+def file_with_number(form, number):
+    if form.startswith("parquet"):
+        data = io.BytesIO()
+        value = Decimal(number)
+        pq.write_table(pa.table({"id": [1], "x": [value if form == "parquet" else {"a": [value]}]}), data)
+        return data.getvalue()
+    return form % number
+
+
+@pytest.mark.parametrize("form", ["parquet", "parquet, nested", '{"id":1,"x":%s}', 'id,x\n1,"[1, %s]"\n'])
+def test_a_number_that_a_json_document_rounds_is_reported(desk, form):
+    for number in ("12345678901234567890.123456789", "900719925474099.35", str(2**64 + 1), str(-(2**63) - 1)):
+        content = file_with_number(form, number)
+        assert desk.load(content, "--as", "json", "--replace") == 0
+        assert f"'x' is read as a number of 64 bits: '{number}' becomes '{float(number)}'" in desk.output
+        assert "--type COLUMN=text or --as hash keeps" in desk.output
+    assert desk.load(content, "--as", "json", "--replace", "--type", "x=text") == 0
+    assert number in str(desk.documents()) and "64 bits" not in desk.output
+    for number in ("19.900000000000000000", "0.30000000000000004", str(2**64 - 1), str(-(2**63)), str(10**30)):
+        assert desk.load(file_with_number(form, number), "--as", "json", "--replace") == 0
+        assert "64 bits" not in desk.output
+
+
+@pytest.mark.parametrize("content", ["id,x\n1,0.12345678901234567891\n", '{"id":1,"x":1e-99999999999999999999}'])
+def test_a_dry_run_reports_rounded_numbers(desk, content):
+    assert desk.load(content, "--as", "json", "--dry-run") == 0
+    assert desk.output.count("'x' is read as a number of 64 bits") == 1
+
+
 def test_exported_parquet_has_typed_columns(desk):
     desk.client.hset("shop:1", mapping={"id": "1", "zip": "007", "share": "0.5"})
     assert pq.read_table(io.BytesIO(desk.export("out.parquet"))).to_pylist() == [{"id": 1, "zip": "007", "share": 0.5}]
