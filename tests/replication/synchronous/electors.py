@@ -396,6 +396,15 @@ class ClusterNodes(Elector):
     def mend(self) -> None:
         self.introduce()
 
+    def stuck_primary(self) -> Server | None:
+        """Also promotes a replica whose primary was forgotten before its failover, since no node votes for it."""
+        servers = self.world.running()
+        orphans = [each for each in servers if each.replication.primary_address()[1] in self.gone]
+        if orphans and all(each.engine.role.is_replica for each in servers):
+            self.chance.choice(orphans).call("CLUSTER", "FAILOVER", "TAKEOVER")
+            return None
+        return super().stuck_primary()
+
     def introduce(self) -> None:
         for server in self._nodes():
             known = self.clusters[server].view.nodes

@@ -146,6 +146,6 @@ def test_a_node_finds_the_keys_of_a_slot_after_a_full_synchronisation_beside_its
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [1170])
-def test_seeds_that_have_once_failed(seed: int):
-    run_seed(seed)
+@pytest.mark.parametrize(("seed", "elector"), [(1170, None), (13, ClusterNodes)])
+def test_seeds_that_have_once_failed(seed: int, elector: type[Elector] | None):
+    run_seed(seed, elector)
