@@ -115,7 +115,12 @@ class ModuleTimer:
         self._pending: DelayedCall = server.engine.time.call_later(delay_s, self._due)
 
     def _due(self) -> None:
+        self._server.engine.held_keys.when_free(self._run)  # the call may write a key that MIGRATE is sending
+
+    def _run(self) -> None:
         server = self._server
+        if self not in server.timers:  # cancelled while it waited
+            return
         if not self._every_s:
             server.timers.discard(self)
         else:

@@ -74,6 +74,11 @@ class Failover:
         # The stream must not change any more: no writes, no expiry, no pings; only these requests for acknowledgements.
         self.engine.pause.begin(PAUSE_MS, writes_only=True, reason=FOR_FAILOVER)
         self.engine.keyspace.set_expire_policy(EXPIRE_HIDE)
+        self.engine.held_keys.when_free(self._end_stream)  # a MIGRATE in progress has yet to delete its keys
+
+    def _end_stream(self) -> None:
+        if self.state != FailoverState.WAITING_FOR_SYNC:
+            return
         # Two requests, because a replica's acknowledgement does not include the request itself: the answer to the
         # second one confirms everything up to and including the first.
         self.primary.request_acknowledgements()
@@ -93,7 +98,7 @@ class Failover:
             return
         host, port = self._target
         for replica in self.primary.replicas:
-            if host and replica is not self._find(host, port):
+            if not self.primary.is_paused or (host and replica is not self._find(host, port)):
                 continue
             if replica.state == ReplicaState.ONLINE and replica.acked_offset >= self._wanted_offset:
                 self.engine.log("notice", f"Failover target is {replica.name()}, it has everything.")

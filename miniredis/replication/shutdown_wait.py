@@ -7,6 +7,7 @@ from typing import Final
 
 from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.gates import GATE_HELD_KEYS
 from miniredis.dispatch.roles import ReplicaState
 from miniredis.replication.history import History
 from miniredis.replication.primary import Primary
@@ -54,16 +55,21 @@ class ShutdownWait:
         self._deadline_ms = self.primary.now_ms() + timeout_ms
         self._has_paused = True
         self.engine.pause.begin(PAUSE_MS, writes_only=True, reason=FOR_SHUTDOWN)
-        self.primary.request_acknowledgements()
+        self.engine.held_keys.when_free(self._ask)  # a MIGRATE in progress has yet to delete its keys
         return True
+
+    def _ask(self) -> None:
+        if self._done is not None and not self.engine.role.is_replica:
+            self._wanted = self.history.offset()
+            self.primary.request_acknowledgements()
 
     def tick(self) -> None:
         """Check whether all replicas have all data: ten times a second, and after acknowledgements."""
         done = self._done
         if done is None:
             return
-        lagging = self.lagging()
-        if lagging > 0 and self.primary.now_ms() < self._deadline_ms:
+        is_migrating = self.engine.admission.gates & GATE_HELD_KEYS != 0
+        if (is_migrating or self.lagging() > 0) and self.primary.now_ms() < self._deadline_ms:
             return
         self._done = None
         self._report()

@@ -14,7 +14,7 @@ from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.environment import EngineLog, TimeSource
 from miniredis.dispatch.failed_writes import FailedWrites
-from miniredis.dispatch.gates import GATE_ACL
+from miniredis.dispatch.gates import GATE_ACL, GATE_HELD_KEYS
 from miniredis.dispatch.stats.call_timer import CallTimer
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.resp.errors import ReplyError, internal_error
@@ -61,7 +61,8 @@ class Blocking:
             waiter.next_retry = self._time.call_later(wait_ms / 1000, lambda: self._retry(waiter, retry_after))
 
     def _retry(self, waiter: Waiter, retry_after: RetryAfter) -> None:
-        if self._delivery.nesting == 0:  # not while a script or transaction runs
+        # Not while a script or transaction runs, or while MIGRATE sends a key that the command may change.
+        if self._delivery.nesting == 0 and not self._admission.gates & GATE_HELD_KEYS:
             for key in waiter.keys:
                 self._waiting.key_changed(waiter.db_index, key)
             self._serve_waiting()

@@ -14,9 +14,12 @@ from miniredis.cluster.migration.moving import (
     TargetLinks,
     keys_of_migrate,
 )
+from miniredis.modules.api import call_commands, server_of, sleep
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.testing.memory import MemoryClient, MemoryServer
+from modules.servers import serving_code
+from replication.world import Node, World
 
 from cluster.harness import formed, nodes_of
 
@@ -113,8 +116,8 @@ class MemoryLinks(TargetLinks):
 class Pair:
     """Two servers; `call` runs a command on the one that MIGRATE moves keys from."""
 
-    def __init__(self) -> None:
-        self.server = MemoryServer()
+    def __init__(self, server: MemoryServer | None = None) -> None:
+        self.server = server or MemoryServer()
         self.remote = MemoryServer()
         self.links = MemoryLinks(self.remote)
         self.server.engine.parts.add(self.links)
@@ -222,6 +225,89 @@ def test_an_indirect_write_to_a_migrating_key_is_not_lost(pair: Pair, before: li
     assert pair.client.received() == OK
     assert pair.call(b"LRANGE", b"k", b"0", b"-1") == encode_command([b"new"])
     assert pair.there.call(b"LRANGE", b"k", b"0", b"-1") == encode_command([b"old"])
+
+
+def push(ctx, argv=()):
+    return call_commands(ctx, [[b"RPUSH", b"k", b"new"]])
+
+
+async def push_after_a_wait(ctx, argv):
+    await sleep(ctx, 0.1)
+    return push(ctx)
+
+
+def push_by_a_timer(ctx, argv):
+    server_of(ctx, "own").call_every(0.1, lambda ctx: ctx.db.put(b"k", b"new"))
+
+
+@pytest.mark.parametrize(
+    ("code", "before", "during"),
+    [
+        (push, b"", b"OWN other\n"),
+        (push, b"MULTI\nOWN other\n", b"EXEC\n"),
+        (push_after_a_wait, b"OWN other\n", b""),
+        (push_by_a_timer, b"OWN other\n", b""),
+    ],
+)
+def test_a_write_of_a_module_to_an_undeclared_migrating_key_is_not_lost(code, before: bytes, during: bytes) -> None:
+    server, writer = serving_code(own=code)
+    pair = Pair(server)
+    pair.call(b"RPUSH", b"k", b"old")
+    writer.send(before)
+    pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000")
+    writer.send(during)
+    server.advance(0.15)
+    pair.links.answer()
+    server.advance(0.02)
+    assert pair.client.received() == OK
+    assert pair.call(b"EXISTS", b"k") == b":1\r\n"
+
+
+def test_timers_that_wait_for_migrate_keep_their_order_can_be_cancelled_and_do_not_starve() -> None:
+    timers, calls = [], []
+
+    def later(ctx, argv):
+        timers.append(server_of(ctx, "own").call_later(0.05, lambda ctx: calls.append(argv[1])))
+
+    server, second = serving_code(later=later)
+    pair = Pair(server)
+    second.send(b"MSET k v l v\nLATER a\nLATER b\nLATER c\n")
+    pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000")
+    server.advance(0.1)
+    second.call(b"MIGRATE", b"other", b"6379", b"l", b"0", b"1000")
+    timers[1].cancel()
+    pair.links.answer()
+    assert calls == [b"a", b"c"]
+    assert len(pair.links.asked) == 1
+
+
+@pytest.mark.parametrize(
+    ("before", "during"),
+    [
+        (
+            b"TS.CREATE k\nTS.ADD raw 1 5\nTS.CREATERULE raw k AGGREGATION sum 10\nTS.ADD raw 2 5\n",
+            b"TS.ADD raw 20 1\n",
+        ),
+        (
+            b"XADD k 1 f v\nXGROUP CREATE k g 0\nXREADGROUP GROUP g a STREAMS k >\n"
+            b"XREADGROUP GROUP g b BLOCK 0 CLAIM 100 STREAMS k >\n",
+            b"",
+        ),
+    ],
+    ids=["compaction", "claim"],
+)
+def test_rules_and_blocked_claims_do_not_change_a_migrating_key(pair: Pair, before: bytes, during: bytes) -> None:
+    writer, reader = pair.server.connect(), pair.server.connect()
+    writer.send(before)
+    assert b"-ERR" not in writer.received()
+    sent = reader.call(b"DUMP", b"k")
+    pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000")
+    writer.send(during)
+    pair.server.advance(0.2)
+    assert reader.call(b"DUMP", b"k") == sent
+    pair.links.asked.pop().fail()
+    pair.server.advance(0.2)
+    assert reader.call(b"DUMP", b"k") != sent
 
 
 def test_overlapping_migrations_do_not_starve_a_script(pair: Pair) -> None:
@@ -404,6 +490,52 @@ def test_migrate_within_a_cluster_moves_the_keys_of_a_migrating_slot() -> None:
     assert second.call("GET", key) == b"$1\r\nv\r\n"
     assert second.view.myself.config_epoch == 4
     assert first.call("GET", key) == b"-MOVED 0 127.0.0.1:7002\r\n"
+
+
+# -- a primary that hands over or stops
+
+
+def migrating_primary() -> tuple[World, Pair, Node, Node]:
+    world = World()
+    primary, replica = world.add(7001).start(), world.add(7002).start()
+    replica.follow(primary)
+    world.run_until(replica.is_in_step)
+    world.run(1.2)
+    pair = Pair(primary)
+    pair.call(b"SET", b"k", b"v")
+    pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"9000")
+    return world, pair, primary, replica
+
+
+@pytest.mark.parametrize("delay_s", [0, 1.5])
+def test_failover_waits_until_the_replica_has_the_deletion_of_migrate(delay_s: float) -> None:
+    world, pair, primary, replica = migrating_primary()
+    assert primary.call("FAILOVER") == OK
+    world.run(delay_s)
+    pair.links.answer()
+    primary.run_woken()
+    world.run_until(lambda: replica.info("role") == "master" and primary.is_in_step())
+    assert (pair.client.received(), replica.call("EXISTS", "k")) == (OK, b":0\r\n")
+    assert replica.info("sync_full", "stats") == "0"
+
+
+def test_a_failover_that_times_out_during_migrate_leaves_a_working_primary() -> None:
+    world, pair, primary, _ = migrating_primary()
+    primary.call("FAILOVER", "TIMEOUT", 200)
+    world.run(0.5)
+    pair.links.answer()
+    assert primary.call("SET", "k", "w") == OK
+    assert not primary.replication.primary.is_paused
+
+
+def test_a_shutdown_waits_until_the_replica_has_the_deletion_of_migrate() -> None:
+    world, pair, primary, replica = migrating_primary()
+    at_the_end = []
+    assert primary.replication.shutdown_wait.begin(9000, lambda: at_the_end.append(replica.call("EXISTS", "k")))
+    world.run(1.5)
+    pair.links.answer()
+    world.run(0.2)
+    assert at_the_end == [b":0\r\n"]
 
 
 # -- formats of older targets
