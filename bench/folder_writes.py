@@ -1,4 +1,4 @@
-"""What a script writes and takes that adds 1 MB to a large folder; `embedded.py --writes` runs it.  Needs Linux.
+"""Disk writes and time of a script that adds 1 MB to a large folder; `embedded.py --writes` runs it.  Needs Linux.
 
 Values have 20 kB of random bytes.  Each figure is the mean of new processes, with their imports and with the server.
 """

@@ -24,7 +24,7 @@ from servers import Connection, Refused, frame, grid, reference, running_all
 
 MB = 1 << 20
 TICKS_A_SECOND = 10
-#: One key in so many stays in use, until these keys are a tenth of the cache.  They keep the pages of former phases.
+#: Every Nth key stays in use, until these keys are a tenth of the cache.  They keep the pages of former phases.
 HOT_EVERY = 100
 #: (command, items of a key, least and most bytes of an item).  Each phase has an equal share of the time.
 PHASES = (

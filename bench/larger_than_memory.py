@@ -126,7 +126,7 @@ def measure_kvrocks(keys: int, writes: int, memory: int) -> list[float]:
 
 
 def measure_diskcache(keys: int, writes: int) -> list[float]:
-    """It has no server, so its times include the caller's."""
+    """diskcache has no server, so its times include the caller's."""
     from diskcache import Cache
 
     random = Random(1)

@@ -344,7 +344,7 @@ def test_only_one_package_knows_the_operating_system() -> None:
 
 #: The marks of a client of RESP, and the only places outside `remote` that may have them.
 CLIENT_MARKS = {
-    # These convert replies that are at hand, or find their ends for the console's JSON.
+    # These modules convert replies that are at hand, or find their ends for the console's JSON.
     r"\bReplyParser\(": ("modules/search/ft/coordinator/broadcast.py", "testing/data.py", "web/local_client.py"),
     # Protocols that are no ClientProtocol: the server's side, gossip, and the stream of replication.
     r"^class \w+\((?!ClientProtocol|LaneProtocol).*\n(?:(?: .*)?\n)*? +def (?:data|line|rawData)Received": (

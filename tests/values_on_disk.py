@@ -18,7 +18,7 @@ from miniredis.testing.memory import MemoryServer
 
 #: The tests with these words in their names are not about what clients get from a value on disk.
 NOT_FOR_DISK = (
-    # They measure the memory of values, or hold an object that is replaced when its value returns.
+    # These tests measure the memory of values, or hold an object that is replaced when its value returns.
     *("memory_count_follows", "structure_counts_with", "memory_uncounted", "size_of_a_document_follows"),
     *("provisional_and_then_a_tree", "unpacked_and_counted", "counted_with_the_width", "counts_with_what_it_allocates"),
     *("gives_their_room_back", "slow_memory_method", "memory_of_a_set_includes", "drops_hashes_without_an_expiry"),

@@ -13,10 +13,10 @@ from typing import Final
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.executor import Engine
 
-#: A collection must promise so many bytes, and this fraction (1/4) of the data.
+#: The minimum expected gain of a garbage collection: in bytes, and as a fraction (1/4) of the data.
 WORTH_BYTES: Final = 8 << 20
 WORTH_SHARE: Final = 4
-#: Unless the waste grows by as much again, a collection is followed by a rest of so many times its duration.
+#: The pause after a collection, as a multiple of its duration.  It ends early if the waste grows by as much again.
 REST: Final = 50
 
 
@@ -32,7 +32,7 @@ class CycleCollection:
         self._engine = engine
         self._release = release
         self._has_snapshot = has_snapshot
-        #: What shows a change of the data since the last collection, and the least waste since then.
+        #: Counters that show a change of the data since the last collection, and the least waste since then.
         self._state: tuple[int, ...] = ()
         self._left_bytes = 0
         self._rested_ns = 0

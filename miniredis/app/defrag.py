@@ -41,11 +41,11 @@ COUNT_BITS: Final = 12
 #: A pass must promise so many bytes, and this fraction (1/20) of the data.
 WORTH_BYTES: Final = 1 << 20
 WORTH_SHARE: Final = 20
-#: Data that is replaced does not shrink.  A run then starts when the waste has grown by so many bytes and percent of
+#: Data that is replaced does not shrink.  A run then starts when the waste has grown by these bytes and percent of
 #: the data: with `maxmemory`, and without.
 LIMITED_WASTE: Final = (4 << 20, 6)
 UNLIMITED_WASTE: Final = (32 << 20, 25)
-#: With `maxmemory`, so much new waste ends the rest.
+#: The new waste (bytes, percent) that ends the pause between runs if `maxmemory` is set.
 URGENT_WASTE: Final = (8 << 20, 15)
 
 #: A step may ask for some seconds before the next.

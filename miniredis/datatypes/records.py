@@ -56,7 +56,7 @@ _COLD_BYTES: Final = 110
 
 @mypyc_attr(acyclic=True)
 class ColdValue:
-    """What the container returns for a value on disk."""
+    """The placeholder that the container returns for a value on disk."""
 
     __slots__ = ("address",)
 

@@ -100,7 +100,7 @@ class Backing:
         """A key in memory has changed."""
 
     def unloaded_memory(self, table: Table) -> int:
-        """What the cold values count for maxmemory."""
+        """The bytes that the cold values count toward maxmemory."""
         return 0
 
 

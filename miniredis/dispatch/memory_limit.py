@@ -42,13 +42,13 @@ from miniredis.keyspace.eviction import Eviction
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.errors import ReplyError, out_of_memory
 
-#: An excess that remains after so many evictions is left to later calls, so that no client waits long.
+#: The maximum of evictions in one call.  A remaining excess is left to later calls, so that no client waits long.
 EVICTIONS_AT_ONCE: Final = 8192
-#: Each of those calls reduces it by so many keys.
+#: The number of keys by which each later call reduces the excess.
 EVICTIONS_OF_EXCESS: Final = 128
-#: More than any count of bytes.
+#: A limit that no count of bytes reaches.
 ANY_BYTES: Final = 1 << 60
-#: A step of `DISCARDED.free` frees at least about so many entries.
+#: A low estimate of the entries that one step of `DISCARDED.free` frees.
 ENTRIES_A_STEP: Final = 8
 
 

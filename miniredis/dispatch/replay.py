@@ -99,7 +99,7 @@ class LogReplay:
         if command.name == b"select" or reply.message == no_lua().message:
             raise FormatError(f"{shown} fails reading the append only file: {reason}")
         config = self._engine.config
-        # Such a key goes on giving its error, and no other depends on the command.
+        # A key with a damaged value goes on giving its error, and no other key depends on the command.
         is_contained = command.has_one_key and reason.endswith(WRONG_CHECKSUM) and config.int("hot-memory") > 0
         if isinstance(reply, UnreadableValue) and config.flag("aof-checksum") and not is_contained:
             raise FormatError(f"{shown} fails: {reason}. With aof-checksum no, such commands are left out")

@@ -132,7 +132,7 @@ class Scheduler:
             self._plan_turn()
 
     def _serve(self, queue: deque[Job], budget_ns: int) -> None:
-        """Give each job at most one slice.  Those for which no time is left are the first in the next turn."""
+        """Give each job at most one slice.  Jobs for which no time is left are the first in the next turn."""
         end_ns = self._time.monotonic_ns() + budget_ns
         count = len(queue)
         for _ in range(count):

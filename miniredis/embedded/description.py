@@ -1,4 +1,4 @@
-"""What a data folder says about itself, for `open`, servers and all programs: its settings, files and identity."""
+"""The settings, files and identity of a data folder, for `open`, servers and all programs."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ MEMORY: Final = ":memory:"
 TEMPORARY: Final = re.compile(r"miniredis-\w{8}")
 #: A temporary folder that has had no server for this long was left by a killed process.
 ABANDONED_S: Final = 86400
-#: So many starts of a reader may fail because a writer has deleted a file.  The next one gets copies.
+#: Attempts to start a reader on links, which fail if a writer deletes a file.  The next attempt uses copies.
 STARTS_WITH_LINKS: Final = 3
 #: One letter would be a drive of Windows.
 URL: Final = re.compile(r"[a-z][a-z0-9+.-]+://", re.IGNORECASE)

@@ -18,7 +18,7 @@ ALL_DUE: Final = 1 << 62
 DELETED_IN_PASSING: Final = 256
 #: The same for a command that counts or scans the items.  A count includes the expired items that remain, as in Redis.
 DELETED_FOR_COUNT: Final = 1024
-#: What such a command passes as the items that it names.
+#: The list of named items for a command that counts or scans, and so names none.
 NO_ITEMS: Final[list[bytes]] = []
 
 
@@ -63,7 +63,7 @@ def settle_fields(database: Database, key: bytes, value: Value, named: list[byte
 
 
 def without_due(database: Database, value: Collection, items: list[bytes]) -> list[bytes]:
-    """Those of these stored items that have not expired."""
+    """The stored items among `items` that have not expired."""
     now_ms = database.clock.now_ms
     if not 0 <= value.next_expiry_ms() <= now_ms or database.expire_policy == EXPIRE_IGNORE:
         return items

@@ -20,7 +20,7 @@ SIZE_CLASSES: Final = 64
 REUSED_MS: Final = 1000
 #: An incomplete sample is taken again after one change for every so many keys.
 KEYS_A_CHANGE: Final = 100
-#: A sample reads so many values from disk, of at most this size, and leaves out the other cold ones.
+#: The maximum number and size of the values that a sample reads from disk; it leaves out the other cold ones.
 COLD_KEYS: Final = 16
 COLD_BYTES: Final = 1 << 16
 

@@ -151,7 +151,7 @@ class KeyspaceView:
         #: The identities of all values in steps; they may have been freed.
         self._unfinished: set[int] = set()
         self._framed: list[bytes] = []
-        #: What the next step will read from disk; a thread can do that before.
+        #: The disk read that the next step needs; a thread can do it in advance.
         self.wanted: DiskRead | None = None
         self._is_inspecting: bool = form.inspects
         self._steps: Iterator[None] | None = self._write_all()

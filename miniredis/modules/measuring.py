@@ -19,8 +19,8 @@ from miniredis.datatypes.value import Value
 
 #: The average time that measuring may add to a use.
 SHARE_NS: Final = 20_000
-#: Once in so many uses, so many objects of a value are searched for a reference cycle.  A prime follows no pattern of
-#: commands.
+#: The search for a reference cycle in a value: its interval in uses, and its limit of objects.  The interval is a
+#: prime, so that it follows no pattern of commands.
 SEARCHED_EVERY: Final = 251
 SEARCHED_OBJECTS: Final = 300
 

@@ -418,7 +418,7 @@ class AofFiles:
         if manifest.base is not None:
             manifest.history.append(ManifestEntry(manifest.base.name, manifest.base.sequence, HISTORY))
         manifest.base = base
-        # Those in use are deleted when no snapshot needs them.
+        # Segments in use are deleted when no snapshot needs them.
         unused = [entry for entry in manifest.segments if entry.name not in self.segments_in_use]
         manifest.history += [ManifestEntry(entry.name, entry.sequence, HISTORY) for entry in unused]
         manifest.segments = segments or []

@@ -54,7 +54,7 @@ class LoadedFile:
     manifest: str = ""
     #: Another server is writing it: an incomplete end is a write in progress, and must stay.
     is_shared: bool = False
-    #: Its commands build on some that a power failure has lost.
+    #: Whether the file's commands build on others that a power failure has lost.
     follows_gap: bool = False
     size: int = 0
     #: Path for a copy that is written while the file is read; it is synced after the whole file was valid.

@@ -154,7 +154,7 @@ class PersistenceService(Service):
         except LoadError as problem:
             self._failed(str(problem))
         except Exception as defect:
-            # Such as a MemoryError.  No slice follows, so clients would get LOADING replies for ever.
+            # The cause may be a MemoryError.  No slice follows, so clients would get LOADING replies for ever.
             self.engine.log.defect("loading failed", defect)
             self._failed(f"{defect!r}; {self.engine.config.string('logfile') or 'the log'} has the traceback")
         return None

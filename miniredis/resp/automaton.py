@@ -19,7 +19,7 @@ _TOO_LONG: Final = 2 * MAX_STATES
 #: The maximum number of cached sets of states for a pattern.
 MAX_SETS: Final = 1_000
 
-# What is before and after a position in the text, for assertions.
+# The kinds of character before and after a position in the text, for assertions.
 EDGE: Final = 0
 WORD: Final = 1
 OTHER: Final = 2

@@ -29,7 +29,7 @@ _PROSE_NAME: Final = re.compile(r"title|name|descr|text|body|summary|content|com
 _VECTOR_NAME: Final = re.compile(r"embed|vec", re.IGNORECASE)
 _LIST_NAME: Final = re.compile(r"tag|label|keyword|genre|list|[^su]s$", re.IGNORECASE)
 _CHINESE: Final = re.compile(r"[\u4e00-\u9fff]")
-#: Chinese has no blanks; with so many characters a text is a sentence.
+#: The length from which a Chinese text counts as a sentence; it has no blanks to count words by.
 SENTENCE_CHARACTERS: Final = 10
 #: For tags that contain commas.
 SEPARATORS: Final = "|;~^`\x1f"

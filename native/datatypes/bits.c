@@ -416,7 +416,7 @@ length_of_eight(const unsigned char *runs, int *size, int *last)
     uint64_t word, alike, heads, tails, values;
     memcpy(&word, runs, 8);
     word = PY_LITTLE_ENDIAN ? word : __builtin_bswap64(word);
-    /* These have a 1 in some bytes.  In a row of bytes that look like the head of a long run, every second is a tail. */
+    /* Masks with a 1 in some bytes.  In a row of bytes that look like the head of a long run, every second is a tail. */
     alike = (~word & word << 1) >> 7 & EACH_BYTE(1);
     heads = alike & ~(alike << 8);
     for (int turn = 0; turn < 3; turn++)

@@ -42,7 +42,7 @@
 #define CHUNK_BYTES 32768
 #define CHUNK_LIMIT ((uint32_t)1 << 24)
 #define CHUNK_NONE UINT32_MAX
-#define ALLOCATION_BYTES 16 /* what the allocator adds to a block */
+#define ALLOCATION_BYTES 16 /* the allocator's overhead for a block */
 
 enum { KIND_BYTES, KIND_FLAT, KIND_OBJECT, KIND_OPEN };
 

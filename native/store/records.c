@@ -854,7 +854,7 @@ records_length(Table *table)
 }
 
 /* A database leaves out its spare room, which is less than a chunk for each class: each eviction must lower its count.
- * Other tables can be so many that theirs adds up. */
+ * Other tables include their spare room, since it adds up over many tables. */
 METHOD(memory)
 {
     const Chunks *all = &table->chunks;

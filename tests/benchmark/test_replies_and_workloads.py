@@ -40,7 +40,7 @@ replies = st.recursive(
 
 
 def outcomes(count: int, *pieces: bytes) -> list[object]:
-    """What a client reports for a batch of `count` requests: its replies, or a failure."""
+    """The outcome that a client reports for a batch of `count` requests: its replies, or a failure."""
     found: list[object] = []
     client = LoadClient(found.append)
     client.makeConnection(StringTransport())

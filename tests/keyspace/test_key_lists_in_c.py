@@ -25,7 +25,7 @@ def native(tmp_path_factory):
 
 @pytest.fixture
 def segment():
-    """Its text and its list: strings, of which some have an expiry or a stamp, and then a deletion."""
+    """A segment's text and key list: strings, some with an expiry or a stamp, and then a deletion."""
     text = SegmentText(0)
     for number in range(COUNT):
         entry = entry_for(b"key%d" % number, b"", 5000 + number if number % 2 else -1)

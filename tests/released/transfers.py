@@ -101,7 +101,7 @@ FIRST_CASES = {
     "export keys and formulas": ["HSET out:north city Oslo formula =1+1", "export out.csv SERVER"],
     "export beside other types": [*HASHES, "SET out:text value", "export out.csv SERVER"],
 }
-#: These use options and formats that 3299fbaa does not have.
+#: Cases with options and formats that 3299fbaa does not have.
 LATER_CASES = {
     "database number": ["import people.csv SERVER/2", "export - SERVER/2 --prefix people: --format csv"],
     "bzip2 and xz": ["import people.csv.bz2 SERVER --max-size 1", "import people.csv.xz SERVER --prefix xz:"],
@@ -124,7 +124,7 @@ READS = {b"hash": "HGETALL", b"ReJSON-RL": "JSON.GET", b"string": "GET"}
 
 
 def run_case(name: str, server: MiniRedis, *options: str) -> dict[str, object]:
-    """What each step gives and prints, and the files, keys and indexes at the end."""
+    """The result and output of each step, and the files, keys and indexes at the end."""
     steps, messages = [], []
     with (
         tempfile.TemporaryDirectory() as folder,

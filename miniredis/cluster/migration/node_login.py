@@ -71,7 +71,7 @@ class NodeLogin:
         engine.role.node_options |= {LOGIN_OPTION: self._log_in, TOKEN_OPTION: self._check_token}
 
     def commands(self, node: ClusterNode) -> list[list[bytes]]:
-        """What a slot migration sends first; the replies do not matter."""
+        """The login commands that a slot migration sends first; the replies do not matter."""
         commands = authentication(self.engine.config)
         if not self.engine.config.text("masteruser"):
             return commands

@@ -18,7 +18,7 @@ from miniredis.resp.errors import ReplyError
 
 RECORD_OPTION: Final = b"slot-record"
 RETRY_MS: Final = 300
-#: A node without a record has run so long since its answer before we rely on what it claims.
+#: The time that a node without a record must run after its answer before we rely on its claims.
 GRACE_MS: Final = 1000
 
 

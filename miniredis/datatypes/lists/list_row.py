@@ -28,7 +28,7 @@ from miniredis.datatypes.packed_entries import LISTPACK_HEADER
 
 ROW_BYTES: Final = 356  # the object and its two deques
 BLOCK_BYTES: Final = 124  # a block, its entry in the list, and the header and rounding of its `bytes`
-#: An index is sought from the tail if that is so many times nearer than the last known start.
+#: An index is sought from the tail if that is nearer than the last known start by this factor.
 TAIL_ADVANTAGE: Final = 32
 
 

@@ -25,7 +25,7 @@ HELLO_CHANNEL: Final = b"__sentinel__:hello"
 USES_DATA: Final = WRITE | READONLY | MAY_REPLICATE
 #: Subcommands that show replicated data, although their flags do not say so.
 SHOWS_DATA: Final = frozenset([b"function|list", b"function|dump", b"bless|get", b"bless|scan"])
-#: What `redis-cli --cluster` sends to a new primary before that can have a replica.
+#: The commands that `redis-cli --cluster` sends to a new primary before it can have a replica.
 PREPARES_NODE: Final = frozenset([b"function|list", b"function|dump", b"function|restore", b"dbsize"])
 RECEIVES_PUSHES: Final = GATE_SUBSCRIBED | GATE_TRACKING
 OK_LINE: Final = b"+OK\r\n"

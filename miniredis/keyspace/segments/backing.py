@@ -48,7 +48,7 @@ def stamp_flag(database: Database) -> int:
 
 
 class Backings:
-    """What the backings of one server share; store.py adds the limit of memory."""
+    """The state that the backings of one server share; store.py adds the limit of memory."""
 
     def __init__(self, keyspace: Keyspace) -> None:
         self.keyspace = keyspace
@@ -93,7 +93,7 @@ class Backings:
 
 
 class TableBacking(Backing):
-    """It does not refer to its table, which must be freed as soon as its database drops it."""
+    """The backing of one table.  It has no reference to it, so that a dropped table is freed at once."""
 
     def __init__(self, shared: Backings, database: int) -> None:
         super().__init__()
@@ -105,7 +105,7 @@ class TableBacking(Backing):
         self.warm = Table()
         #: Changed or deleted key -> the address of its last record; empty if it has none.
         self.changed = Table()
-        #: Those of them that have changed since the last checkpoint began.
+        #: The keys of `changed` that have changed since the last checkpoint began.
         self.recent = Table()
         #: The keys whose values were handed to code that may change them in place.
         self._lent: set[bytes] = set()

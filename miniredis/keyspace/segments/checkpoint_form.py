@@ -25,17 +25,17 @@ from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.keyspace.segments.text import checksum_of, entry_for
 from miniredis.keyspace.snapshot_forms import Form, SavedKey
 
-#: The view pauses while so much text waits for the disk.
+#: The limit of the text that waits for the disk; the view pauses there.
 MAX_WAITING_BYTES: Final = 2 << 20
-#: A longer string is compressed if a piece of it shrinks by a tenth.  After so many failures in a row, only one in so
-#: many is tried.
+#: A string longer than PLAIN_BYTES is compressed if a piece of it shrinks by a tenth.  After FUTILE_PROBES failures in
+#: a row, only one string in FUTILE_PROBES is tried.
 PLAIN_BYTES: Final = 256
 PROBE_BYTES: Final = 2048
 FUTILE_PROBES: Final = 16
 
 
 class CheckpointForm(Form):
-    """Its records go to `output` and not to the view's sinks: each key has one, so their order does not matter."""
+    """Writes records to `output` and not to the view's sinks: each key has one, so their order does not matter."""
 
     def __init__(self, store: SegmentStore, keyspace: Keyspace, output: Output, compress: bool) -> None:
         super().__init__(keyspace, compress)

@@ -57,7 +57,7 @@ def number_at(data: bytes, at: i64) -> i64:
     return i64(data[at]) | i64(data[at + 1]) << 8 | i64(data[at + 2]) << 16 | i64(data[at + 3]) << 24
 
 
-# These four read the location that begins at an index of `data`.
+# The next four functions read the location that begins at an index of `data`.
 
 
 def offset_at(data: bytes, at: i64) -> i64:
@@ -73,7 +73,7 @@ def checksum_at(data: bytes, at: i64) -> i64:
 
 
 def weight_at(data: bytes, at: i64) -> i64:
-    """It has 11 bits, and 5 for an exponent."""
+    """The weight is stored as a mantissa of 11 bits and an exponent of 5."""
     high: i64 = data[at + 15]
     return (i64(data[at + 14]) | (high & 7) << 8) << (high >> 3)
 

@@ -20,8 +20,9 @@ SHORT_WASTE_PERCENT: Final = 1
 MIN_WASTE_BYTES: Final = 1 << 18
 #: Deletions alone may take this part of the others' bytes.
 DELETIONS_PART: Final = 8
-#: So many segments below this part of the full size, and below these bytes, are merged: each costs time at the start.
-#: Those that were full when the folder was smaller come last, or small changes would pay for copying them.
+#: Rules (count, part, bytes) for merging small segments, since each costs time at the start.  A rule applies if
+#: `count` segments are smaller than both 1/`part` of the full size and `bytes`.
+#: Segments that were full when the folder was smaller come last, or small changes would pay for copying them.
 SMALL_SEGMENTS: Final = (
     (16, 32, MAX_SEGMENT_BYTES),
     (256, 3, MIN_SEGMENT_BYTES * 3 // 4),
@@ -47,7 +48,7 @@ def _first(segments: list[Segment], size: int) -> list[Segment]:
 
 
 def choose(backing: TableBacking, size: int, is_short: bool, compacts_up_to: int) -> list[Segment]:
-    """The segments to merge next, if any.  Those up to the number `compacts_up_to` must lose all their waste."""
+    """The segments to merge next, if any.  Segments up to the number `compacts_up_to` must lose all their waste."""
     readable: list[Segment] = []
     oldest: list[Segment] = []  # merged in this order, they need none of their deletions
     dead = deletions = 0

@@ -43,7 +43,7 @@ class SegmentFile:
         self.size = size
 
     def read(self, offset: int, size: int) -> bytes:
-        """Fewer bytes at the end of the file."""
+        """Read `size` bytes, or fewer at the end of the file."""
         raise NotImplementedError
 
     def read_cached(self, offset: int, size: int) -> bytes | None:
@@ -118,7 +118,7 @@ class Segment:
         self.is_committed = False
         #: Whether the next manifest may leave it out.
         self.is_replaced = False
-        #: Its `dead_bytes` when a merge could not read it; another one may succeed once more records are dead.
+        #: `dead_bytes` when a merge could not read the segment; another merge may succeed once more records are dead.
         self.unreadable_at: i64 = -1
 
     def address(self, record: i64, location: bytes) -> bytes:

@@ -13,12 +13,12 @@ from miniredis.keyspace.segments.backing import Backings, TableBacking
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.segment import Segment, SegmentFile
 
-#: Of so many random warm keys, so many of the least used are the next to leave.
+#: Cooling draws SAMPLE random warm keys; the CHOSEN least used of them are the next to leave memory.
 SAMPLE: Final = 48
 CHOSEN: Final = 8
 #: The keys that are remembered as loaded by a pass.
 MAX_PASSING: Final = 1024
-#: Up to so many changed keys are measured one by one.
+#: The maximum number of changed keys that are measured one by one.
 MEASURED_KEYS: Final = 256
 #: One value of at least this size, and a quarter of the limit, does not count while it is in use: it would be written
 #: and read again for each command.
@@ -155,7 +155,7 @@ class SegmentStore(Backings):
             self._oversized, self._oversized_key, self._oversized_ms = weight, key, self.keyspace.now_ms
 
     def hot_bytes(self) -> int:
-        """What hot-memory limits: the changed and the warm keys, and the lists of both."""
+        """The bytes that hot-memory limits: the changed and the warm keys, and the lists of both."""
         total = self.unsaved + self._lists + self._drift
         for backing in self.backings:
             if not backing.is_abandoned:
@@ -171,7 +171,7 @@ class SegmentStore(Backings):
         return total
 
     def disk_bytes(self) -> int:
-        """What maxdisk limits.  Changed keys may compress well, so little more than their last records counts."""
+        """The bytes that maxdisk limits.  Changed keys may compress, so they count little beyond their last records."""
         most = max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES)
         for backing in self.backings:
             if not backing.is_abandoned:

@@ -22,7 +22,7 @@ from miniredis.modules.timeseries.gorilla import (
     shift_starts,
 )
 
-#: What a chunk takes besides its bytes: their object, its start, and its item in the list.
+#: The memory of a chunk besides its bytes: their object, its start, and its item in the list.
 CHUNK_OVERHEAD: Final = 96
 #: After this many late samples side by side, the rest of their chunk becomes a chunk of its own, which further samples
 #: of that backfill do not encode again.  One that runs backwards fills that rest itself, so it waits for more samples.

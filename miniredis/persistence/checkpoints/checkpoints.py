@@ -33,8 +33,9 @@ Invariants:
  1. The files of the manifest on disk are always a prefix of the history of writes.  Replacing it is the only commit.
  2. A file and its name are synced before a manifest lists it.  A segment never changes after that.
  3. A key is cold or warm only if its record is synced, and equals its value and expiry.  So cooling writes nothing.
- 4. The table reports each key that it stores or removes.  A value that it has handed out counts as changed if any
-    change was counted before the next command.  So nothing depends on the keys or flags that a command declares.
+ 4. A key becomes CHANGED when the table stores or removes it.  Values can also change in place, so a key that was
+    looked up becomes CHANGED too if `effects.dirty` rises before the next command.  Finding the changed keys therefore
+    does not depend on the keys or flags that a command declares.
  5. Of the records of a key, the last one in the order of the segments counts.  A merge puts its copies last, so it
     copies no DEAD record, and no deletion of a key that has a later record.
  6. A CHANGED record is still needed: the tail's commands build on it.  It is DEAD only in memory while its successor is
@@ -120,7 +121,7 @@ class Checkpoints:
         self.merges = 0
         #: Why the last checkpoint or spill has failed, if it has.
         self.failure = ""
-        #: Merges go before the next checkpoint until so many bytes are written, so that waste stays bounded.
+        #: The count of written bytes up to which merges go before the next checkpoint, so that waste stays bounded.
         self._merges_until = 0
         self._written_before = 0
         self._retry_ms = 0
@@ -263,7 +264,7 @@ class Checkpoints:
             for segment in backing.segments
             if segment.is_committed
         )
-        # What the folder loses, and what is written again: the whole of a large list for one new item.
+        # The bytes that a checkpoint frees, and those that it writes again: all of a large list for one new item.
         gain, cost = tail + flushed + max(replaced - store.unsaved, 0), min(replaced, store.unsaved)
         data = store.data_bytes()
         if self.is_closing or self.reserve.is_spent:

@@ -30,12 +30,13 @@ from miniredis.resp.errors import ReplyError
 CHECKPOINT_PRESSURE: Final = 1
 WAITING_PRESSURE: Final = 2
 BLOCKING_PRESSURE: Final = 3
-#: Before a command, about so many bytes leave memory beyond what the last one has added.
+#: The approximate bytes that leave memory before a command, beyond those that the last command has added.
 COOLED_BYTES: Final = 1 << 16
 #: A larger value is read by a thread even from the system's cache.
 CACHED_BYTES: Final = 1 << 20
 #: A look into the cache also starts the read, and a fast disk ends it in less time than a thread costs.  So a single
-#: value is looked for again in so many turns of the reactor; after so many failures in a row, only one in so many.
+#: value is looked for again in LOOKS turns of the reactor.  After FUTILE_LOOKS failures in a row, that is done for
+#: only one value in FUTILE_LOOKS.
 LOOKS: Final = 6
 FUTILE_LOOKS: Final = 16
 #: These commands name keys whose values they do not read; so does SET with at most an expiry.

@@ -14,7 +14,7 @@ from miniredis.persistence.aof_files import RESERVE_SUFFIX, AofFiles
 from miniredis.persistence.disk import InThread
 from miniredis.persistence.file_step import FileStep
 
-#: A full disk must have so much room beside the reserve before it takes new data again.
+#: The free space that a full disk needs beside the reserve before it takes new data again.
 MARGIN_BYTES: Final = 1 << 20
 
 

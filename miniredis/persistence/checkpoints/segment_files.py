@@ -21,7 +21,7 @@ from miniredis.persistence.checkpoints.task import in_background
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import LoadedFile
 
-#: So much text goes to the thread at once.
+#: The size of the pieces of text that are passed to the writing thread.
 PIECE_BYTES: Final = 1 << 20
 #: One call of the system reads less than 2 GB.
 READ_BYTES: Final = 1 << 30
@@ -130,7 +130,7 @@ def entry_of(segment: Segment) -> ManifestEntry:
 
 
 class SegmentFiles:
-    """Those of one server.  Steps are for a `Task`."""
+    """The segment files of one server.  A `Task` runs the steps that its methods return."""
 
     def __init__(self, engine: Engine, files: AofFiles, store: SegmentStore) -> None:
         self._engine = engine
@@ -139,7 +139,7 @@ class SegmentFiles:
         self._store = store
         self.time = ReadTime(engine.time.monotonic_ns)
         self.written_bytes = 0
-        #: So many segments stay open; -1 until the first is opened.  Clients need the other descriptors.
+        #: The limit of open segment files; -1 until the first is opened.  Clients need the other descriptors.
         self.max_open = -1
         self._number = 0
         #: The names that the manifest on disk may have: a write that has failed may have replaced it all the same.

@@ -41,10 +41,10 @@ CONTENTS: Final = "contents.manifest"
 ELSEWHERE: Final = "elsewhere"
 INCOMPLETE: Final = ".tmp"
 CURRENT: Final = "current"
-#: A generation is complete when its increments have so many times the bytes with which the next would begin.
+#: A generation is complete when its increments reach this multiple of the bytes with which the next would begin.
 OUTWEIGHS: Final = 2
 _NAME: Final = re.compile(r"([0-9]+)-([0-9]+)-([0-9a-f]{16})")
-#: The end of the name of a place, with the identity of its owner.  Those of release 0.4 have none.
+#: The end of the name of a place, with the identity of its owner.  Places of release 0.4 have none.
 _OWNER: Final = re.compile(r"-of-(\w+)-(\w{8})\Z")
 _PROGRESS: Final = re.compile(rb"#KEPT:([0-9]{1,18}):([0-9]{1,18}):([0-9a-f]*)\n")
 

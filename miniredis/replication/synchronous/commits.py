@@ -312,7 +312,7 @@ class Commits:
         return found[0] if found and self.ledger.address not in found else self.ledger.address
 
     def _wanted_voters(self, roster: Roster, now_ms: int) -> dict[bytes, bytes]:
-        """Those that are here, and the voters that may come back.
+        """The servers that are connected, and the voters that may come back.
 
         An absent member counts against every takeover, so a group that does not need it hardly waits for it.
         """

@@ -76,7 +76,7 @@ class Roster:
         return max(min(for_takeover, len(self.voters - missing) - self.needed - 1), 0)
 
     def is_full_strength(self, count: int) -> bool:
-        """Whether so many voters survive as many failures as min-sync-replicas allows."""
+        """Whether `count` voters survive as many failures as min-sync-replicas allows."""
         return count > 2 * self.needed
 
     def has_ids(self) -> bool:

@@ -79,7 +79,7 @@ class Shard:
         self.answer(reply)
 
     def state(self) -> str:
-        """What has become of slot 0."""
+        """The state of slot 0, as the reply to a GET shows it."""
         self.node.server.advance(0.01)
         reply = self.node.server.connect().call(b"GET", KEY.encode())
         if reply.startswith(b"-MOVED"):

@@ -79,7 +79,7 @@ class Filled:
                 self._check(request)
 
     def cost(self, row: str, measure: Callable[[Callable[[], None]], int], is_constant: bool = True) -> int:
-        """What `measure` says of a few calls of a row, or of its first call if it is not warmed up."""
+        """The result of `measure` for a few calls of a row, or for its first call if it is not warmed up."""
         self.run(self.form.reset)
         warming = self.form.warming if is_constant else 0
         calls = [

@@ -32,7 +32,7 @@ class Form:
     linear: str = ""
     #: The smaller size for the constant rows, and that for the linear ones.
     sizes: tuple[int, int] = (300, 30)
-    #: What OBJECT ENCODING must say at the larger size.
+    #: The expected reply of OBJECT ENCODING at the larger size.
     encoding: str = ""
     item: str = "m%07d"
     #: Requests that restore the form before each row.

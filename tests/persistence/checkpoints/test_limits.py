@@ -1,4 +1,4 @@
-"""What checkpoints write, and hot-memory, maxdisk and a full disk."""
+"""The amount that checkpoints write, and the limits: hot-memory, maxdisk and a full disk."""
 
 import errno
 import os

@@ -16,7 +16,7 @@ from persistence.harness import FaultyDisk
 class Call(NamedTuple):
     #: By inode: the bytes of a file, or the names and inodes of a folder.
     nodes: dict
-    #: What was promised before this call.
+    #: The scenario's last promise of durable data before this call.
     promised: object
     #: For a sync: its inode, and the files and lines of its callers.
     synced: int = 0
@@ -82,7 +82,7 @@ class PowerDisk(FaultyDisk):
         self.note(os.stat(path).st_ino)
 
     def remains(self, without=None, first: int = 0) -> dict:
-        """What may be left from the call `first` on, each with the last promise that it must keep.
+        """The disk states after a power loss from the call `first` on, each with the last promise that it must keep.
 
         Syncs that the site `without` has called have no effect.
         """

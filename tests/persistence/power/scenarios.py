@@ -1,4 +1,4 @@
-"""What a server and the programs do with files, and what they promise on the way."""
+"""Scenarios in which a server or a program writes files, with the data that must be durable after each step."""
 
 import os
 import shutil

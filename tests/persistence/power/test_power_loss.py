@@ -59,7 +59,7 @@ def test_each_call_fails_and_power_is_lost_later(tmp_path, name):
 
 
 def sync_sites():
-    """Those in interpreted modules: compiled code has no frames.  The last test has the syncs of growing files."""
+    """The syncs in interpreted modules: compiled code has no frames.  The last test has those of growing files."""
     package = Path(miniredis.persistence.__file__).parent
     for path in sorted(package.rglob("[a-z]*.py")):
         module = importlib.import_module(".".join(path.with_suffix("").relative_to(package.parents[1]).parts))

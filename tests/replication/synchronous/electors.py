@@ -36,7 +36,7 @@ DEPOSED_S = 2.0
 #: How long the operator gives a new primary.  Replicas try once a second, and one without its state file needs two
 #: tries: an operator who chooses anew every second lets no primary begin, except by luck.
 SETTLING_S = 4
-#: A slot stays so long with another shard.
+#: The time for which a slot stays with another shard.
 VISIT_S = 1.0
 
 

@@ -104,7 +104,7 @@ class Server(Node):
         self.options = {name: value for name, value in options.items() if name != "replicaof"}
         self.storage.state, self.storage.boots = files.state, files.boots
         self.engine.process.rewrite_config = self._rewrite_config
-        #: What the files have for the cluster node, which is created later.
+        #: The notes that were loaded from the files for the cluster node, which is created later.
         self.loaded_notes = Notes(lambda: None)
         self.engine.keyspace.values.register_aux(self.loaded_notes)
         self.replication.prepare()
