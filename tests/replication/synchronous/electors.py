@@ -36,7 +36,7 @@ DEPOSED_S = 2.0
 #: How long the operator gives a new primary.  Replicas try once a second, and one without its state file needs two
 #: tries: an operator who chooses anew every second lets no primary begin, except by luck.
 SETTLING_S = 4
-#: A slot stays so long with another shard.
+#: The time for which a slot stays with another shard.
 VISIT_S = 1.0
 
 
@@ -395,6 +395,15 @@ class ClusterNodes(Elector):
 
     def mend(self) -> None:
         self.introduce()
+
+    def stuck_primary(self) -> Server | None:
+        """Also promotes a replica whose primary was forgotten before its failover, since no node votes for it."""
+        servers = self.world.running()
+        orphans = [each for each in servers if each.replication.primary_address()[1] in self.gone]
+        if orphans and all(each.engine.role.is_replica for each in servers):
+            self.chance.choice(orphans).call("CLUSTER", "FAILOVER", "TAKEOVER")
+            return None
+        return super().stuck_primary()
 
     def introduce(self) -> None:
         for server in self._nodes():
