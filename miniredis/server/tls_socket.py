@@ -3,8 +3,8 @@
 OpenSSL works on memory buffers.  On the socket itself it would need two system calls to read each record and one to
 write it, and after a failed write it would refuse to read the requests of a client that has left.
 
-Epoll knows only the socket, so two rules hold.  Every complete record that was received is decrypted at once.  And while
-records are unsent, `send` does not report the last byte of their data as accepted, so that the caller calls again.
+Epoll knows only the socket, so two rules hold.  Every complete record that was received is decrypted at once.  And
+while records are unsent, `send` does not report the last byte of their data as accepted, so it is called again.
 """
 
 from __future__ import annotations

@@ -206,7 +206,7 @@ def test_new_connections_have_the_present_keepalive_time(start: Start, files: Pa
 
 def test_a_request_in_the_last_packet_of_the_handshake_runs_as_the_certificates_user(start: Start, files: Path) -> None:
     edge = start(**{"tls-auth-clients-user": "CN"})
-    assert edge.memory.connect().run("ACL SETUSER default resetpass") == b"+OK\r\n"
+    assert edge.memory.connect().call(b"ACL", b"SETUSER", b"default", b"resetpass") == b"+OK\r\n"
     client = Client(edge, trusting(files))
     for _ in range(MAX_TURNS):
         with suppress(ssl.SSLWantReadError):

@@ -110,7 +110,7 @@ def _collect_each(area: SearchArea, scores: list[object], first_rank: int, most_
 def within_in_python(
     scores: list[object], first_rank: int, extent: list[float], most_m: float, found: list[Found]
 ) -> None:
-    """`SearchArea.collect` for a box.  `extent` has its centre, half its width and half its height; they may be infinite."""
+    """`SearchArea.collect` for a box.  `extent` has its centre, and half its width and height, or infinity."""
     longitude, latitude, half_width_m, half_height_m = extent
     _collect_each(Box(longitude, latitude, 2 * half_width_m, 2 * half_height_m), scores, first_rank, most_m, found)
 
