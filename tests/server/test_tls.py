@@ -206,7 +206,7 @@ def test_new_connections_have_the_present_keepalive_time(start: Start, files: Pa
 
 def test_a_request_in_the_last_packet_of_the_handshake_runs_as_the_certificates_user(start: Start, files: Path) -> None:
     edge = start(**{"tls-auth-clients-user": "CN"})
-    assert edge.memory.connect().call(b"ACL", b"SETUSER", b"default", b"resetpass") == b"+OK\r\n"
+    assert edge.memory.connect().call(b"ACL", b"SETUSER", b"alice", b"on", b"+@all") == b"+OK\r\n"
     client = Client(edge, trusting(files))
     for _ in range(MAX_TURNS):
         with suppress(ssl.SSLWantReadError):
@@ -214,7 +214,7 @@ def test_a_request_in_the_last_packet_of_the_handshake_runs_as_the_certificates_
             break
         client.move()
     assert client.outgoing.pending
-    assert client.ask(PING) == PONG
+    assert client.ask(b"ACL WHOAMI\r\n") == b"$5\r\nalice\r\n"
 
 
 def test_a_client_without_tls_is_disconnected(edge: Edge) -> None:
