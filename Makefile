@@ -252,7 +252,9 @@ bench: build/dist/installed $(TEST_VENV)/complete
 	@PYTHONPATH=. $(PY) bench/sweep.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/paired.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/survey.py --server '$(BENCHED)' --python build/system-venv/bin/python --write docs $(ARGS)
+	@PYTHONPATH=. $(PY) bench/persistence.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/transfer.py --server '$(BENCHED)' --write docs $(ARGS)
+	@PYTHONPATH=. $(PY) bench/vectors.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/search.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/search_libraries.py --server '$(BENCHED)' --write docs $(ARGS)
 	@$(MAKE) targets ARGS=

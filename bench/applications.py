@@ -66,6 +66,12 @@ def locks(random: Random, number: int) -> Iterator[Request]:
     yield from (("INCRBYFLOAT", account, random.randrange(9_999) / 100), ("DEL", lock), ("EXEC",))
 
 
+def transfers(random: Random, number: int) -> Iterator[Request]:
+    payer, payee = (f"balance:{random.randrange(5_000)}" for _ in range(2))
+    yield from (("WATCH", payer, payee), ("GET", payer), ("MULTI",))
+    yield from (("DECRBY", payer, 5), ("INCRBY", payee, 5), ("EXEC",))
+
+
 def leaderboard(random: Random, number: int) -> Iterator[Request]:
     player = f"player:{random.randrange(30_000)}"
     yield "ZADD", "season", "GT", random.randrange(1_000_000) / 10, player
@@ -260,15 +266,18 @@ LOADS = (
     Load("shopping carts", carts),
     Load("shopping carts, limit", carts, arguments=LIMIT),
     Load("locks and transactions", locks, 3_000),
+    Load("transfers with WATCH", transfers, 3_000),
     Load("leaderboard", leaderboard),
     Load("timelines", timelines, 3_000),
     Load("task queue", tasks, 2_000),
     Load("task queue, limit and log", tasks, 2_000, f"{LIMIT} --appendonly yes"),
     Load("stream with consumers", consumers, 3_000, prepare=lines("XGROUP CREATE orders billing $ MKSTREAM")),
     Load("visitor statistics", visitors),
+    Load("small HyperLogLogs", lambda random, n: [("PFADD", f"seen:{random.randrange(500)}", n)]),
     Load("operations between small sets", recommendations, 2_000, prepare=repeated(friendships, 8_000)),
     Load("expiring fields", devices, 4_000),
     Load("new connections", greeting, 200, prepare=lines("ACL SETUSER web on >pw ~* +@all"), connects=True),
+    Load("first commands of connections", greeting, 3_000, prepare=lines("ACL SETUSER web on >pw ~* +@all")),
     Load("script: token bucket", lambda random, n: [("EVAL", TOKEN_BUCKET, 1, f"bucket:{n % 200}", NOW_MS + n)]),
     Load("script: cjson, cmsgpack", lambda random, n: [("EVAL", ENQUEUE, 1, f"job:{n % 200}", invoice(random))], 1_000),
     Load("couriers nearby", dispatching, 1_500, prepare=repeated(couriers, 3_000)),

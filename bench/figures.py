@@ -12,6 +12,7 @@ import os
 import platform
 import re
 import sys
+import textwrap
 from pathlib import Path
 
 from servers import grid, version_of
@@ -40,11 +41,19 @@ def parse_options(parser: argparse.ArgumentParser, **short: object) -> argparse.
     return parser.parse_args()
 
 
+def machine() -> str:
+    """`2 cores of Intel Xeon @ 2.00GHz`"""
+    names = re.findall(r"^model name\s*: (.+)", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
+    name = re.sub(r"\((R|TM)\)| Processor| CPU", "", names[0]) if names else platform.machine()
+    return f"{os.cpu_count()} cores of {name}"
+
+
 def report(docs: Path | None, part: str, method: str, tables: str) -> None:
     """Print the figures of one part, and write them into the documentation if its folder is given."""
     method = re.sub(r"\b1 rounds", "1 round", method)
     references = f"Redis {version_of('redis8')} or Valkey {version_of('valkey')}"
-    text = f"Beside {references}, CPython {platform.python_version()}, {os.cpu_count()} cores; {method}.\n\n{tables}"
+    text = f"Beside {references}, CPython {platform.python_version()}, {machine()}; {method}."
+    text = f"{textwrap.fill(text, 120)}\n\n{tables}"
     print(f"{part}\n\n{text}\n", flush=True)
     if docs is not None:
         write_figures(docs / "benchmark.rst", part, text)
@@ -88,7 +97,7 @@ def headline(page: str) -> str:
 
 
 def tls(page: str) -> str:
-    lines = [[load, *rows(page, "tls", load)[0][2:4]] for load in ("GET", "GET, pipeline 16")]
+    lines = [[load, *rows(page, "tls", load)[0][2:4]] for load in ("GET", "GET, pipeline 16", "GET, 50,000 bytes")]
     return grid([f"over TLS, {baseline(page, 'tls')} = 1", "requests a second", "CPU time of a request"], lines)
 
 

@@ -219,7 +219,7 @@ def main() -> None:
             columns["diskcache"] = measure_diskcache(keys, min(writes, 20_000))
     rows = [[name, *(f"{each[at]:.3g}" for each in columns.values() if at < len(each))] for at, name in enumerate(ROWS)]
     table = grid(["figure", *columns], [row + [""] * (len(columns) + 1 - len(row)) for row in rows + more])
-    text = f"{options.megabytes:,} MB of values under a cap of {options.cap} MB, {os.cpu_count()} cores.\n\n{table}"
+    text = f"{options.megabytes:,} MB of values under a cap of {options.cap} MB, {figures.machine()}.\n\n{table}"
     print(text)
     if options.write is not None:
         figures.write_figures(options.write / "disk.rst", "larger than memory", text)

@@ -13,12 +13,14 @@ import io
 import resource
 import shlex
 import socket
+import ssl
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -84,6 +86,27 @@ class Load:
             "p99": float(row["p99_latency_ms"]),
             "cpu": cpu_us,
         }
+
+
+def tls_crowd(server: Server, port: int, count: int = 1000, passes: int = 20) -> tuple[float, float]:
+    """CPU microseconds of the server for each new connection, and for each request while all of them send one."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.set_ecdh_curve("prime256v1")  # the servers have different builds of OpenSSL, which may prefer other groups
+    request, clients = frame("GET", "key"), []
+    with ExitStack() as stack:
+        began = server.cpu_seconds()
+        for _ in range(count):
+            clients.append(stack.enter_context(context.wrap_socket(socket.create_connection(("127.0.0.1", port), 60))))
+            clients[-1].sendall(frame("PING"))
+            clients[-1].recv(100)
+        connected = server.cpu_seconds()
+        for _ in range(passes):
+            for client in clients:
+                client.sendall(request)
+            for client in clients:
+                client.recv(100)
+        return (connected - began) * 1e6 / count, (server.cpu_seconds() - connected) * 1e6 / (count * passes)
 
 
 def logged_request(number: int) -> bytes:
@@ -181,7 +204,7 @@ class Survey:
         return self._speeds(self._commands(), loads)
 
     def tls(self) -> tuple[str, str]:
-        """GET by 50 clients over TLS."""
+        """Requests of 50 clients over TLS; then handshakes, and the requests of 1,000 clients."""
         with tempfile.TemporaryDirectory(prefix="bench-tls-") as folder:
             certificate = f"{folder}/server.crt", f"{folder}/server.key"
             subprocess.run(
@@ -198,8 +221,17 @@ class Survey:
             loads = [
                 ("GET", Load("-t get", tls_ports=ports)),
                 ("GET, pipeline 16", Load("-t get", pipeline=16, requests=400_000, tls_ports=ports)),
+                ("SET, 50,000 bytes", Load("-t set", requests=20_000, size=50_000, keys=50, tls_ports=ports)),
+                ("GET, 50,000 bytes", Load("-t get", requests=20_000, size=50_000, keys=50, tls_ports=ports)),
             ]
-            return self._speeds(commands, loads)
+            method, speeds = self._speeds(commands, loads)
+            with running_all(commands) as servers:
+                rounds = [[tls_crowd(each, ports[each.name]) for each in servers] for _ in range(self._rounds)]
+        lines = [
+            beside_best(name, [statistics.median(run[at] for run in runs) for runs in zip(*rounds, strict=True)], 1)
+            for at, name in enumerate(("a handshake and a PING", "a GET of one of 1,000 clients"))
+        ]
+        return method, f"{speeds}\n\n{grid(['CPU time, µs', 'ours', 'reference', 'ratio'], lines)}"
 
     def operations(self) -> tuple[str, str]:
         with running_all(self._commands()) as servers:

@@ -15,8 +15,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from clients import Client, Watch
-from figures import write_figures
-from servers import Server, grid, running_all
+from figures import parse_options, write_figures
+from servers import Server, grid, reference, running_all
 
 from miniredis.datatypes.vectors.vector_index import FlatIndex
 
@@ -95,12 +95,12 @@ def measure(servers: list[Server], count: int, dimension: int, searches: int) ->
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", required=True, help="command of the server to measure")
-    parser.add_argument("--peer", required=True, help="command of a redis-server 8")
+    parser.add_argument("--peer", default=reference("redis8"), help="command of a redis-server 8")
     parser.add_argument("--vectors", type=int, default=50_000)
     parser.add_argument("--dimension", type=int, default=384)
     parser.add_argument("--searches", type=int, default=1000)
     parser.add_argument("--write", type=Path, help="folder of the documentation, whose search.rst gets the table")
-    arguments = parser.parse_args()
+    arguments = parse_options(parser, vectors=10_000)
     with running_all({"miniredis": arguments.server, "Redis": arguments.peer}) as servers:
         rows = measure(servers, arguments.vectors, arguments.dimension, arguments.searches)
     print(f"{arguments.vectors} vectors of {arguments.dimension} numbers\n")
