@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Final
 
 import miniredis
-from miniredis import operating_system
+from miniredis import operating_system, real_time
 from miniredis.config.config import Config
 from miniredis.dispatch import executor
 from miniredis.dispatch.environment import Platform
@@ -70,9 +70,31 @@ def cpu_seconds() -> tuple[float, float, float, float]:
     return times.user, times.system, times.children_user, times.children_system
 
 
-def queued_reader() -> Callable[[], int]:
-    """A function that returns how many nanoseconds the calling thread has waited for a processor."""
-    return last_known(operating_system.queued_ns)
+def _not_running_ns() -> int:
+    used_ns = real_time.clock.thread_time_ns()
+    return real_time.clock.monotonic_ns() - used_ns
+
+
+def queued_reader(
+    queued_ns: Callable[[], int] = operating_system.queued_ns, not_running_ns: Callable[[], int] = _not_running_ns
+) -> Callable[[], int]:
+    """A function that returns how many nanoseconds the calling thread has waited for a processor.
+
+    The system tells that in a file.  While none can be opened, all time in which the thread does not run counts.
+    """
+    total = last_not_running = 0
+    last_queued: int | None = 0
+
+    def read() -> int:
+        nonlocal total, last_queued, last_not_running
+        not_running, queued = not_running_ns(), None
+        with suppress(OSError):
+            queued = queued_ns()
+        total += not_running - last_not_running if queued is None or last_queued is None else queued - last_queued
+        last_queued, last_not_running = queued, not_running
+        return total
+
+    return read
 
 
 def describe_platform() -> Platform:

@@ -30,3 +30,9 @@ def test_resident_memory_and_run_queue_delay_are_read() -> None:
     read = queued_reader()
     before = read()
     assert read() >= before >= 0
+
+
+def test_waits_for_a_processor_are_counted_while_no_file_can_be_opened() -> None:
+    full = OSError(24, "Too many open files")
+    read = queued_reader(readings(5, 7, full, full, 90, 93), readings(100, 110, 170, 200, 210, 300))
+    assert [read() for _ in range(6)] == [5, 7, 67, 97, 107, 110]
