@@ -24,10 +24,7 @@ from miniredis import operating_system
 from miniredis.embedded import channel
 from miniredis.embedded.keywords import directives_of
 
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return int(probe.getsockname()[1])
+from oracle.servers import free_port
 
 
 def test_data_stays_and_the_last_close_ends_the_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -27,14 +27,6 @@ PR_SET_PDEATHSIG = 1
 
 
 def free_port() -> int:
-    """A port that was free a moment ago."""
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        port: int = listener.getsockname()[1]
-        return port
-
-
-def reserved_port() -> int:
     """A port that the system gives to no other socket for a minute, but that a server with SO_REUSEADDR can take.
 
     A server needs a moment to start, in which a connection of another test could get a port that is merely free.  So
@@ -74,7 +66,7 @@ class ServerProcess:
     """
 
     def __init__(self, command: Sequence[str], *, env: dict[str, str] | None = None) -> None:
-        self.port = reserved_port()
+        self.port = free_port()
         self.folder = Path(tempfile.mkdtemp(prefix="server-"))
         self.output_path = self.folder / "output.log"
         self._output = self.output_path.open("wb")

@@ -24,6 +24,16 @@ FIRST_PORT, LAST_PORT = 20_000, 22_700
 _next_port = [FIRST_PORT + os.getpid() * 97 % 2_000]
 
 
+def _reserve(port: int) -> None:
+    """Raises `OSError` if the port is in use or reserved.  As in `free_port`, a connection in TIME_WAIT holds it."""
+    with socket.socket() as listener:
+        listener.bind(("127.0.0.1", port))
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # only now, or `bind` would ignore a reservation
+        listener.listen()
+        with socket.create_connection(("127.0.0.1", port)):
+            listener.accept()[0].close()
+
+
 def free_node_ports(count: int) -> int:
     """The first of so many ports in a row that are free, and so are the ports of their buses."""
     while True:
@@ -35,8 +45,7 @@ def free_node_ports(count: int) -> int:
         try:
             for port in range(first, first + count):
                 for each in (port, port + 10_000):
-                    with socket.socket() as probe:
-                        probe.bind(("127.0.0.1", each))
+                    _reserve(each)
         except OSError:
             continue
         return first

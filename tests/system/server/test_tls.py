@@ -17,7 +17,7 @@ import redis
 
 from bench_rows import Row
 
-from oracle.servers import ServerProcess, free_port, reserved_port
+from oracle.servers import ServerProcess, free_port
 from system.conftest import program
 from system.crowds import compare_p99, open_files, p99
 from system.nodes import free_node_port, until
@@ -28,7 +28,7 @@ class TlsProcess(ServerProcess):
 
     def __init__(self, files: Path, command: list[str], *words: str, port: int = 0) -> None:
         self.files = files
-        self.tls_port = port or reserved_port()
+        self.tls_port = port or free_port()
         super().__init__(
             [
                 *command,
