@@ -27,6 +27,7 @@ from embedded.processes import (
     start_program,
 )
 from miniredis.embedded.folder import Folder
+from miniredis.embedded.launch import no_fork
 from miniredis.operating_system import LockMode
 
 from oracle.servers import ServerProcess, redis8_server
@@ -237,6 +238,11 @@ def test_redis_loads_the_snapshot_of_the_last_close(tmp_path: Path) -> None:
 
 
 def test_an_ordinary_server_and_open_exclude_each_other_and_share_the_data(tmp_path: Path) -> None:
+    def has_left() -> bool:
+        """Before this, `close` would replace a killed server."""
+        with no_fork:  # or `close` would take this look at the lock for another user
+            return not Folder(str(tmp_path)).has_users()
+
     with pytest.raises(OSError, match="its server was killed"), miniredis.open(tmp_path) as db:
         db.client().set("key", "in the snapshot")
         db.client().save()
@@ -247,7 +253,7 @@ def test_an_ordinary_server_and_open_exclude_each_other_and_share_the_data(tmp_p
         pid = server_pid(db)
         db.client().set("key", "only in the log")
         os.kill(pid, signal.SIGSTOP)
-        killer = threading.Thread(target=lambda: (eventually(lambda: "closed" in repr(db)), os.kill(pid, 9)))
+        killer = threading.Thread(target=lambda: (eventually(has_left), os.kill(pid, 9)))
         killer.start()
     killer.join()
     server = ServerProcess(

@@ -35,6 +35,8 @@ def test_a_replica_answers_for_its_shard(monkeypatch: pytest.MonkeyPatch) -> Non
         for node in nodes.processes:
             assert total(node.cli("FT.SEARCH", "i", "@n:[10 49]", "NOCONTENT")) == 40
             until(lambda node=node: total(node.cli("FT.SEARCH", "i", "*")) == 90, "documents are missing")  # type: ignore[misc]
+        until(lambda: sum(int(each.cli("DBSIZE")) for each in nodes.processes[3:]) == 90, "the replicas lag")
+        until(lambda: first.cli("CLUSTER", "NODES").count("slave") == 3, "the replicas are not known")
         # Nobody has replaced the primary yet.
         second.kill()
         assert total(first.cli("FT.SEARCH", "i", "*", "LIMIT", "0", "0")) == 90

@@ -126,6 +126,8 @@ def test_replicas_of_the_other_kind_get_what_comes_and_goes(mixed: Mixed) -> Non
             connection.close()
             reading = replicas[0 if target is ours else 1].connect()
             reading(b"READONLY")
+            # WAIT confirms the data.  The replica learns of the slot's new owner by the bus.
+            until(lambda reading=reading: not reading(b"EXISTS", b"{06S}").startswith(b"-MOVED"), "it redirects")
             assert reading(b"HGET", b"{06S}hash", b"f") == b"$1\r\nv\r\n"
             assert reading(b"GET", b"{06S}string") == b"$5\r\n%d\r\n" % target.port
             reading.close()
