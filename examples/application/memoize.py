@@ -18,7 +18,7 @@ db = miniredis.open("data", hot_memory="4mb", maxdisk="10gb", maxmemory_policy="
 region = make_region().configure("dogpile.cache.redis", arguments={"url": db.url})
 register_backend("unix", Redis, pass_uri=True, pickler=PicklerType.DEFAULT)  # the scheme of db.url
 cache = Cache()
-cache.setup(db.url)
+cache.setup(db.url, socket_timeout=None)  # by default it drops a write that waits a second for the disk
 computed: list[int] = []
 
 
