@@ -51,6 +51,11 @@ def test_replies_and_files_are_those_of_a_server_in_memory(begin, monkeypatch, s
         is_allowed = all(each.is_committed for each in backing.segments) and random.random() < 0.3
         return [each for each in backing.segments if is_allowed and random.random() < 0.3]
 
+    def read_cached(disk, *place):
+        """The system's answer would depend on the file system and on the machine's free memory."""
+        return disk.read_at(*place) if random.random() < 0.3 else None
+
+    monkeypatch.setattr("miniredis.persistence.disk.Disk.read_cached", read_cached)
     monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.merging.choose", choose)
     monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.segment_bytes", lambda size: 3000)
     options = {"hot_memory": "0" if seed % 2 else "20000"}
@@ -92,7 +97,7 @@ def test_replies_and_files_are_those_of_a_server_in_memory(begin, monkeypatch, s
                 assert clients[1].call(random.choice([b"SAVE", b"BGSAVE", b"BGSAVE"])).startswith(b"+")
         else:  # a kill
             assert not [line for level, line in server.logged if level == "warning" and "dump.rdb" not in line]
-            for path in server.folder.glob("appendonlydir/*.keys"):
+            for path in sorted(server.folder.glob("appendonlydir/*.keys")):
                 if random.random() < 0.1 and b"raw" not in path.read_bytes():
                     path.unlink()
             assert begin("copy", aof_checkpoints="no").digest() == clients[0].call(b"DEBUG", b"DIGEST")
