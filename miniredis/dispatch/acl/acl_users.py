@@ -353,12 +353,14 @@ class User:
 
     def accepts(self, password: bytes) -> bool:
         """Whether the user is enabled and the password is right; the time does not depend on the password."""
+        if self.no_password and self.enabled:
+            return True
         given = hash_password(password)
         found = False
         for known in self.passwords:
             if hmac.compare_digest(known, given):
                 found = True
-        return (found or self.no_password) and self.enabled
+        return found and self.enabled
 
     def flags(self) -> list[bytes]:
         words = [b"on" if self.enabled else b"off"]
