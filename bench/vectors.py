@@ -103,8 +103,9 @@ def main() -> None:
     arguments = parse_options(parser, vectors=10_000)
     with running_all({"miniredis": arguments.server, "Redis": arguments.peer}) as servers:
         rows = measure(servers, arguments.vectors, arguments.dimension, arguments.searches)
-    print(f"{arguments.vectors} vectors of {arguments.dimension} numbers\n")
-    table = grid(["figure", "miniredis", "Redis 8", "ratio"], rows)
+    table = grid(
+        [f"{arguments.vectors:,} vectors of {arguments.dimension} numbers", "miniredis", "Redis 8", "ratio"], rows
+    )
     print(table)
     if arguments.write is not None:
         write_figures(arguments.write / "search.rst", "bench/vectors.py", table)

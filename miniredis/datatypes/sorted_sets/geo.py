@@ -157,22 +157,28 @@ class SearchArea(ABC):
         # A degree of longitude is shortest at the edge nearer to a pole.
         widest = south if self.latitude < 0 else north
         # With an infinite height, west and east are NaN: comparisons with them are false, so no cell is skipped.
-        circle = math.cos(widest * RADIANS_PER_DEGREE) if math.isfinite(widest) else math.nan
+        circle = math.cos(widest * RADIANS_PER_DEGREE) if math.fabs(widest) < math.inf else math.nan
         longitude_delta = self.width_m / 2 / EARTH_RADIUS_M / circle / RADIANS_PER_DEGREE
         return self.longitude - longitude_delta, south, self.longitude + longitude_delta, north
 
     def score_ranges(self) -> list[tuple[float, float]]:
         """Ranges of scores that together contain every member of the area; each range excludes its end."""
-        west, south, east, north = self.bounding_box()
+        return self._ranges_between(self.bounding_box(), 0, _UP | _ACROSS)
+
+    def _ranges_between(
+        self, box: tuple[float, float, float, float], lowest: i64, highest: i64
+    ) -> list[tuple[float, float]]:
+        """The cells around the centre that touch `box`, cut to the rectangle with these scores at its corners."""
+        west, south, east, north = box
         step = steps_for(self.reach_m, self.latitude)
         cell = _cell_of(self.longitude, self.latitude, step, LATITUDE_LIMIT)
         if step > 1 and self._is_beyond_neighbours(cell, step, west, south, east, north):
             step -= 1
             cell = _cell_of(self.longitude, self.latitude, step, LATITUDE_LIMIT)
         left, bottom, right, top = _bounds(cell, step)
-        shift = 2 * (STEPS - step)
+        shift: i64 = 2 * (STEPS - step)
         ranges: list[tuple[float, float]] = []
-        last = -1
+        previous: i64 = -1
         for eastward, northward in NEIGHBOURS:
             # Below two steps the neighbouring cells are not all different, so none may be skipped.
             if step >= 2 and (
@@ -183,10 +189,14 @@ class SearchArea(ABC):
             ):
                 continue
             neighbour = _moved(cell, step, eastward, northward)
-            if neighbour == last:
+            if neighbour == previous:
                 continue
-            last = neighbour
-            ranges.append((float(neighbour << shift), float((neighbour + 1) << shift)))
+            previous = neighbour
+            first, last = neighbour << shift, ((neighbour + 1) << shift) - 1
+            first = max(first & _UP, lowest & _UP) | max(first & _ACROSS, lowest & _ACROSS)
+            last = min(last & _UP, highest & _UP) | min(last & _ACROSS, highest & _ACROSS)
+            if first & _UP <= last & _UP and first & _ACROSS <= last & _ACROSS:
+                ranges.append((float(first), float(last + 1)))
         return ranges
 
     def narrow_ranges(self) -> list[tuple[float, float]]:
@@ -195,23 +205,16 @@ class SearchArea(ABC):
         A score grows with each axis, so the corners of a rectangle have its lowest and highest score: Tropf and Herzog,
         "Multidimensional range search in dynamically balanced trees" (1981).
         """
-        ranges = self.score_ranges()
-        west, south, east, north = self.bounding_box()
+        box = self.bounding_box()
+        west, south, east, north = box
         # For rounding, and since the sides of a box bulge on the sphere.
         margin = (east - west) / 100 + 1e-5
         west, south, east, north = west - margin, south - margin, east + margin, north + margin
         if not (-180.0 < west < east < min(west + MAX_NARROWED_DEGREES, 180.0) and -85.0 < south < north < 85.0):
-            return ranges
+            return self.score_ranges()
         lowest = _cell_of(west, south, STEPS, LATITUDE_LIMIT)
         highest = _cell_of(east, north, STEPS, LATITUDE_LIMIT)
-        narrow: list[tuple[float, float]] = []
-        for low, high in ranges:
-            first, last = int(low), int(high) - 1
-            first = max(first & _UP, lowest & _UP) | max(first & _ACROSS, lowest & _ACROSS)
-            last = min(last & _UP, highest & _UP) | min(last & _ACROSS, highest & _ACROSS)
-            if first & _UP <= last & _UP and first & _ACROSS <= last & _ACROSS:
-                narrow.append((float(first), float(last + 1)))
-        return narrow
+        return self._ranges_between(box, lowest, highest)
 
     def _is_beyond_neighbours(self, cell: int, step: int, west: float, south: float, east: float, north: float) -> bool:
         """Whether the area extends beyond the neighbours of `cell`."""
@@ -349,7 +352,7 @@ def _cell_of(longitude: float, latitude: float, step: int, latitude_limit: float
     """The cell of a position: `step` bits of the latitude at even bits, of the longitude at odd bits."""
     across = (longitude + LONGITUDE_LIMIT) / (2 * LONGITUDE_LIMIT)
     up = (latitude + latitude_limit) / (2 * latitude_limit)
-    scale = 1 << step
+    scale = float(1 << step)
     return _spread(int(up * scale)) | _spread(int(across * scale)) << 1
 
 
@@ -366,7 +369,7 @@ def _bounds(cell: int, step: int) -> tuple[float, float, float, float]:
     )
 
 
-def _moved(cell: int, step: int, eastward: int, northward: int) -> int:
+def _moved(cell: i64, step: i64, eastward: i64, northward: i64) -> i64:
     """The neighbour of a cell; both axes wrap around."""
     up, across, used = cell & _UP, cell & _ACROSS, (1 << 2 * step) - 1
     # Ones in the bits of the other axis pass a carry on, and zeros a borrow.
