@@ -86,7 +86,8 @@ static const Kernels *kernels;
 INLINE int
 is_nearer(Near one, Near other)
 {
-    return one.distance < other.distance || (one.distance == other.distance && one.label < other.label);
+    /* Ties are rare, so this branch is predictable, and the result needs none. */
+    return __builtin_expect(one.distance == other.distance, 0) ? one.label < other.label : one.distance < other.distance;
 }
 
 static int
@@ -120,23 +121,39 @@ push(Heap *heap, Near item, int farthest_first)
     heap->items[at] = item;
 }
 
-INLINE Near
-pop(Heap *heap, int farthest_first)
+/* Put an item in the place of the first one. */
+INLINE void
+replace_top(Heap *heap, Near item, int farthest_first)
 {
-    Near top = heap->items[0], last = heap->items[--heap->count];
+    Near *const items = heap->items;
     size_t at = 0, child;
     while ((child = 2 * at + 1) < heap->count) {
-        Near *items = heap->items;
-        if (child + 1 < heap->count
-            && (farthest_first ? is_nearer(items[child], items[child + 1]) : is_nearer(items[child + 1], items[child])))
-            child++;
-        if (farthest_first ? !is_nearer(last, items[child]) : !is_nearer(items[child], last))
+        if (child + 1 < heap->count)
+            child += farthest_first ? is_nearer(items[child], items[child + 1]) : is_nearer(items[child + 1], items[child]);
+        if (farthest_first ? !is_nearer(item, items[child]) : !is_nearer(items[child], item))
             break;
         items[at] = items[child];
         at = child;
     }
-    heap->items[at] = last;
+    items[at] = item;
+}
+
+INLINE Near
+pop(Heap *heap, int farthest_first)
+{
+    const Near top = heap->items[0];
+    replace_top(heap, heap->items[--heap->count], farthest_first);
     return top;
+}
+
+/* Add an item to the `width` nearest; if there are so many, it must be nearer than the farthest. */
+INLINE void
+keep(Heap *found, Near item, size_t width)
+{
+    if (found->count < width)
+        push(found, item, 1);
+    else
+        replace_top(found, item, 1);
 }
 
 static int
@@ -394,6 +411,9 @@ prefetch(const Graph *graph, uint32_t label)
 INLINE Near
 measure_in_turn(const Graph *graph, const Point *point, const uint32_t *labels, uint32_t count, uint32_t at)
 {
+    /* Each vector is in another page of memory: the processor translates all these addresses together. */
+    for (uint32_t each = 0; at == 0 && each < count; each++)
+        prefetch_to_read(vector_of(graph, node_at(graph, labels[each])));
     for (uint32_t ahead = at ? at + 4 : 0; ahead <= at + 4 && ahead < count; ahead++)
         prefetch(graph, labels[ahead]);
     return (Near){measure(graph, point, node_at(graph, labels[at])), labels[at]};
@@ -497,11 +517,8 @@ continue_level(Graph *graph, const Point *point, size_t width, int level, Filter
                 if (found->count >= width && next.distance >= found->items[0].distance)
                     continue;
                 push(open, next, 0);
-                if (filter == NULL || accepts(filter, next.label)) {
-                    push(found, next, 1);
-                    if (found->count > width)
-                        pop(found, 1);
-                }
+                if (filter == NULL || accepts(filter, next.label))
+                    keep(found, next, width);
             }
             new_links = 0;
         }
@@ -522,9 +539,7 @@ offer(Heap *found, Near next, size_t width, double radius, Filter *filter)
 {
     if (next.distance > radius || (found->count >= width && !is_nearer(next, found->items[0])) || !accepts(filter, next.label))
         return;
-    if (found->count >= width)
-        pop(found, 1);
-    push(found, next, 1);
+    keep(found, next, width);
 }
 
 /* Find the nearest nodes (or allowed nodes) from `first` up to but not including `end`, within a radius.  The result is

@@ -270,6 +270,8 @@ index_search(Index *index, PyObject *args)
             search_level(graph, &graph->query, enter(graph, &graph->query, graph->entry, 0), width, 0, used);
     }
     index->is_asking = 0;
+    while (count > 0 && graph->found.count > (size_t)count) /* faster than sorting all */
+        pop(&graph->found, 1);
     if (!filter.failed)
         list = found_list(&graph->found, (size_t)(count > 0 ? count : 0));
 done:
