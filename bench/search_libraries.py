@@ -16,6 +16,7 @@ import re
 import sysconfig
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from statistics import geometric_mean
@@ -88,8 +89,8 @@ def measure(server: Server, commands: list[Command], calls: list[Callable[[], An
 
 
 def compare_texts(server: Server, count: int, options: argparse.Namespace) -> Iterator[Row]:
-    chance, sentences = random.Random(1), sentences_of(options.prose)
-    texts = [" ".join(map(" ".join, chance.sample(sentences, SENTENCES_OF_DOCUMENT))) for _ in range(count)]
+    chance, sentences = random.Random(1), [" ".join(words) for words in sentences_of(options.prose)]
+    texts = [" ".join(chance.sample(sentences, SENTENCES_OF_DOCUMENT)) for _ in range(count)]
     run(server, [command("FT.CREATE texts PREFIX 1 text: SCHEMA body TEXT")])
     run(server, [[b"HSET", b"text:%d" % number, b"body", text.encode()] for number, text in enumerate(texts)])
     index = tantivy.Index(tantivy.SchemaBuilder().add_text_field("body", tokenizer_name="en_stem").build())
@@ -123,11 +124,13 @@ def compare_vectors(server: Server, count: int, options: argparse.Namespace) -> 
     field = f"HNSW 10 TYPE FLOAT32 DIM {dimension} DISTANCE_METRIC L2 M {LINKS} EF_CONSTRUCTION {EF_CONSTRUCTION}"
     run(server, [command(f"FT.CREATE points PREFIX 1 point: SCHEMA rank NUMERIC v VECTOR {field}")])
     writes = [[b"HSET", b"point:%d" % n, b"rank", b"%d" % ranks[n], b"v", vectors[n].tobytes()] for n in range(count)]
-    run(server, writes)
     faiss.omp_set_num_threads(1)
     graph = faiss.IndexHNSWFlat(dimension, LINKS)
     graph.hnsw.efConstruction, graph.hnsw.efSearch = EF_CONSTRUCTION, EF
-    graph.add(vectors)
+    with ThreadPoolExecutor(1) as pool:  # building the two graphs takes most of the time
+        loading = pool.submit(run, server, writes)
+        graph.add(vectors)
+        loading.result()
     flat = faiss.downcast_index(graph.storage)
 
     def search(index: Any, query: Any, low: int, size: int) -> Any:
