@@ -12,8 +12,10 @@ typedef struct {
     PyObject_HEAD
     Part root;
     Matching matching;
-    /* A bytearray with a byte for each document, and three lists with an array of doubles for each page. */
-    PyObject *alive, *scores, *lengths, *norms;
+    /* Of DocTable: a bytearray, two lists with an array of doubles for each page, and an array of doubles. */
+    PyObject *alive, *scores, *norms, *limits;
+    /* The highest BM25 that parts other than words add; infinite if the query has no bounds. */
+    double beside_words;
     /* The parts are before or at this document, if no list of postings has changed. */
     uint64_t next, list_changes;
     /* See `plan_windows`; and whether the parts were last moved in windows. */
@@ -41,8 +43,7 @@ typedef struct {
     Py_ssize_t wanted;
     double too_low;
     int keeps_ties;
-    /* The last page whose documents were found to have own scores from 0 to 1; most pages share one. */
-    const double *checked_scores;
+    Py_buffer limits;
 } Selection;
 
 static void
@@ -130,7 +131,7 @@ matcher_dealloc(Matcher *self)
     free_part(&self->root);
     Py_XDECREF(self->alive);
     Py_XDECREF(self->scores);
-    Py_XDECREF(self->lengths);
+    Py_XDECREF(self->limits);
     Py_XDECREF(self->norms);
     Py_TYPE(self)->tp_free(self);
 }
@@ -171,13 +172,13 @@ document_score(int formula, double own, double sum, double norm)
     return formula == BM25 ? own * sum : own == 0.0 || norm == 0.0 ? 0.0 : own * sum / norm;
 }
 
-/* Reads the own score of a document, and its length or norm.  `columns`: scores, lengths and norms. */
+/* Reads the own score of a document, and its length or norm.  `columns`: scores, norms, and the values to sort by. */
 static inline int
 read_factors(Matching *matching, Column *columns, uint64_t number, double *own)
 {
     if (read_column(&columns[0], number, own) < 0)
         return -1;
-    return read_column(&columns[matching->formula == BM25 ? 1 : 2], number, &matching->length);
+    return read_column(&columns[1], number, &matching->length);
 }
 
 /* Adds a value to the best ones; once there are enough, it takes the place of the lowest. */
@@ -252,55 +253,106 @@ begin_step(Matcher *self, uint64_t first, uint64_t last, int wants_windows)
 
 /* Counts those of some documents of a window that are not deleted.  Sets their `bits` if these are given. */
 static Py_ssize_t
-count_living(Matcher *self, const Window *window, const Bits *documents, uint8_t *bits)
+count_living(Matcher *self, const Window *window, const Bits *documents, uint8_t *restrict bits)
 {
+    const uint8_t *const alive = (uint8_t *)PyByteArray_AS_STRING(self->alive);
+    const size_t size = (size_t)(window->end - window->base);
     Bits living = NO_BITS;
-    Py_ssize_t count = 0;
-    add_marks((uint8_t *)PyByteArray_AS_STRING(self->alive), window->end, window->base, documents, &living);
-    EACH_ROW(row) {
-        const uint64_t some = living.rows[row], first = window->base / 8 + 8 * row;
-        if (!some)
-            continue;
-        count += __builtin_popcountll(some);
-        if (bits != NULL)
-            for (int at = 0; at < 8; at++)
-                bits[first + at] |= (uint8_t)(some >> 8 * at);
-        self->matching.work += MOVE_WORK;
-    }
-    return count;
+    if (size < PAGE || memchr(alive + window->base, 0, size) != NULL)
+        add_marks(alive, window->end, window->base, documents, &living);
+    else
+        living = *documents;
+    if (bits != NULL)
+        for (size_t at = 0; at < (size + 7) / 8; at++)
+            bits[window->base / 8 + at] |= ((uint8_t *)living.rows)[PY_LITTLE_ENDIAN ? at : at ^ 7];
+    self->matching.work += MOVE_WORK * ROWS;
+    return count_bits(&living);
 }
 
 /* `count_living` for the matches of the window that begins at `*number`, which it advances. */
 static Py_ssize_t
 count_window(Matcher *self, uint64_t *number, uint64_t last, uint8_t *bits)
 {
-    Window window = {.matching = &self->matching};
+    Window window = {.matching = &self->matching, .needed = INFINITY};
     open_window(&window, *number, last);
     match_window(&self->root, &window, &window.all);
     *number = NEXT(&self->root);
     return self->root.is_in_window ? count_living(self, &window, MATCHED(&self->root), bits) : 0;
 }
 
-/* Moves the matches of a window whose BM25 must be too low to `low`; returns 0 if it is faster to score all. */
-static int
-set_low_aside(const Part *root, const double *own_scores, Selection *selection, Bits *low)
+/* The lowest length and the highest own score in the page of a document; NULL if they give no upper bound. */
+static inline const double *
+limits_at(const Matcher *self, const Selection *selection, uint64_t number)
 {
-    Bounds bounds;
-    EACH_ROW(row)
-        if (!MATCHED(root)->rows[row])
-            return 0;
-    if (!(selection->too_low > 1e-100 && selection->too_low < 1e100))
+    const size_t page = (size_t)(number / PAGE);
+    const int are_known = page < (size_t)selection->limits.len / (2 * sizeof(double));
+    return are_known && self->beside_words < INFINITY ? (const double *)selection->limits.buf + 2 * page : NULL;
+}
+
+/* Whether a match would score too low even with these limits.  Its own length and score would be cache misses. */
+static inline int
+is_hopeless(Matcher *self, const Selection *selection, uint64_t number)
+{
+    const double *const limits = limits_at(self, selection, number);
+    if (limits == NULL || !(selection->too_low > 0.0))
         return 0;
-    for (size_t at = 0; own_scores != selection->checked_scores && at < PAGE; at++)
-        if (!(own_scores[at] >= 0.0 && own_scores[at] <= 1.0))
-            return 0;
-    selection->checked_scores = own_scores;
-    memset(&bounds, 0, sizeof bounds);
-    add_bounds(root, 1.0 / selection->too_low, &bounds);
-    EACH_ROW(row)
-        low->rows[row] = MATCHED(root)->rows[row] & ~bounds.overflow.rows[row];
-    keep_bits(MATCHED(root), &bounds.overflow);
+    self->matching.length = limits[0];
+    return limits[1] * score_of(&self->root, number, &self->matching) < selection->too_low;
+}
+
+/* Lets a window find its promising documents; returns 0 if all are. */
+static int
+begin_bounds(const Matcher *self, const Selection *selection, Window *window)
+{
+    const double *const limits = limits_at(self, selection, window->base);
+    /* The margin and the range allow for sums in single precision. */
+    const double needed = limits == NULL ? 0.0 : 0.9999 * selection->too_low / limits[1] - self->beside_words;
+    float damping;
+    if (!(needed > 1e-20 && needed < 1e20))
+        return 0;
+    window->needed = (float)needed;
+    damping = (float)(K1 * (1.0 - B + B * limits[0] / self->matching.average_length));
+    for (int frequency = 0; frequency < LOW_FREQUENCIES; frequency++)
+        saturations[frequency] = (float)frequency / ((float)frequency + damping);
+    memset(window_bounds, 0, sizeof window_bounds);
     return 1;
+}
+
+/* Selects from the matches of a window, and ends it early if there are `most`.  Returns -1 with an error. */
+static int
+select_matches(Matcher *self, Window *window, Column *columns, double sign, Selection *selection, Py_ssize_t most)
+{
+    const int formula = self->matching.formula, scores = window->has_scores;
+    const char *const alive = PyByteArray_AS_STRING(self->alive);
+    const uint64_t base = window->base;
+    const double *values;
+    double value;
+    if ((scores ? read_factors(&self->matching, columns, base, &value) : read_column(&columns[2], base, &value)) < 0)
+        return -1;
+    values = page_of(&columns[scores ? 0 : 2]);
+    if (scores) {
+        if (values == NULL || (window->lengths = page_of(&columns[1])) == NULL)
+            return PyErr_SetString(PyExc_ValueError, "a page must have scores and lengths"), -1;
+        EACH_BIT(place, MATCHED(&self->root))
+            prefetch_to_read(&window->lengths[place]);
+        score_window(&self->root, window, &window->all, window_sums);
+    }
+    EACH_BIT(place, MATCHED(&self->root)) {
+        int failed;
+        value = values == NULL ? Py_NAN : values[place];
+        value = scores ? document_score(formula, value, window_sums[place], window->lengths[place]) : value * sign;
+        window_sums[place] = 0.0;
+        self->matching.work += 4;
+        if (value < selection->too_low || !alive[base + place])
+            continue;
+        if ((failed = select_match(selection, base + place, value)) < 0 || selection->count >= most) {
+            memset(window_sums, 0, PAGE * sizeof(double));
+            rewind_part(&self->root);
+            window->end = base + place + 1;
+            return failed;
+        }
+    }
+    return 0;
 }
 
 /* Selects from the matches of the window that begins at `*number` and advances that.  Returns their count, or -1. */
@@ -308,48 +360,22 @@ static Py_ssize_t
 select_in_window(Matcher *self, uint64_t *number, uint64_t last, Column *columns, double sign, Selection *selection,
                  Py_ssize_t most)
 {
-    const int formula = self->matching.formula, scores = columns[3].pages == Py_None;
-    const char *const alive = PyByteArray_AS_STRING(self->alive);
-    Window window = {.matching = &self->matching};
+    Window window = {.matching = &self->matching, .needed = INFINITY, .has_scores = columns[2].pages == Py_None};
     Py_ssize_t count = 0;
-    const double *values;
-    double value;
-    Bits low;
-    int has_low;
-    if ((scores ? read_factors(&self->matching, columns, *number, &value) : read_column(&columns[3], *number, &value)) < 0)
-        return -1;
-    values = page_of(&columns[scores ? 0 : 3]);
-    window.lengths = page_of(&columns[formula == BM25 ? 1 : 2]);
-    if (scores && (values == NULL || window.lengths == NULL))
-        return PyErr_SetString(PyExc_ValueError, "a page must have scores and lengths"), -1;
+    int has_bounds;
     open_window(&window, *number, last);
-    match_window(&self->root, &window, &window.all);
-    *number = NEXT(&self->root);
-    if (!self->root.is_in_window)
-        return 0;
-    has_low = scores && formula == BM25 && set_low_aside(&self->root, values, selection, &low);
-    if (scores)
-        score_window(&self->root, &window, &window.all, window_sums);
-    EACH_BIT(place, MATCHED(&self->root)) {
-        const double sum = window_sums[place];
-        int failed;
-        window_sums[place] = 0.0;
-        if (!alive[window.base + place])
-            continue;
-        count++;
-        value = values == NULL ? Py_NAN : values[place];
-        value = scores ? document_score(formula, value, sum, window.lengths[place]) : value * sign;
-        if (value < selection->too_low)
-            continue;
-        if ((failed = select_match(selection, window.base + place, value) < 0) || selection->count >= most) {
-            memset(window_sums, 0, PAGE * sizeof(double));
-            rewind_part(&self->root);
-            *number = window.end = window.base + place + 1;
-            return failed ? -1 : count + (has_low ? count_living(self, &window, &low, NULL) : 0);
-        }
+    for (uint64_t each = window.base; each < window.end; each += 64)
+        prefetch_to_read(PyByteArray_AS_STRING(self->alive) + each);
+    has_bounds = window.has_scores && begin_bounds(self, selection, &window);
+    if (match_window(&self->root, &window, &window.all)) {
+        const Bits matched = *MATCHED(&self->root);
+        if ((!has_bounds || keep_bits(MATCHED(&self->root), &window.promising)) &&
+            select_matches(self, &window, columns, sign, selection, most) < 0)
+            return -1;
+        count = count_living(self, &window, &matched, NULL);
     }
-    self->matching.work += 4 * count;
-    return count + (has_low ? count_living(self, &window, &low, NULL) : 0);
+    *number = Py_MAX(NEXT(&self->root), window.end);
+    return count;
 }
 
 /* mark(first, last, work, bits) */
@@ -388,7 +414,7 @@ static PyObject *
 matcher_run(Matcher *self, PyObject *const *args, Py_ssize_t nargs)
 {
     Selection selection = {0};
-    Column columns[4] = {{self->scores}, {self->lengths}, {self->norms}};
+    Column columns[3] = {{self->scores}, {self->norms}};
     Part *root = &self->root;
     Matching *matching = &self->matching;
     uint64_t number, last;
@@ -407,14 +433,14 @@ matcher_run(Matcher *self, PyObject *const *args, Py_ssize_t nargs)
     selection.wanted = PyLong_AsSsize_t(args[4]);
     selection.too_low = PyFloat_AsDouble(args[5]);
     selection.keeps_ties = args[6] == Py_True;
-    columns[3].pages = args[7];
+    columns[2].pages = args[7];
     sign = PyFloat_AsDouble(args[8]);
     if (PyErr_Occurred())
         return NULL;
     scores = args[10] != Py_None && matching->formula != NO_SCORES;
     /* A caller that takes every match ends its steps in the middle of windows, which would be read again and again. */
     drops_most = selection.wanted < 0 || (selection.wanted > 0 && (scores || args[7] != Py_None));
-    if (begin_step(self, number, last, drops_most) < 0)
+    if (begin_step(self, number, last, drops_most) < 0 || PyObject_GetBuffer(self->limits, &selection.limits, PyBUF_SIMPLE) < 0)
         return NULL;
     while (!failed && number <= last && matching->work < work && selection.count < most) {
         double value = Py_NAN;
@@ -434,8 +460,10 @@ matcher_run(Matcher *self, PyObject *const *args, Py_ssize_t nargs)
             count++;
             matching->work += MOVE_WORK;
             if (args[7] != Py_None) {
-                failed = read_column(&columns[3], number, &value) < 0;
+                failed = read_column(&columns[2], number, &value) < 0;
                 value *= sign;
+            } else if (scores && is_hopeless(self, &selection, number)) {
+                value = -INFINITY;
             } else if (scores) {
                 failed = read_factors(matching, columns, number, &value) < 0;
                 value = document_score(matching->formula, value, score_of(root, number, matching), matching->length);
@@ -446,8 +474,9 @@ matcher_run(Matcher *self, PyObject *const *args, Py_ssize_t nargs)
     }
     self->next = Py_MIN(number, last + 1);
     failed = failed || append_selected(&selection, args[9], args[10]) < 0;
-    for (int at = 0; at < 4; at++)
+    for (int at = 0; at < 3; at++)
         PyBuffer_Release(&columns[at].values);
+    PyBuffer_Release(&selection.limits);
     PyMem_Free(selection.candidates);
     PyMem_Free(selection.best);
     return failed ? NULL : Py_BuildValue("(Kn)", (unsigned long long)self->next, count);
@@ -468,14 +497,13 @@ static PyTypeObject MatcherType = {
     .tp_methods = matcher_methods,
 };
 
-/* new_matcher(plan, formula, average_length, alive, scores, lengths, norms) */
+/* new_matcher(plan, formula, average_length, alive, scores, norms, limits) */
 static PyObject *
 new_matcher(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Matcher *self;
-    if (nargs != 7 || !PyByteArray_CheckExact(args[3]) || !PyList_CheckExact(args[4]) || !PyList_CheckExact(args[5]) ||
-        !PyList_CheckExact(args[6])) {
-        PyErr_SetString(PyExc_TypeError, "new_matcher() takes 7 arguments, the last ones a bytearray and three lists");
+    if (nargs != 7 || !PyByteArray_CheckExact(args[3]) || !PyList_CheckExact(args[4]) || !PyList_CheckExact(args[5])) {
+        PyErr_SetString(PyExc_TypeError, "new_matcher() takes 7 arguments, the last ones a bytearray, two lists and an array");
         return NULL;
     }
     if ((self = (Matcher *)PyType_GenericAlloc(&MatcherType, 0)) == NULL)
@@ -484,13 +512,15 @@ new_matcher(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     self->matching.average_length = PyFloat_AsDouble(args[2]);
     self->alive = Py_NewRef(args[3]);
     self->scores = Py_NewRef(args[4]);
-    self->lengths = Py_NewRef(args[5]);
-    self->norms = Py_NewRef(args[6]);
+    self->norms = Py_NewRef(args[5]);
+    self->limits = Py_NewRef(args[6]);
     self->list_changes = list_changes;
-    if (PyErr_Occurred() || read_plan(&self->root, args[0], 0) < 0)
-        Py_CLEAR(self);
-    else
-        self->window_limit = plan_windows(&self->root);
+    if (PyErr_Occurred() || read_plan(&self->root, args[0], 0) < 0) {
+        Py_DECREF(self);
+        return NULL;
+    }
+    self->window_limit = plan_windows(&self->root);
+    self->beside_words = self->matching.formula == BM25 ? weigh_words(&self->root, 1.0) : INFINITY;
     return (PyObject *)self;
 }
 

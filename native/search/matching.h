@@ -29,6 +29,8 @@ typedef struct Part {
     int kind;
     /* For windows.h: the number of its sheet, and whether it has matches in the current window. */
     int sheet, is_in_window;
+    /* For windows.h: the BM25 that a word would add to the whole query with an infinite frequency. */
+    float highest;
     /* For LISTED and MARKED, the weight is the score. */
     double weight, idf;
     /* The fields of a word, 0 for all; the slop of a phrase. */

@@ -44,8 +44,8 @@ typedef struct {
 
 typedef struct {
     const uint8_t *at, *end;
-    /* The form of the last posting, and the bytes of it that are stored before `at`. */
-    uint32_t form, stored;
+    /* The last posting: its form, the bytes of it that are stored before `at`, and the first byte of its frequency. */
+    uint32_t form, stored, frequency;
     uint32_t number;
     /* The block that is being read, and its last number; 0 before the first one. */
     uint32_t block, last;
@@ -218,44 +218,55 @@ open_block(Cursor *cursor, PostingList *list, uint32_t place)
     cursor->last = block->last;
 }
 
-/* Reads postings of the cursor's block: the next one, and more until one reaches `target`. */
-static inline void
-read_postings_to(Cursor *cursor, uint32_t target)
+/* What the first byte says about a posting with a head of one or two bytes.  Heads and forms alternate unpredictably,
+ * so these tables take the place of branches.
+ */
+static struct {
+    /* The difference, minus what the last byte of the head would give as a second byte. */
+    uint32_t difference[256];
+    /* 128 for ANY_SIZE. */
+    uint8_t size[256];
+    /* The byte at `frequency_at`, with the bits of `flipped` flipped, is the first one of the frequency. */
+    uint8_t frequency_at[256], flipped[256];
+} heads;
+
+static void
+fill_heads(void)
 {
-    const uint8_t *at = cursor->at;
-    uint32_t number = cursor->number, stored;
-    unsigned form;
-    do {
-        /* Heads of one and of two bytes are both frequent, so a branch between them would often be mispredicted. */
-        const unsigned first = *at, more = first >> 7, last = at[more];
-        uint64_t head = (first & 127) | (last << 7 & -more);
-        if (__builtin_expect(last < 128, 1))
-            at += 1 + more;
-        else
-            head = read_number(&at, cursor->end);
-        number += (uint32_t)(head >> FORM_BITS);
-        form = first & FORM_MASK;
-        stored = form == ANY_SIZE ? (uint32_t)read_number(&at, cursor->end) : STORED_BYTES(form);
-        at += stored;
-    } while (number < target);
-    cursor->at = at;
-    cursor->number = number;
-    cursor->form = form;
-    cursor->stored = stored;
+    for (unsigned first = 0; first < 256; first++) {
+        const unsigned form = first & FORM_MASK, head = first < 128 ? 1 : 2;
+        heads.difference[first] = ((first & 127) >> FORM_BITS) - (head == 1 ? first << (7 - FORM_BITS) : 0);
+        heads.size[first] = (uint8_t)(form == ANY_SIZE ? 128 : head + STORED_BYTES(form));
+        heads.frequency_at[first] = (uint8_t)(form < THREE_BYTES ? 0 : head);
+        heads.flipped[first] = (uint8_t)(form < THREE_BYTES ? first ^ 1 : 0);
+    }
 }
 
-static inline void
+/* Reads the next posting of the cursor's block.  In a loop on a local cursor, only what is used is computed. */
+static inline __attribute__((always_inline)) void
 read_posting(Cursor *cursor)
 {
-    read_postings_to(cursor, 0);
+    const uint8_t *at = cursor->at;
+    const size_t first = *at, last = at[first >> 7], size = heads.size[first];
+    cursor->form = first & FORM_MASK;
+    if (__builtin_expect((last | size) < 128, 1)) {
+        cursor->number += heads.difference[first] + (uint32_t)(last << (7 - FORM_BITS));
+        cursor->frequency = at[heads.frequency_at[first]] ^ heads.flipped[first];
+        cursor->at = at + size;
+        cursor->stored = (uint32_t)(size - 1 - (first >> 7));
+        return;
+    }
+    cursor->number += (uint32_t)(read_number(&at, cursor->end) >> FORM_BITS);
+    cursor->stored = cursor->form == ANY_SIZE ? (uint32_t)read_number(&at, cursor->end) : STORED_BYTES(cursor->form);
+    cursor->frequency = cursor->form < THREE_BYTES ? 1 : cursor->stored ? *at : 0;
+    cursor->at = at + cursor->stored;
 }
 
 static inline uint64_t
 posting_frequency(const Cursor *cursor)
 {
-    static const uint8_t one = 1;
-    const uint8_t *at = cursor->form < THREE_BYTES ? &one : cursor->at - cursor->stored;
-    return *at < 128 ? *at : read_number(&at, cursor->at);
+    const uint8_t *at = cursor->at - cursor->stored;
+    return cursor->frequency < 128 ? cursor->frequency : read_number(&at, cursor->at);
 }
 
 /* Returns the lowest 64 bits of the field mask, and sets `*positions` to where these begin; they end at `cursor->at`. */
@@ -331,8 +342,13 @@ seek_posting(Cursor *cursor, PostingList *list, uint32_t target, int64_t *work)
         }
     }
     start = cursor->at;
-    if (cursor->number < target)
-        read_postings_to(cursor, target);
+    if (cursor->number < target) {
+        Cursor moved = *cursor; /* a local copy stays in registers */
+        do
+            read_posting(&moved);
+        while (moved.number < target);
+        *cursor = moved;
+    }
     *work += Py_MIN(cursor->at - start, BLOCK_BYTES);
     return 1;
 }

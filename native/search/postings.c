@@ -410,6 +410,7 @@ PyMODINIT_FUNC
 PyInit__postings(void)
 {
     fill_letters();
+    fill_heads();
     if (PyType_Ready(&PostingsType) < 0 || ready_container(&LexiconType, visit_term) < 0 || PyType_Ready(&MatcherType) < 0)
         return NULL;
     return PyModule_Create(&module);

@@ -25,7 +25,7 @@ def new_matcher(
     average_length: float,
     alive: bytearray,
     scores: list[array[float]],
-    lengths: list[array[float]],
     norms: list[array[float]],
+    limits: array[float],
     /,
 ) -> NativeMatcher: ...

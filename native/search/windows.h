@@ -3,7 +3,9 @@
  * heap.  Only the matches of the whole query are scored; they get their sums in the order of `score_of`, and thereby the
  * same score.
  *
- * The exact total needs all postings decoded, but matches whose scores must be too low are only counted.
+ * The exact total needs all postings decoded, but matches whose scores must be too low are only counted.  This is the
+ * test of WAND: Broder and others, "Efficient query evaluation using a two-level retrieval process" (2003).  The upper
+ * bound of a posting is its BM25 in the shortest document of the page, so it needs no data of its own document.
  *
  * Here the state of a part is only a lower bound, and heaps are not kept: rewind the parts before `advance`.
  */
@@ -21,6 +23,8 @@
 #define MAX_WINDOW_DEPTH 8
 /* What a byte of postings counts as work, with its share of the scores. */
 #define BYTE_WORK 6
+/* Higher frequencies have the bound of an infinite one. */
+#define LOW_FREQUENCIES 32
 
 typedef struct {
     uint64_t rows[ROWS];
@@ -29,22 +33,25 @@ typedef struct {
 typedef struct {
     /* The first document of the page, and the one after the window. */
     uint64_t base, end;
-    /* NULL if no scores are wanted. */
+    int has_scores;
+    /* The sum of bounds that makes a document `promising`. */
+    float needed;
     const double *lengths;
     Matching *matching;
-    Bits all;
+    Bits all, promising;
 } Window;
 
-/* What one part has found in the window; a frequency of 128 or more is in `high_frequencies`. */
+/* What one part has found in the window; frequencies from LOW_FREQUENCIES on are in `high_frequencies`. */
 typedef struct {
-    /* `repeated`: the documents in which a word has a frequency above 1. */
-    Bits matched, repeated;
+    Bits matched;
     uint8_t frequencies[PAGE];
 } Sheet;
 
 /* All queries share this memory, since no other code runs during a window.  Most of it is never touched. */
 static Sheet sheets[MAX_WINDOW_PARTS];
 static double high_frequencies[MAX_WINDOW_PARTS][PAGE];
+/* The sums of bounds; and for each frequency the share of `highest` that it has in the shortest document. */
+static float window_bounds[PAGE], saturations[LOW_FREQUENCIES];
 /* A page of sums for each depth of a query; all are 0 between two windows. */
 static double window_sums[(MAX_WINDOW_DEPTH + 1) * PAGE];
 
@@ -52,10 +59,33 @@ static double window_sums[(MAX_WINDOW_DEPTH + 1) * PAGE];
 #define MATCHED(part) (&sheets[(part)->sheet].matched)
 #define SET_BIT(bits, place) ((bits)->rows[(place) / 64] |= (uint64_t)1 << (place) % 64)
 #define EACH_ROW(row) for (size_t row = 0; row < ROWS; row++)
+/* It passes empty rows without a branch for each, which the processor could not predict. */
 #define EACH_BIT(place, bits)                                                                                          \
-    EACH_ROW(row_)                                                                                                     \
-    for (uint64_t left_ = (bits)->rows[row_], place; left_ && (place = 64 * row_ + __builtin_ctzll(left_), 1);         \
-         left_ &= left_ - 1)
+    for (uint64_t rows_ = used_rows(bits), row_; rows_ && (row_ = __builtin_ctzll(rows_), 1); rows_ &= rows_ - 1)      \
+        for (uint64_t left_ = (bits)->rows[row_], place; left_ && (place = 64 * row_ + __builtin_ctzll(left_), 1);     \
+             left_ &= left_ - 1)
+
+static inline uint64_t
+used_rows(const Bits *bits)
+{
+    uint64_t used = 0;
+    EACH_ROW(row)
+        used = 2 * used + (bits->rows[ROWS - 1 - row] != 0);
+    return used;
+}
+
+/* Warren, "Hacker's Delight", 5-1.  This is vectorised, whereas the builtin is a call for each row on x86. */
+static Py_ssize_t
+count_bits(const Bits *bits)
+{
+    uint64_t sums = 0;
+    EACH_ROW(row) {
+        uint64_t some = bits->rows[row] - (bits->rows[row] >> 1 & 0x5555555555555555);
+        some = (some & 0x3333333333333333) + (some >> 2 & 0x3333333333333333);
+        sums += (some + (some >> 4)) & 0x0f0f0f0f0f0f0f0f;
+    }
+    return (Py_ssize_t)(((sums & 0x00ff00ff00ff00ff) + (sums >> 8 & 0x00ff00ff00ff00ff)) * 0x0001000100010001 >> 48);
+}
 
 /* Gives each part a sheet; returns whether the query can run in windows.  The work of a phrase has no limit, and a sum
  * would lose the sign of -0.
@@ -68,6 +98,25 @@ assign_sheets(Part *part, int depth, int *count)
         if (!assign_sheets(&part->children[at], depth + 1, count))
             return 0;
     return *count <= MAX_WINDOW_PARTS && depth < MAX_WINDOW_DEPTH && part->kind != PHRASE && !signbit(part->weight);
+}
+
+/* Sets `highest` for the words below a part whose score counts `scale` times; returns the most that all else adds. */
+static double
+weigh_words(Part *part, double scale)
+{
+    double others = 0.0;
+    if (part->kind == NOT)
+        return 0.0;
+    scale *= part->kind == OPTIONAL ? 1.0 : part->weight;
+    if (!(scale < 1e20 && part->weight >= 0.0 && part->weight < 1e20))
+        return INFINITY;
+    if (part->kind == WORD)
+        part->highest = (float)(scale * part->idf * (K1 + 1.0));
+    else if (part->children == NULL)
+        return scale * (K1 + 1.0);
+    for (size_t at = 0; at < part->count; at++)
+        others += weigh_words(&part->children[at], scale);
+    return others;
 }
 
 /* At least the number of matches. */
@@ -103,8 +152,8 @@ open_window(Window *window, uint64_t first, uint64_t last)
     const size_t low = first % PAGE, high = (size_t)Py_MIN(last - (first - low), PAGE - 1);
     window->base = first - low;
     window->end = window->base + high + 1;
-    EACH_ROW(row)
-        window->all.rows[row] = row >= low / 64 && row <= high / 64 ? UINT64_MAX : 0;
+    window->all = window->promising = NO_BITS;
+    memset(&window->all.rows[low / 64], 255, 8 * (high / 64 - low / 64 + 1));
     window->all.rows[low / 64] &= UINT64_MAX << low % 64;
     window->all.rows[high / 64] &= UINT64_MAX >> (63 - high % 64);
     window->matching->work += 4 * ROWS;
@@ -163,60 +212,87 @@ add_marks(const uint8_t *marks, uint64_t size, uint64_t base, const Bits *among,
     }
 }
 
-/* Reads the postings of a word `among` some documents, and others of their blocks.  The flags are constants. */
+/* Notes the posting at the cursor, whose number is a place in the page.  The flags are constants. */
 static inline __attribute__((always_inline)) void
-read_word(Part *part, const Window *window, const Bits *among, int has_fields, int scores)
+note_posting(const Part *part, Sheet *sheet, Window *window, const Cursor *cursor, int has_fields, int scores)
+{
+    const size_t place = cursor->number;
+    const uint8_t *positions;
+    float bound = part->highest;
+    if (has_fields && !(posting_mask(cursor, &positions) & part->detail))
+        return;
+    SET_BIT(&sheet->matched, place);
+    if (!scores)
+        return;
+    sheet->frequencies[place] = (uint8_t)cursor->frequency;
+    if (__builtin_expect(cursor->frequency < LOW_FREQUENCIES, 1))
+        bound *= saturations[cursor->frequency];
+    else
+        high_frequencies[part->sheet][place] = (double)posting_frequency(cursor);
+    if (__builtin_expect((window_bounds[place] += bound) >= window->needed, 0))
+        SET_BIT(&window->promising, place);
+}
+
+/* Notes the postings of a block from the cursor on, up to the place `last`.  The cursor stays at the last of them, but
+ * without its details.
+ */
+static inline __attribute__((always_inline)) void
+note_postings(Part *part, Window *window, uint32_t last, int has_fields, int scores)
 {
     /* Local copies stay in registers. */
     Sheet *const sheet = &sheets[part->sheet];
-    const uint64_t base = window->base, last = last_bit(among);
-    Cursor cursor = part->cursor;
-    uint64_t place = 0;
-    while (place <= last && seek_posting(&cursor, &part->postings->list, (uint32_t)(base + next_bit(among, place)),
-                                         &window->matching->work)) {
-        const uint8_t *const start = cursor.at, *positions;
-        while ((place = cursor.number - base) <= last) {
-            if (!has_fields || posting_mask(&cursor, &positions) & part->detail)
-                SET_BIT(&sheet->matched, place);
-            if (scores && cursor.form >= THREE_BYTES) {
-                const uint64_t frequency = posting_frequency(&cursor);
-                sheet->repeated.rows[place / 64] |= (uint64_t)(frequency > 1) << place % 64;
-                if ((sheet->frequencies[place] = (uint8_t)Py_MIN(frequency, 128)) == 128)
-                    high_frequencies[part->sheet][place] = (double)frequency;
-            } else if (scores) {
-                sheet->frequencies[place] = 1;
-            }
-            if (cursor.at == cursor.end)
-                break;
-            if (!scores && cursor.form == OF_TAG && (*cursor.at & (128 | FORM_MASK)) == OF_TAG)
-                cursor.number += *cursor.at++ >> FORM_BITS; /* a frequent tag */
-            else
-                read_posting(&cursor);
-        }
-        window->matching->work += MOVE_WORK + BYTE_WORK * Py_MIN(cursor.at - start, BLOCK_BYTES);
-        place++;
-    }
-    part->cursor = cursor;
+    Cursor ahead = part->cursor, cursor;
+    ahead.number %= PAGE;
+    do {
+        cursor = ahead;
+        note_posting(part, sheet, window, &cursor, has_fields, scores);
+        if (ahead.at == ahead.end)
+            break;
+        if (!scores && (*ahead.at & (128 | FORM_MASK)) == OF_TAG)
+            ahead.number += *ahead.at++ >> FORM_BITS; /* a frequent tag */
+        else
+            read_posting(&ahead);
+    } while (ahead.number <= last);
+    part->cursor.at = cursor.at;
+    part->cursor.number = (uint32_t)window->base + cursor.number;
 }
 
-/* This and the next function return a number before which the part has no more matches. */
-static __attribute__((noinline)) uint64_t
-match_word(Part *part, const Window *window, const Bits *among)
+static __attribute__((noinline)) void
+note_block(Part *part, Window *window, uint32_t last)
 {
-    sheets[part->sheet].repeated = NO_BITS;
     if (part->detail)
-        read_word(part, window, among, 1, 1);
-    else if (window->lengths != NULL)
-        read_word(part, window, among, 0, 1);
+        note_postings(part, window, last, 1, 1);
+    else if (window->has_scores)
+        note_postings(part, window, last, 0, 1);
     else
-        read_word(part, window, among, 0, 0);
-    return last_number(&part->postings->list) < window->end ? PAST_END : part->cursor.number;
+        note_postings(part, window, last, 0, 0);
 }
 
-static int match_window(Part *part, const Window *window, const Bits *among);
+/* Reads the postings of a word `among` some documents, and others of their blocks.  This and the next function return a
+ * number before which the part has no more matches.
+ */
+static uint64_t
+match_word(Part *part, Window *window, const Bits *among)
+{
+    Cursor *const cursor = &part->cursor;
+    const uint64_t base = window->base, last = last_bit(among);
+    uint64_t place = 0;
+    while (place <= last && seek_posting(cursor, &part->postings->list, (uint32_t)(base + next_bit(among, place)),
+                                         &window->matching->work)) {
+        const uint8_t *const start = cursor->at;
+        if (cursor->number - base > last)
+            break;
+        note_block(part, window, (uint32_t)last);
+        window->matching->work += MOVE_WORK + BYTE_WORK * Py_MIN(cursor->at - start, BLOCK_BYTES);
+        place = cursor->number - base + 1;
+    }
+    return last_number(&part->postings->list) < window->end ? PAST_END : cursor->number;
+}
+
+static int match_window(Part *part, Window *window, const Bits *among);
 
 static uint64_t
-match_children(Part *part, const Window *window, const Bits *among)
+match_children(Part *part, Window *window, const Bits *among)
 {
     Part *child = part->children, *const end = child + part->count;
     Bits *const matched = MATCHED(part);
@@ -247,7 +323,7 @@ match_children(Part *part, const Window *window, const Bits *among)
 
 /* Finds the matches of a part `among` at least one document; returns whether there are any. */
 static int
-match_window(Part *part, const Window *window, const Bits *among)
+match_window(Part *part, Window *window, const Bits *among)
 {
     Bits *const matched = MATCHED(part);
     uint64_t next = 0;
@@ -272,51 +348,6 @@ match_window(Part *part, const Window *window, const Bits *among)
     return part->is_in_window = keep_bits(matched, among);
 }
 
-/* The test of WAND for a whole window: Broder and others, "Efficient query evaluation using a two-level retrieval
- * process" (2003).  Each document has a sum of upper bounds in binary digits, which overflows at the lowest wanted score.
- */
-#define DIGITS 5
-typedef struct {
-    Bits digits[DIGITS], overflow;
-} Bounds;
-
-/* Adds a share of the lowest wanted score to the sums of some documents, rounded up; returns what it has added. */
-static double
-add_bound(Bounds *restrict bounds, const Bits *restrict documents, double share)
-{
-    const uint64_t units = share < 1.0 ? (uint64_t)(share * (1 << DIGITS)) + 1 : 1 << DIGITS;
-    EACH_ROW(row) {
-        uint64_t carry = 0;
-        for (int digit = 0; digit < DIGITS; digit++) {
-            const uint64_t before = bounds->digits[digit].rows[row], added = documents->rows[row] & -(units >> digit & 1);
-            bounds->digits[digit].rows[row] = before ^ added ^ carry;
-            carry = (before & added) | (carry & (before ^ added));
-        }
-        bounds->overflow.rows[row] |= carry | (documents->rows[row] & -(units >> DIGITS));
-    }
-    return (double)units / (1 << DIGITS);
-}
-
-/* After `match_window`: adds the highest BM25 that a part can give, which is that of a document of length 0, times `scale`. */
-static void
-add_bounds(const Part *part, double scale, Bounds *bounds)
-{
-    if (!part->is_in_window || part->kind == NOT)
-        return;
-    scale *= part->kind == OPTIONAL ? 1.0 : part->weight;
-    if (part->children != NULL) {
-        for (size_t at = 0; at < part->count; at++)
-            add_bounds(&part->children[at], scale, bounds);
-    } else if (part->kind == WORD) {
-        const double most = scale * fabs(part->idf) * (K1 + 1.0);
-        const double once = add_bound(bounds, MATCHED(part), most / (1.0 + K1 * (1.0 - B)));
-        if (once < most)
-            add_bound(bounds, &sheets[part->sheet].repeated, most - once);
-    } else if (scale != 0.0) {
-        add_bound(bounds, MATCHED(part), scale * (K1 + 1.0));
-    }
-}
-
 static __attribute__((noinline)) void
 score_word(const Part *part, const Window *window, double *sums)
 {
@@ -326,7 +357,8 @@ score_word(const Part *part, const Window *window, double *sums)
     EACH_BIT(place, &sheet->matched) {
         const uint8_t frequency = sheet->frequencies[place];
         matching.length = lengths[place];
-        sums[place] += word_score(&matching, weight, idf, frequency < 128 ? frequency : high_frequencies[part->sheet][place]);
+        sums[place] += word_score(&matching, weight, idf,
+                                  frequency < LOW_FREQUENCIES ? frequency : high_frequencies[part->sheet][place]);
     }
 }
 

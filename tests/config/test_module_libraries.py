@@ -11,6 +11,7 @@ from miniredis.config.reader import ConfigError, read_lines
 from miniredis.config.rewriter import rewrite
 from miniredis.modules.search.ft.aggregate_request import parse_aggregation
 from miniredis.modules.search.ft.commands.settings import ALIASES, FIXED
+from miniredis.modules.search.ft.request import QueryDefaults
 from miniredis.modules.search_directives import DIRECTIVES
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call
@@ -164,7 +165,7 @@ def test_ft_config_sets_each_option_to_the_value_that_it_shows() -> None:
 def test_a_cursor_is_kept_no_longer_than_the_directive_allows() -> None:
     config, _ = started(b"search-cursor-max-idle 700")
     for words, idle_ms in ((b"", 700), (b"MAXIDLE 800", 700), (b"MAXIDLE 600", 600)):
-        request = parse_aggregation((b"FT.AGGREGATE i * WITHCURSOR " + words).split(), config)
+        request = parse_aggregation((b"FT.AGGREGATE i * WITHCURSOR " + words).split(), QueryDefaults(config))
         assert request.cursor_idle_ms == idle_ms
 
 

@@ -41,7 +41,7 @@ COMPILED = """
     modules.search.ft.indexer modules.search.ft.row_writing modules.search.ft.scheduler
     modules.search.ft.search_replies modules.search.ft.searching modules.search.ft.sources
     modules.search.ft.commands.info modules.search.ft.index_files.restoring modules.search.ft.aggregat*
-    modules.search.ft.commands.aggregate_commands
+    modules.search.ft.commands.aggregate_commands modules.search.ft.commands.suggestion_commands
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 #: Exceptions from COMPILED: they run at the start, for an administrator, for rare commands or for the files of other
 #: servers, or they leave their work to a library or a twin in C.

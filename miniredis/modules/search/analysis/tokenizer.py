@@ -42,6 +42,9 @@ STEM_MARK: Final = b"+"
 SYNONYM_MARK: Final = b"~"
 #: The size at which the cache of stems is emptied.
 MAX_STEMS: Final = 100_000
+#: The same for the words of queries, and the bytes of the longest of them that is kept.
+MAX_QUERY_STEMS: Final = 2000
+MAX_CACHED_WORD: Final = 40
 
 
 def lower_case(text: bytes) -> bytes:
@@ -92,6 +95,7 @@ class Stemmer:
 
     def __init__(self, language: bytes) -> None:
         self._known: dict[bytes, bytes] = {}
+        self._of_queries: dict[bytes, bytes] = {}
         self._library: Any = _library_for(language)
         #: Tells the stems of different languages apart.
         self.number: int = len(_stemmers)
@@ -100,6 +104,16 @@ class Stemmer:
 
     def query_stem(self, word: bytes) -> bytes:
         """The stem of a query word, even a short one."""
+        stem = self._of_queries.get(word)
+        if stem is None:
+            stem = self._stem(word)
+            if len(self._of_queries) >= MAX_QUERY_STEMS:
+                self._of_queries.clear()
+            if len(word) <= MAX_CACHED_WORD:
+                self._of_queries[word] = stem
+        return stem
+
+    def _stem(self, word: bytes) -> bytes:
         try:
             stem: bytes = word if self._library is None else self._library.stemWord(word)
         except UnicodeError:
@@ -119,7 +133,7 @@ class Stemmer:
 
     def new_marked_stem(self, word: bytes) -> bytes:
         """Like `marked_stem`, without the cache."""
-        stem = self.query_stem(word)
+        stem = self._stem(word)
         return b"" if stem == word else STEM_MARK + stem
 
     def forget(self, limit: int) -> None:

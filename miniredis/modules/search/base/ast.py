@@ -5,8 +5,8 @@ from __future__ import annotations
 from enum import Enum
 from typing import Final
 
-#: The mask of all text fields.
-ALL_FIELDS: Final = (1 << 128) - 1
+#: The mask of all text fields.  Unlike 128 ones it fits a machine word, so compiled code needs no object for it.
+ALL_FIELDS: Final = -1
 
 
 class Node:

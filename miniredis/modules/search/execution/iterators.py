@@ -116,7 +116,7 @@ class TermIterator(DocIterator):
     def idf(self, similarity: Similarity) -> float:
         """The word's inverse document frequency; a query has only one similarity."""
         if self._idf < 0.0:
-            self._idf = similarity.known_idf(self._documents, max(self._count, 1))
+            self._idf = similarity.idf(self._documents, max(self._count, 1))
         return self._idf
 
     def snippet_weight(self) -> float:

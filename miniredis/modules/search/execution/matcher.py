@@ -261,7 +261,7 @@ def matcher_of(iterator: DocIterator, similarity: Similarity, documents: DocTabl
             term_set.skip_collecting()
     norms = documents.max_frequencies if scorer is Scorer.TFIDF else documents.lengths
     average = similarity.average_length
-    in_c = new_matcher(plan, formula, average, documents.alive, documents.scores, documents.lengths, norms)
+    in_c = new_matcher(plan, formula, average, documents.alive, documents.scores, norms, documents.limits)
     # TF-IDF is divided by the distance between the words, which only the iterators know.
     is_exact = formula is Formula.BM25 or (has_scores and isinstance(iterator, (TermIterator, ListIterator)))
     return Matcher(in_c, last, has_scores, is_exact)

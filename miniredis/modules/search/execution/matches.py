@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from array import array
 from operator import itemgetter
-from typing import Final, cast
+from typing import Final
 
 from miniredis.modules.search.base.ast import Node, Range, VectorQuery, special_nodes
 from miniredis.modules.search.base.errors import Code, search_error
@@ -219,8 +219,9 @@ class Matches:
             self._taken = matcher.numbers[::-1]
             self._taken_scores = matcher.scores[::-1]
         while self._taken:
-            document = self.go_to(self._taken.pop(), self._taken_scores.pop())
+            document, score = self._documents.get(self._taken.pop()), self._taken_scores.pop()
             if document is not None:
+                self.go_to(document, score)
                 return document
         self._document = None
         self.is_over = matcher.is_over()
@@ -253,15 +254,14 @@ class Matches:
         """The numbers of a SORTABLE field, for the matcher; None if it has none."""
         return self._documents.sort_columns.get(sort_number)
 
-    def go_to(self, number: int, score: float) -> Document | None:
-        """Return a match that the matcher found as `next` does, unless it was deleted; numbers must ascend."""
-        self._document = self._documents.get(number)
+    def go_to(self, document: Document, score: float) -> None:
+        """Make a match that the matcher found the current one, as `next` does; their numbers must ascend."""
+        self._document = document
         self._score = score
-        return self._document
 
     def documents_of(self, numbers: list[int]) -> list[Document]:
         """The documents of matches that the matcher has just found."""
-        return [cast(Document, self._documents.get(number)) for number in numbers]
+        return self._documents.several(numbers)
 
     def several(self, most: int) -> list[Document]:
         """Up to `most` next documents, as `next_in_step` returns them.  They have no scores."""

@@ -104,7 +104,7 @@ class Planner:
         if not node.children:
             return 1
         sizes = [self.split(child, subqueries) for child in node.children]
-        size = sum(sizes) + 1
+        size = sum(each for each in sizes) + 1  # mypyc compiles this form to a loop
         if size <= NODES_AT_ONCE:
             return size
         for child, its_size in zip(node.children, sizes, strict=True):
@@ -158,7 +158,7 @@ class Planner:
         if isinstance(node, Intersection):
             return self._intersection(node)
         if isinstance(node, Union):
-            found = [iterator for iterator in [self.find(child) for child in node.children] if iterator is not None]
+            found = [iterator for child in node.children if (iterator := self.find(child)) is not None]
             if len(found) <= 1:
                 return found[0] if found else None
             return any_of(found, node.weight, self.budget)
@@ -205,7 +205,7 @@ class Planner:
 
     def _listed(self, lists: list[Numbers], weight: float) -> DocIterator:
         """An iterator over the documents in some lists."""
-        count = sum([len(each) for each in lists])
+        count = sum(len(each) for each in lists)
         if count < MANY_NUMBERS:
             return ListIterator(distinct(lists), weight)
         marks = bytearray(self.index.documents.last_number + 1)

@@ -44,10 +44,15 @@ B: Final = 0.75
 LEGACY_B: Final = 0.5
 
 _SINGLE: Final = Struct("f")
+#: 2**29 + 1: double precision has 29 more bits.
+_SPLITTER: Final = 536870913.0
 
 
 def single(number: float) -> float:
     """Round a number to single precision."""
+    if 1e-30 < number < 1e30:  # Veltkamp's splitting, which needs no objects
+        scaled = number * _SPLITTER
+        return scaled - (scaled - number)
     try:
         rounded: float = _SINGLE.unpack(_SINGLE.pack(number))[0]
     except OverflowError:
@@ -82,15 +87,6 @@ class Similarity:
         self.length: int = 0
         #: Whether a union scores its best child instead of the sum.
         self.union_takes_max = False
-        self._idfs: dict[int, float] = {}
-
-    def known_idf(self, documents: int, with_word: int) -> float:
-        """`idf` with a cache, since many words of a prefix are equally rare; `documents` must always be the same."""
-        idf = self._idfs.get(with_word)
-        if idf is None:
-            idf = self.idf(documents, with_word)
-            self._idfs[with_word] = idf
-        return idf
 
     def idf(self, documents: int, with_word: int) -> float:
         """The inverse document frequency of a word that `with_word` of all documents have."""

@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from enum import Enum, auto
 from typing import Any, Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.modules.search.base.sorted_runs import RUN, SortedRuns
 from miniredis.modules.search.base.values import NULL
 from miniredis.modules.search.execution.matcher import Matcher
@@ -15,6 +17,7 @@ from miniredis.modules.search.index.doc_table import Document, SortValue
 
 #: Hits kept beyond twice the wanted number, so that sorting is rare.
 SPARE: Final = 32
+_NO_DISTANCES: Final[list[tuple[bytes, float]]] = []
 
 
 class Order(Enum):
@@ -25,6 +28,7 @@ class Order(Enum):
     DESCENDING = auto()
 
 
+@mypyc_attr(acyclic=True)
 class Hit:
     """A match that may be returned.
 
@@ -36,7 +40,7 @@ class Hit:
         #: The sort key; None ranks last, `NULL` below every value.
         self.key = key
         self.score = score
-        self.distances: list[tuple[bytes, float]] = []
+        self.distances = _NO_DISTANCES
         #: The explanation of the score, if it was requested.
         self.explanation: object = None
 
@@ -100,10 +104,9 @@ class TopK:
         if matcher.has_scores and not matcher.is_exact:
             most = min(2 * self._wanted + SPARE, most)  # only the hits tell which scores are too low
         matcher.take_best(most, self._wanted, self._too_low, self._by_name)
-        for at, number in enumerate(matcher.numbers):
-            document = matches.go_to(number, matcher.scores[at])
-            if document is not None:
-                self._take_one(matches, document)
+        for at, document in enumerate(matches.documents_of(matcher.numbers)):
+            matches.go_to(document, matcher.scores[at])
+            self._take_one(matches, document)
         matches.note_end(matcher)
         if not matches.is_over and matcher.numbers and self._wanted <= min(len(self._hits), SPARE):
             self._cut(self._hits)  # otherwise the next step would select its own best matches, however low
@@ -187,9 +190,11 @@ class TopK:
         """Iterate over the top k hits in order; a large k is merged while it is read."""
         if self._runs is not None:
             return self._runs.drain()
-        for hits in (self._hits, self._nulls, self._without):
-            if len(hits) > 1:
-                self._cut(hits)
+        self._cut(self._hits)
+        if not self._nulls and not self._without:
+            return iter(self._hits)
+        self._cut(self._nulls)
+        self._cut(self._without)
         known = self._hits + self._nulls if self._descends else self._nulls + self._hits
         return iter((known + self._without)[: self._wanted])
 

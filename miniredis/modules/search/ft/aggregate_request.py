@@ -6,11 +6,17 @@ from typing import Final
 
 from mypy_extensions import mypyc_attr
 
-from miniredis.config.config import Config
 from miniredis.modules.search.base.errors import Code, search_error
-from miniredis.modules.search.ft.request import ReturnField, SearchRequest, choose_dialect, parse_limit, parse_option
+from miniredis.modules.search.ft.request import (
+    QueryDefaults,
+    ReturnField,
+    SearchRequest,
+    choose_dialect,
+    parse_limit,
+    parse_option,
+)
 from miniredis.modules.search.index.definition import ArgumentReader
-from miniredis.modules.search_directives import MAX_AGGREGATE_RESULTS, MAX_GROUPS, UNLIMITED, USUAL_MAX_GROUPS
+from miniredis.modules.search_directives import UNLIMITED, USUAL_MAX_GROUPS
 
 #: The number of rows returned by a SORTBY without a LIMIT.
 SORTED_ROWS: Final = 10
@@ -69,12 +75,12 @@ class OrderClause(Clause):
 class AggregateRequest(SearchRequest):
     """The steps and options of an aggregation."""
 
-    def __init__(self, config: Config) -> None:
-        super().__init__(config)
+    def __init__(self, defaults: QueryDefaults) -> None:
+        super().__init__(defaults)
         self.steps: list[Clause] = []
         self.adds_scores = False
-        self.max_rows = config.int(MAX_AGGREGATE_RESULTS.name)
-        groups = config.int(MAX_GROUPS.name)
+        self.max_rows = defaults.max_rows
+        groups = defaults.max_groups
         #: 0: no limit.
         self.max_groups = 0 if groups == USUAL_MAX_GROUPS else groups
 
@@ -90,9 +96,9 @@ class AggregateRequest(SearchRequest):
         return added
 
 
-def parse_aggregation(argv: list[bytes], config: Config) -> AggregateRequest:
+def parse_aggregation(argv: list[bytes], defaults: QueryDefaults) -> AggregateRequest:
     """Parse the arguments after the query.  Raises an error reply."""
-    request = AggregateRequest(config)
+    request = AggregateRequest(defaults)
     parse_steps(request, ArgumentReader(argv, 3))
     if 0 <= request.max_rows < UNLIMITED and not request.has_cursor:
         _limit_rows(request.order(), request.max_rows)

@@ -208,7 +208,7 @@ def make_aggregation(
 
 def aggregate_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes]) -> object:
     """Run FT.AGGREGATE.  Returns the reply, or a Deferred if it takes long and the client can be blocked."""
-    request = parse_aggregation(argv, ctx.server.config)
+    request = parse_aggregation(argv, catalog.defaults)
     demand_expandable(request, entry.definition, ctx.resp)
     catalog.admit_query(entry, request.dialect)
     resp = ctx.resp

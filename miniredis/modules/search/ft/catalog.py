@@ -13,6 +13,7 @@ from miniredis.modules.search.base.object_sizes import DICTIONARY_BYTES
 from miniredis.modules.search.base.schema import AnalysisSettings, Definition
 from miniredis.modules.search.ft.indexer import Entry, Indexer
 from miniredis.modules.search.ft.key_listener import IndexedKeys, KeyListener
+from miniredis.modules.search.ft.request import QUERY_DIRECTIVES, QueryDefaults
 from miniredis.modules.search.ft.result_cursors import ResultCursors
 from miniredis.modules.search.ft.sources import Source, source_to_return
 from miniredis.modules.search.index.defrag_roots import index_roots
@@ -61,7 +62,8 @@ class Catalog(IndexedKeys):
         self.dialects: int = 0
         self._analysis = AnalysisSettings()
         self._fails_on_oom = False
-        names = [each.name for each in (MIN_STEMMED, MIN_PHONETIC, ARRAY_SLOP, ON_OOM)]
+        self.defaults = QueryDefaults(engine.config)
+        names = [each.name for each in (MIN_STEMMED, MIN_PHONETIC, ARRAY_SLOP, ON_OOM, *QUERY_DIRECTIVES)]
         engine.config.follow(names, self._read_directives)
 
     def _read_directives(self) -> None:
@@ -70,6 +72,7 @@ class Catalog(IndexedKeys):
         self._analysis.min_phonetic = config.int(MIN_PHONETIC.name)
         self._analysis.between_texts = min(max(config.int(ARRAY_SLOP.name) - 1, 0), MAX_BETWEEN_TEXTS)
         self._fails_on_oom = config.text(ON_OOM.name) == b"fail"
+        self.defaults = QueryDefaults(config)
         for entry in self.entries.values():
             entry.definition.forget_trees()
 

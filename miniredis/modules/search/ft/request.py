@@ -19,7 +19,9 @@ from miniredis.modules.search_directives import (
     CURSOR_IDLE,
     CURSOR_ROWS,
     DIALECT,
+    MAX_AGGREGATE_RESULTS,
     MAX_EXPANSIONS,
+    MAX_GROUPS,
     MAX_RESULTS,
     MAX_TANH_FACTOR,
     MIN_PREFIX,
@@ -37,6 +39,29 @@ EXPANDING_DIALECT: Final = 3
 ANY: Final = 1 << 60
 #: Longer times are shortened to this one, 30 years, so that they fit 64 bits as nanoseconds.
 MAX_IDLE_MS: Final = 10**12
+#: The directives that `QueryDefaults` reads.
+QUERY_DIRECTIVES: Final = [
+    *(DIALECT, TIMEOUT, ON_TIMEOUT, MAX_RESULTS, MAX_AGGREGATE_RESULTS, MAX_GROUPS, MAX_EXPANSIONS),
+    *(MIN_PREFIX, SCORER, TANH_FACTOR, CURSOR_IDLE, CURSOR_ROWS),
+]
+
+
+class QueryDefaults:
+    """A copy of what the configuration says about queries."""
+
+    def __init__(self, config: Config) -> None:
+        self.dialect = config.int(DIALECT.name)
+        self.timeout_ms = config.int(TIMEOUT.name)
+        self.fails_on_timeout = config.text(ON_TIMEOUT.name) == b"fail"
+        self.most_results = config.int(MAX_RESULTS.name)
+        self.max_expansions = config.int(MAX_EXPANSIONS.name)
+        self.min_affix = config.int(MIN_PREFIX.name)
+        self.scorer = SCORERS[config.text(SCORER.name).upper()]
+        self.tanh_factor = config.int(TANH_FACTOR.name)
+        self.max_idle_ms = min(config.int(CURSOR_IDLE.name), MAX_IDLE_MS)
+        self.cursor_rows = config.int(CURSOR_ROWS.name)
+        self.max_rows = config.int(MAX_AGGREGATE_RESULTS.name)
+        self.max_groups = config.int(MAX_GROUPS.name)
 
 
 class ReturnField:
@@ -79,18 +104,18 @@ class SearchRequest:
     counts_all = False
     has_cursor = False
 
-    def __init__(self, config: Config) -> None:
-        self.dialect = config.int(DIALECT.name)
-        self.timeout_ms = config.int(TIMEOUT.name)
-        self.fails_on_timeout = config.text(ON_TIMEOUT.name) == b"fail"
-        self.most_results = config.int(MAX_RESULTS.name)
-        self.max_expansions = config.int(MAX_EXPANSIONS.name)
-        self.min_affix = config.int(MIN_PREFIX.name)
-        self.scorer = SCORERS[config.text(SCORER.name).upper()]
-        self.tanh_factor = config.int(TANH_FACTOR.name)
-        self.max_idle_ms = min(config.int(CURSOR_IDLE.name), MAX_IDLE_MS)
+    def __init__(self, defaults: QueryDefaults) -> None:
+        self.dialect = defaults.dialect
+        self.timeout_ms = defaults.timeout_ms
+        self.fails_on_timeout = defaults.fails_on_timeout
+        self.most_results = defaults.most_results
+        self.max_expansions = defaults.max_expansions
+        self.min_affix = defaults.min_affix
+        self.scorer = defaults.scorer
+        self.tanh_factor = defaults.tanh_factor
+        self.max_idle_ms = defaults.max_idle_ms
         self.cursor_idle_ms = self.max_idle_ms
-        self.cursor_rows = config.int(CURSOR_ROWS.name)
+        self.cursor_rows = defaults.cursor_rows
         #: Conditions outside the query text: INKEYS, FILTER, GEOFILTER.
         self.conditions: list[Node] = []
         self.parameters: dict[bytes, bytes] = {}
@@ -102,9 +127,9 @@ class SearchRequest:
         return self.no_content or (self.returned is not None and not self.returned)
 
 
-def parse_request(argv: list[bytes], config: Config, is_for_node: bool = False) -> SearchRequest:
+def parse_request(argv: list[bytes], defaults: QueryDefaults, is_for_node: bool = False) -> SearchRequest:
     """Parse the options after the query; `is_for_node`: without a limit, for another node.  Raises an error reply."""
-    request = SearchRequest(config)
+    request = SearchRequest(defaults)
     if is_for_node:
         request.most_results = ANY
     words = ArgumentReader(argv, 3)

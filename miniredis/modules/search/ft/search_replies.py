@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.modules.search.aggregation.wire_values import from_wire, to_wire
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.request import SearchRequest
@@ -27,6 +29,7 @@ EXTRA_ATTRIBUTES: Final = Status(b"extra_attributes")
 VALUES: Final = Status(b"values")
 
 
+@mypyc_attr(acyclic=True)
 class ReplyHit:
     """The data of one match for the reply."""
 

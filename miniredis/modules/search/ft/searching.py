@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import islice
 from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
@@ -82,7 +81,7 @@ class Search(SlicedQuery):
         #: For HIGHLIGHT and SUMMARIZE: the terms that each document matched, by document number.
         self._terms: dict[int, dict[bytes, float]] = {}
         self._is_bare = request.is_bare()
-        self._hidden = entry.definition.special_fields()
+        self._hidden = [] if self._is_bare else entry.definition.special_fields()
         self._stopwords = entry.index.stopwords
         self.matches = Matches(
             entry.index,
@@ -173,13 +172,18 @@ class Search(SlicedQuery):
 
     def _show_some(self, hits: Iterator[Hit]) -> bool:
         """Read the documents of some of the best matches; returns whether there may be more."""
-        shown = list(islice(hits, SHOWN_AT_ONCE))
+        shown: list[Hit] = []
+        for hit in hits:
+            shown.append(hit)
+            if len(shown) == SHOWN_AT_ONCE:
+                break
+        keys = [hit.document.key for hit in shown]  # in a short loop, so that their cache misses overlap
         if self._request.highlight is not None and not self._is_bare:
             self._terms = self.matches.terms_of([hit.document.number for hit in shown])
         if not self._is_bare:
-            self._catalog.engine.keyspace.databases[0].table.fetch([[hit.document.key] for hit in shown], 0)
-        for hit in shown:
-            self._show(self._as_shown(hit))
+            self._catalog.engine.keyspace.databases[0].table.fetch([[key] for key in keys], 0)
+        for at, hit in enumerate(shown):
+            self._show(self._as_shown(keys[at], hit))
         return len(shown) == SHOWN_AT_ONCE
 
     def _show(self, hit: ReplyHit) -> None:
@@ -237,9 +241,9 @@ class Search(SlicedQuery):
     def is_long(self) -> bool:
         return self._reply.is_long()
 
-    def _as_shown(self, hit: Hit) -> ReplyHit:
+    def _as_shown(self, key: bytes, hit: Hit) -> ReplyHit:
         request = self._request
-        shown = ReplyHit(hit.document.key, hit.key, hit.score)
+        shown = ReplyHit(key, hit.key, hit.score)
         shown.explanation = hit.explanation
         if request.with_payloads:
             shown.payload = hit.document.payload
@@ -387,7 +391,7 @@ class Search(SlicedQuery):
 
 def search_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes]) -> object:
     """Run FT.SEARCH.  Returns the reply, or a Deferred if it takes long and the client can be blocked."""
-    request = parse_request(argv, ctx.server.config)
+    request = parse_request(argv, catalog.defaults)
     catalog.admit_query(entry, request.dialect)
     resp = ctx.resp
     query = open_query(entry, request, [argv[2]], lambda: Search(catalog, entry, request, argv[2], resp))

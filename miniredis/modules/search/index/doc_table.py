@@ -150,6 +150,8 @@ class DocTable:
         self.max_frequencies: list[array[float]] = []
         #: The same by the number of a SORTABLE field that has had numbers; None or not a number where there is none.
         self.sort_columns: dict[int, list[array[float] | None]] = {}
+        #: Two numbers for each page that limit its BM25: no document is shorter, and none has a higher own score.
+        self.limits = array("d")
         self._pages: list[list[Document | None]] = []
         #: How many documents each page still has.
         self._living: list[int] = []
@@ -224,6 +226,7 @@ class DocTable:
     def _append_columns(self, page: Page) -> None:
         self.scores.append(page.scores)
         self.lengths.append(page.lengths)
+        self.limits.extend((math.inf, 1.0))
         self.max_frequencies.append(page.max_frequencies)
         for columns in self.sort_columns.values():
             columns.append(None)
@@ -264,7 +267,9 @@ class DocTable:
             self.last_number = number
             slots[number % PAGE] = document
             self.alive[number] = 1
-            self.total_length += document.length
+            length = document.length
+            self._widen_limits(float(length), 1.0 if page.scores is _ONES else document.score)
+            self.total_length += length
             self.total_size += page.sizes[number % PAGE]
             self.total_records += page.records[number % PAGE]
         self._living[-1] = len(documents)
@@ -305,6 +310,7 @@ class DocTable:
             if page.max_frequencies is _ZEROS:
                 page.max_frequencies = self.max_frequencies[-1] = _ZEROS[:]
             page.max_frequencies[place] = float(draft.max_frequency)
+        self._widen_limits(float(draft.length), draft.score)
         size = min(draft.size, MAX_SIZE)
         page.sizes[place] = size
         page.records[place] = draft.records
@@ -312,6 +318,14 @@ class DocTable:
         self.total_size += size
         self.total_records += draft.records
         self.total_length += int(float(draft.length))  # as `remove` will read it
+
+    def _widen_limits(self, length: float, score: float) -> None:
+        """Let the limits of the last page include a document."""
+        limits, at = self.limits, 2 * len(self._pages) - 2
+        if length < limits[at]:
+            limits[at] = length
+        if not -1.0 <= score <= 1.0:
+            limits[at + 1] = math.inf if math.isnan(score) else max(limits[at + 1], abs(score))
 
     def _sort_column(self, sort_number: int) -> array[float]:
         """The values of a SORTABLE field in the last page."""
@@ -328,6 +342,11 @@ class DocTable:
     def get(self, number: int) -> Document | None:
         """The document with this number, or None if it was deleted."""
         return self._pages[number // PAGE][number % PAGE]
+
+    def several(self, numbers: list[int]) -> list[Document]:
+        """The documents with these numbers, which must exist.  In such a short loop their cache misses overlap."""
+        pages = self._pages
+        return [cast(Document, pages[number // PAGE][number % PAGE]) for number in numbers]
 
     def has_any(self, lists: list[Numbers]) -> bool:
         """Whether one of the numbers is that of a present document."""

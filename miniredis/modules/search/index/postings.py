@@ -15,7 +15,7 @@ from bisect import bisect_left
 from collections.abc import Iterator
 from typing import Any, Final, Protocol
 
-from mypy_extensions import i64
+from mypy_extensions import i64, mypyc_attr
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
 from miniredis.modules.search.base.doc_sets import Numbers
@@ -190,6 +190,7 @@ def _start(ends: bytes, place: i64) -> i64:
     return _item_at(ends, place - 1) if place else 0
 
 
+@mypyc_attr(acyclic=True)
 class PostingReader:
     """Iterates over postings by ascending document number."""
 

@@ -240,7 +240,7 @@ class VectorField:
         if self.waiting.count:
             self._complete()
         ef = max(ef or self.options.ef_runtime, count, MIN_EF)
-        size = len(self.index)
+        size = self.size()
         # Compare all vectors, without the graph, if few are allowed or many are wanted.
         scans = self.graph is None or ef * MANY_WANTED >= size
         if allowed is not None:

@@ -55,17 +55,15 @@ def _with_stems(word: Word, stemmer: Stemmer, definition: Definition, expander: 
             if field.no_stem:
                 mask &= ~(1 << field.text_number)
     children: list[Node] = [word]
-    phonetic_fields = [
-        field for field in definition.text_fields if field.phonetic and word.mask >> field.text_number & 1
-    ]
-    if word.phonetic is not None and not phonetic_fields:
+    is_phonetic = any(field.phonetic and word.mask >> field.text_number & 1 for field in definition.text_fields)
+    if word.phonetic is not None and not is_phonetic:
         raise search_error(Code.QUERY_BAD, b"field does not support phonetics")
     has_sounds = expander in (EVERY_KIND, SOUNDS) and len(word.text) >= definition.analysis.min_phonetic
-    if phonetic_fields and word.phonetic is not False and has_sounds:
+    if is_phonetic and word.phonetic is not False and has_sounds:
         code = shared_phonetic().term(word.text)
         if code:
             children.append(Word(code, is_verbatim=True))
-    if expander in (EVERY_KIND, SYNONYMS):
+    if definition.synonyms and expander in (EVERY_KIND, SYNONYMS):
         for group in definition.synonyms.get(word.text, []):
             children.append(Word(SYNONYM_MARK + group, is_verbatim=True))
     first_stem = len(children)

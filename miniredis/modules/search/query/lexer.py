@@ -6,7 +6,7 @@ import re
 from enum import Enum, auto
 from typing import Final
 
-from mypy_extensions import i64
+from mypy_extensions import i64, mypyc_attr
 
 from miniredis.modules.search.base.errors import Code, parameter_not_found, search_error
 from miniredis.modules.search.base.long_work import Steps
@@ -37,7 +37,10 @@ CHARACTERS_AT_ONCE: Final = 500
 _IN_COMPARISONS: Final = bytes([code in b"!=<> \t\n\r\v\f" for code in range(256)])
 _IN_NUMBERS: Final = bytes([code in b"+-0123456789iI" for code in range(256)])
 _ONLY_SIGNS: Final = bytes([code in SIGNS and code not in b"*-" for code in range(256)])
+#: Whether it is a letter that begins only words: not `inf` or a pattern.
+_ONLY_WORDS: Final = bytes([bytes([code]).isalpha() and code not in b"iIwW" for code in range(256)])
 _BLANK: Final = 32
+_STAR: Final = 42
 
 _WORD: Final = rb"(?:[^\x00-\x20!-/:-@\[-^`{-\x7f]|\\[!-/:-@\[-`{-~\s])+"
 _NUMBER: Final = rb"[+-]?(?:inf\b|\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)"
@@ -64,6 +67,7 @@ def unescape(text: bytes) -> bytes:
     return _escape.sub(rb"\1", text) if b"\\" in text else text
 
 
+@mypyc_attr(acyclic=True)
 class Token:
     """`text` lacks the quotes and signs of the token; a prefix is `text*`, a suffix `*text`."""
 
@@ -117,6 +121,9 @@ def _token_at(query: bytes, at: int, dialect: int) -> Token | None:
     code = query[at]
     if code == _BLANK and (at + 1 == len(query) or not _IN_COMPARISONS[query[at + 1]]):
         return None
+    if _ONLY_WORDS[code]:
+        end = word_end(query, at)
+        return _closed(query, Token(TokenKind.WORD, query[at:end], at), end)
     first = query[at : at + 1]
     if _ONLY_SIGNS[code]:
         return _ended(Token(TokenKind.SIGN, first, at), at + 1)
@@ -144,7 +151,7 @@ def _token_at(query: bytes, at: int, dialect: int) -> Token | None:
             return _ended(Token(TokenKind.COMPARISON, match.group(1), at), match.end())
     elif first == b"+":
         return None
-    if query[at : at + 2] == b"=>":
+    if first == b"=" and query[at : at + 2] == b"=>":
         return _ended(Token(TokenKind.ARROW, b"=>", at), at + 2)
     if first == b"*":
         return _starred(query, at, dialect)
@@ -163,7 +170,7 @@ def _token_at(query: bytes, at: int, dialect: int) -> Token | None:
 
 def _closed(query: bytes, token: Token, end: int) -> Token:
     """End a token; with a `*` after it, it becomes a prefix."""
-    if query[end : end + 1] != b"*":
+    if end == len(query) or query[end] != _STAR:
         return _ended(token, end)
     token.is_parameter = token.kind is TokenKind.PARAMETER
     token.kind = TokenKind.AFFIX

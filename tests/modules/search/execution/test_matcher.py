@@ -21,7 +21,7 @@ from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.execution.top_k import Order, TopK
 from miniredis.modules.search.index.cleaning import start_cleaning
 from miniredis.modules.search.index.definition import parse_definition
-from miniredis.modules.search.index.doc_table import PAGE
+from miniredis.modules.search.index.doc_table import PAGE, DocTable
 from miniredis.modules.search.index.field_values import Value
 from miniredis.modules.search.index.postings import make_detail
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -159,6 +159,23 @@ def test_matches_that_must_score_too_low_are_still_counted(highest_own_score: fl
             both_ways(ranked, index, query, Scorer.BM25_STANDARD, wanted, by_name)
 
 
+@pytest.mark.parametrize("distance", [4, 200], ids=["windows", "one by one"])
+@pytest.mark.parametrize(
+    ("frequency", "length", "own_score"), [(1, 1, 1.0), (1, 400, 9.0), (3, 40, 1.0), (32, 300, 1.0), (128, 400, 1.0)]
+)
+def test_the_best_match_is_found_on_a_later_page(distance, frequency, length, own_score, both_ways) -> None:
+    index = SearchIndex(parse_definition(b"i", b"SCHEMA t TEXT".split()))
+    for number in range(PAGE + 20):
+        index.put(b"%d" % number, [(b"x x" if number % distance else b"sea sea") + b" x" * 38], 1.0, b"english", None)
+    index.put(b"best", [b"sea " * frequency + b"x " * (length - frequency)], own_score, b"english", None)
+    assert both_ways(ranked, index, "sea", Scorer.BM25_STANDARD, 2, False)[1][0][0] == b"best"
+    loaded = DocTable()
+    for slots in index.documents.pages():
+        documents = [each for each in slots if each is not None]
+        loaded.load_page(documents[0].page, documents)
+    assert loaded.limits == index.documents.limits
+
+
 def sorted_by(index: SearchIndex, query: str, number: int, wanted: int, order: Order) -> tuple[int, list[object]]:
     matches = matches_of(index, query)
     ranking = TopK(wanted, order)
@@ -220,7 +237,7 @@ def test_a_query_goes_on_after_writes_and_cleaning(both_ways: Callable) -> None:
 
 def new_matcher(module: ModuleType, plan: object, documents: int, lengths: object = None) -> object:
     ones = [array("d", [1.0]) * PAGE]
-    return module.new_matcher(plan, Formula.BM25, 1.0, bytearray(b"\1" * (documents + 1)), ones, [lengths], ones)
+    return module.new_matcher(plan, Formula.BM25, 1.0, bytearray(b"\1" * (documents + 1)), ones, [lengths], array("d"))
 
 
 def run(in_c: object, last: int, work: int) -> tuple[int, int]:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import math
+from array import array
+from random import Random
 
 import pytest
 
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
-from miniredis.modules.search.execution.scoring import Scorer
+from miniredis.modules.search.execution.scoring import Scorer, single
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.query.parser import parse_query
@@ -50,3 +52,11 @@ def test_a_document_scores_as_the_formula_says(scorer: Scorer, query: bytes, exp
     matches = Matches(index, parse_query(query, index.definition, STOPWORDS, 2, {}), options)
     assert matches.next() is index.documents.find(TEXTS[0])
     assert matches.score() == pytest.approx(expected)
+
+
+def test_single_rounds_as_the_processor_does_also_at_ties():
+    random = Random(1)
+    for digits in (2**24, 2**25 - 1, *random.sample(range(2**24, 2**25), 2000)):
+        middle = math.ldexp(digits, random.randint(-180, 100))
+        for number in (middle, -middle, math.nextafter(middle, 0), math.nextafter(middle, math.inf)):
+            assert single(number) == array("f", [number])[0]

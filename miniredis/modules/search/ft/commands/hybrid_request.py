@@ -9,12 +9,11 @@ from __future__ import annotations
 from math import isnan
 from typing import Final
 
-from miniredis.config.config import Config
 from miniredis.modules.search.base.errors import Code, has_code, search_error
 from miniredis.modules.search.execution.fusion import Fusion
 from miniredis.modules.search.expr.parser import parse_expression
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, GroupClause, OrderClause, parse_next
-from miniredis.modules.search.ft.request import ANY, choose_dialect, parse_option
+from miniredis.modules.search.ft.request import ANY, QueryDefaults, choose_dialect, parse_option
 from miniredis.modules.search.ft.row_loading import KEY
 from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.modules.search.query.attributes import demand_shard_ratio
@@ -40,8 +39,8 @@ TOO_LOW: Final = b"Value below minimum"
 class HybridRequest(AggregateRequest):
     """The options of FT.HYBRID."""
 
-    def __init__(self, config: Config) -> None:
-        super().__init__(config)
+    def __init__(self, defaults: QueryDefaults) -> None:
+        super().__init__(defaults)
         self.dialect = max(self.dialect, 2)
         self.query: bytes = b""
         self.field: bytes = b""
@@ -66,9 +65,9 @@ class HybridRequest(AggregateRequest):
         return [self.query, self.filter]
 
 
-def parse_hybrid(argv: list[bytes], config: Config, is_for_node: bool = False) -> HybridRequest:
+def parse_hybrid(argv: list[bytes], defaults: QueryDefaults, is_for_node: bool = False) -> HybridRequest:
     """Parse the arguments after the index name; `is_for_node`: without a limit.  Raises an error reply."""
-    request = HybridRequest(config)
+    request = HybridRequest(defaults)
     request.max_rows = ANY if is_for_node else request.most_results
     words = ArgumentReader(argv, 2)
     if words.peek().isdigit() and parse_int64(words.next()) != 2:

@@ -274,7 +274,7 @@ def _profiled_merging(ctx: Context, shards: list[Shard], argv: list[bytes], comm
     """Profile a query over all shards; each of them runs it once more for its own profile."""
     times = _start_clock(ctx)
     if command[0] == b"FT.HYBRID":
-        request = parse_hybrid(command, ctx.server.config)
+        request = parse_hybrid(command, catalog_of(ctx).defaults)
         request.has_cursor = False
         query: SlicedQuery = merged_hybrid(ctx, shards, command, request)
     elif command[0] == b"FT.SEARCH":
@@ -298,14 +298,14 @@ def _profiled_merging(ctx: Context, shards: list[Shard], argv: list[bytes], comm
 def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
     """Run a query on this server and return its reply with the profile."""
     catalog = catalog_of(ctx)
-    config = ctx.server.config
+    defaults = catalog_of(ctx).defaults
     random = ctx.server.random
     entry = readable_index(ctx, command)
     times = _start_clock(ctx)
     clock_ns = times.clock_ns
     resp = ctx.resp
     if command[0] == b"FT.HYBRID":
-        hybrid_request = parse_hybrid(command, config)
+        hybrid_request = parse_hybrid(command, defaults)
         hybrid_request.clock_ns = clock_ns
         hybrid_request.has_cursor = False
 
@@ -317,7 +317,7 @@ def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
         query = open_query(entry, hybrid_request, hybrid_request.texts(), open_hybrid)
         return reply_in_slices(catalog.engine, query, hybrid_request.timeout_ms, ctx)
     if command[0] == b"FT.SEARCH":
-        request = parse_request(command, config)
+        request = parse_request(command, defaults)
         request.clock_ns = clock_ns
 
         def open_search() -> SlicedQuery:
@@ -326,7 +326,7 @@ def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
 
         query = open_query(entry, request, [command[2]], open_search)
         return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
-    rows_request = parse_aggregation(command, config)
+    rows_request = parse_aggregation(command, defaults)
     demand_expandable(rows_request, entry.definition, resp)
     rows_request.clock_ns = clock_ns
 

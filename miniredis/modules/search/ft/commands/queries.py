@@ -7,7 +7,6 @@ from typing import Final
 from miniredis.cluster.cluster import Cluster
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode, CommandGroup
-from miniredis.config.config import Config
 from miniredis.dispatch.contexts import engine_of
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import FieldType
@@ -18,7 +17,7 @@ from miniredis.modules.search.ft.coordinator.shards import demand_waiting, shard
 from miniredis.modules.search.ft.formatting import short_text
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.query_parsing import after_changes, build_tree, parser_for
-from miniredis.modules.search.ft.request import SearchRequest, parse_request
+from miniredis.modules.search.ft.request import QueryDefaults, SearchRequest, parse_request
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.searching import search_reply
 from miniredis.modules.search.index.terms import Terms
@@ -59,13 +58,13 @@ def ft_search(ctx: Context, argv: list[bytes]) -> object:
     return search_reply(catalog_of(ctx), readable_index(ctx, argv), ctx, argv)
 
 
-def _request_to_explain(argv: list[bytes], config: Config) -> SearchRequest:
+def _request_to_explain(argv: list[bytes], defaults: QueryDefaults) -> SearchRequest:
     """Parse the arguments of FT.SEARCH or of FT.AGGREGATE.  Raises the error of FT.SEARCH if both refuse them."""
     try:
-        return parse_request(argv, config)
+        return parse_request(argv, defaults)
     except ReplyError as refusal:
         try:
-            return parse_aggregation(argv, config)
+            return parse_aggregation(argv, defaults)
         except ReplyError:
             raise refusal from None
 
@@ -75,7 +74,7 @@ class ExplainQuery(SlicedQuery):
 
     def __init__(self, ctx: Context, argv: list[bytes], in_lines: bool) -> None:
         entry = readable_index(ctx, argv)
-        self._request = _request_to_explain(argv, ctx.server.config)
+        self._request = _request_to_explain(argv, catalog_of(ctx).defaults)
         self._parser = parser_for(argv[2], entry.definition, entry.current_index.stopwords, self._request)
         self._in_lines = in_lines
         self._parts: list[bytes] = []

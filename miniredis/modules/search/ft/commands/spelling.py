@@ -228,5 +228,5 @@ def _merged_corrections(ctx: Context, argv: list[bytes], own: object, replies: l
 def ft_spellcheck(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv, b"Unknown Index name")
     options, rest = _parse_options(ctx, argv)
-    request = parse_request(rest, ctx.server.config)
+    request = parse_request(rest, catalog_of(ctx).defaults)
     return reply_in_slices(catalog_of(ctx).engine, SpellCheck(entry, options, argv[2], request, ctx.resp), 0, ctx)

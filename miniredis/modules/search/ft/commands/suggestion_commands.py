@@ -4,19 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from decimal import ROUND_HALF_UP, Decimal
-from typing import Final
+from typing import ClassVar, Final
+
+from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
-from miniredis.modules.api import NOTIFY_MODULE, ItemReader, ItemWriter, read_value, write_value
-from miniredis.modules.items import STEP_ELEMENTS
+from miniredis.keyspace.effects import NOTIFY_MODULE
+from miniredis.modules.items import STEP_ELEMENTS, ItemReader, ItemWriter
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.execution.suggestions import Suggestions, best_suggestions
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
-from miniredis.modules.values import SteppedValue
+from miniredis.modules.values import SteppedValue, read_value, write_value
 from miniredis.resp.drawn import PIECE_ITEMS
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Double
@@ -32,17 +34,18 @@ TRIM_FACTOR: Final = 10
 LIST_BYTES: Final = 480
 
 
+@mypyc_attr(acyclic=True)
 class SuggestionValue(SteppedValue):
     """The value of a suggestion key; RDB files store it in RediSearch's format."""
 
     __slots__ = ("suggestions",)
 
-    TYPE = "trietype0"
-    CHANGES_ON_READ = False
-    ENCODING = 1
+    TYPE: ClassVar[str] = "trietype0"
+    CHANGES_ON_READ: ClassVar[bool] = False
+    ENCODING: ClassVar[int] = 1
     #: Version 0 has no payloads; version 2 adds a number of documents, which suggestions do not use.
-    OLDEST_ENCODING = 0
-    OTHER_ENCODINGS = (2,)
+    OLDEST_ENCODING: ClassVar[int] = 0
+    OTHER_ENCODINGS: ClassVar[tuple[int, ...]] = (2,)
 
     def __init__(self) -> None:
         self.suggestions = Suggestions()

@@ -65,7 +65,7 @@ def shard_aggregation(ctx: Context, argv: list[bytes]) -> object:
             catalog.engine, ShardAggregation(catalog.cursors, known, ROWS_A_REQUEST, resp), known.timeout_ms, ctx
         )
     entry = readable_index(ctx, argv)
-    request = parse_aggregation(argv, ctx.server.config)
+    request = parse_aggregation(argv, catalog_of(ctx).defaults)
     catalog.admit_query(entry, request.dialect)
 
     def open_() -> SlicedQuery:
@@ -82,7 +82,7 @@ def shard_aggregation(ctx: Context, argv: list[bytes]) -> object:
 def merged_aggregation(ctx: Context, shards: list[Shard], argv: list[bytes]) -> SlicedQuery:
     """Run FT.AGGREGATE over all shards, for a client."""
     entry = readable_index(ctx, argv)
-    request = parse_aggregation(argv, ctx.server.config)
+    request = parse_aggregation(argv, catalog_of(ctx).defaults)
     demand_expandable(request, entry.definition, ctx.resp)
     return open_query(entry, request, [argv[2]], lambda: _open_merging(ctx, shards, argv, entry, request))
 

@@ -67,7 +67,7 @@ def shard_search(ctx: Context, argv: list[bytes]) -> object:
     """Run FT.SEARCH for another node."""
     catalog = catalog_of(ctx)
     entry = readable_index(ctx, argv)
-    request = parse_request(argv, ctx.server.config, is_for_node=True)
+    request = parse_request(argv, catalog_of(ctx).defaults, is_for_node=True)
     catalog.admit_query(entry, request.dialect)
     resp = ctx.resp
     query = open_query(entry, request, [argv[2]], lambda: ShardSearch(catalog, entry, request, argv[2], resp))
@@ -217,7 +217,7 @@ def _place(request: SearchRequest, hit: ReplyHit) -> Any:
 def merged_search(ctx: Context, shards: list[Shard], argv: list[bytes]) -> SlicedQuery:
     """Run FT.SEARCH over all shards, for a client."""
     entry = readable_index(ctx, argv)
-    request = parse_request(argv, ctx.server.config)
+    request = parse_request(argv, catalog_of(ctx).defaults)
     demand_expandable(request, entry.definition, ctx.resp)
 
     def open_() -> SlicedQuery:
