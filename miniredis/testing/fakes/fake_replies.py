@@ -8,8 +8,11 @@ from typing import Final, NamedTuple
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode
+from miniredis.dispatch.contexts import engine_of
 from miniredis.dispatch.executor import Engine
-from miniredis.resp.replies import MapReply, Verbatim
+from miniredis.engine_commands.authentication import HELLO_VERSION, SERVER_FIELDS
+from miniredis.resp.encoder import encode_reply
+from miniredis.resp.replies import EncodedItems, Verbatim
 from miniredis.testing.fakes.diskless import answer_without_disk
 
 Version = tuple[int, ...]
@@ -97,13 +100,13 @@ def _info_of(code: CommandCode, variant: Variant) -> CommandCode:
 def _hello_of(code: CommandCode, variant: Variant) -> CommandCode:
     def hello(ctx: Context, argv: list[bytes]) -> object:
         reply = code(ctx, argv)
-        assert isinstance(reply, MapReply)
-        # As fakeredis's.  Parsing the list would take a fifth of a short test; MODULE LIST has it.
-        reply.flat[reply.flat.index(b"modules") + 1] = []
-        if variant.server_type == "valkey":
-            reply.flat[reply.flat.index(b"server") + 1] = b"valkey"
-        if variant.version is not None:
-            reply.flat[reply.flat.index(b"version") + 1] = _version_text(variant.version)
+        assert isinstance(reply, EncodedItems)
+        name = b"valkey" if variant.server_type == "valkey" else b"redis"
+        version = HELLO_VERSION if variant.version is None else _version_text(variant.version)
+        server = b"".join(encode_reply(word, ctx.resp) for word in (b"server", name, b"version", version))
+        # No modules, as in fakeredis.  Parsing the list would take a fifth of a short test; MODULE LIST has it.
+        modules = engine_of(ctx).module_list.encoded(ctx.resp)
+        reply.pieces[0] = server + reply.pieces[0].removeprefix(SERVER_FIELDS).removesuffix(modules) + b"*0\r\n"
         return reply
 
     return hello
