@@ -13,7 +13,9 @@ from random import Random
 from typing import Final
 
 from miniredis.commands.declaration import ADMIN, BLOCKING
+from miniredis.dispatch.clients.watching import WatchedKeys
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.hooks import ModuleList
 from miniredis.dispatch.registry import with_subcommands
 from miniredis.testing.data import Direct
 from miniredis.testing.fakes.fake_replies import Variant
@@ -119,6 +121,8 @@ def take_spare(seed: int, variant: Variant) -> MemoryServer | None:
     keyspace.effects.dirty = 0
     engine.stats.command_log.renew()
     engine.clients.renew()
+    engine.delivery.watching = WatchedKeys(keyspace)
+    engine.module_list = ModuleList(engine.module_list.entries)
     engine.memory.renew()
     engine.stats.renew(engine.time.wall_ms())
     server.clock.start_anew()
