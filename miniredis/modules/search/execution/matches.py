@@ -128,6 +128,8 @@ class Matches:
             self._matcher = matcher_of(self._allowing or self._iterator, self._similarity, self._documents, self._last)
         if planner.to_collect:
             yield from planner.collect()
+        elif self.nodes > MAX_NODES:
+            yield  # planning such a query is a step of its own
         if self.is_nearest:
             assert isinstance(tree, VectorQuery)
             yield from self._find_nearest(tree)
