@@ -42,8 +42,9 @@ STEM_MARK: Final = b"+"
 SYNONYM_MARK: Final = b"~"
 #: The size at which the cache of stems is emptied.
 MAX_STEMS: Final = 100_000
-#: The same for the words of queries, and the bytes of the longest of them that is kept.
+#: The size at which the cache of stems of query words is emptied.
 MAX_QUERY_STEMS: Final = 2000
+#: Query words of more bytes are not cached, so that long ones cannot fill the memory.
 MAX_CACHED_WORD: Final = 40
 
 

@@ -231,7 +231,7 @@ def shard_hybrid(ctx: Context, argv: list[bytes]) -> object:
     """Run FT.HYBRID for another node."""
     catalog = catalog_of(ctx)
     entry = readable_index(ctx, argv)
-    request = parse_hybrid(argv, catalog_of(ctx).defaults, is_for_node=True)
+    request = parse_hybrid(argv, catalog.defaults, is_for_node=True)
     catalog.admit_query(entry, request.dialect)
     query = open_query(entry, request, request.texts(), lambda: ShardHybrid(catalog, entry, ctx, request))
     return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
@@ -260,7 +260,7 @@ def merged_hybrid(ctx: Context, shards: list[Shard], argv: list[bytes], request:
 )
 def ft_hybrid(ctx: Context, argv: list[bytes]) -> object:
     catalog = catalog_of(ctx)
-    request = parse_hybrid(argv, catalog_of(ctx).defaults)
+    request = parse_hybrid(argv, catalog.defaults)
     shards = shards_of(ctx, argv)
     if shards:
         return reply_in_slices(catalog.engine, merged_hybrid(ctx, shards, argv, request), 0, ctx)

@@ -298,7 +298,7 @@ def _profiled_merging(ctx: Context, shards: list[Shard], argv: list[bytes], comm
 def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
     """Run a query on this server and return its reply with the profile."""
     catalog = catalog_of(ctx)
-    defaults = catalog_of(ctx).defaults
+    defaults = catalog.defaults
     random = ctx.server.random
     entry = readable_index(ctx, command)
     times = _start_clock(ctx)
