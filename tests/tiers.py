@@ -33,7 +33,7 @@ MARKERS = {
     "medium": "takes a quarter of a second or more: like `slow`, except with --medium-is-quick",
     "medium_after_first": "the first case of its parameters is quick, and the others are `medium`",
     "nightly": "a large size, fresh seeds or a rarer client: runs in `make nightly`, or with `-m nightly`",
-    "only_compiled": "measures the compiled build, so it does not run on plain Python",
+    "only_compiled": "is about the compiled build, so it does not run on plain Python",
     "slow": "takes seconds, or repeats a quick test with many more seeds",
 }
 #: Bytes in, bytes out.  Of the extended tests only these count for coverage: tracing more than doubles the time.

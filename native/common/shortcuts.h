@@ -10,6 +10,12 @@
 int take_two_arguments(PyObject *const *args, Py_ssize_t count, PyObject *names, CPyArg_Parser *parser, PyObject **first,
                        PyObject **second);
 
+/* Python delays the freeing of deeply nested objects, and links them through their headers for the garbage collector.
+ * mypyc asks for that also for `acyclic` classes, which have no header, so the link would overwrite the block before.
+ * A deallocator of NULL turns the delay off.  Such objects nest only by way of lists and dicts, which keep it. */
+#undef CPy_TRASHCAN_BEGIN
+#define CPy_TRASHCAN_BEGIN(op, dealloc) Py_TRASHCAN_BEGIN(op, (PyType_IS_GC(Py_TYPE(op)) ? (destructor)dealloc : NULL))
+
 #ifndef Py_GIL_DISABLED
 
 /* These are in shortcut_calls.h. */
