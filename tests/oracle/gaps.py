@@ -109,6 +109,9 @@ DIFFERENT: Final[dict[str, str]] = {
         "scan hscan sscan zscan clusterscan"
     ),
     "The order of elements, fields and keys differs.": ("keys smembers sinter sunion sdiff hgetall hkeys hvals"),
+    "Members at exactly the same distance can come in another order, so COUNT can choose others of them.": (
+        "geosearch geosearchstore georadius georadius_ro georadiusbymember georadiusbymember_ro"
+    ),
     "The random choice differs.": "randomkey srandmember spop hrandfield zrandmember",
     "Sizes are those of our own store.  Further fields show version, build, endpoint, the longest delays of the event"
     " loop, snapshots without a fork and the group of min-sync-replicas.  Missing fields are listed below.": "info",
