@@ -6,10 +6,13 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ, TEST_KEYS
 from miniredis.dispatch.clients.exec_conditions import condition_keys, holds, parse_conditions
+from miniredis.dispatch.clients.session import QueuedCommand, Session
 from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_MULTI
+from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, transaction_refused
-from miniredis.resp.replies import NULL_ARRAY, OK
+from miniredis.resp.replies import NULL_ARRAY, OK, Preencoded
 
 group = CommandGroup("transactions")
 
@@ -73,12 +76,26 @@ def execute(ctx: Context, argv: list[bytes]) -> object:
     own = session.last_command
     engine.delivery.begin_block()
     try:
-        return [engine.call_queued(session, each) for each in queued]
+        return _run_queued(engine, session, queued)
     finally:
         ctx.may_block = True
         session.access_context = b""
         session.last_command = own
         engine.delivery.end_block()
+
+
+def _run_queued(engine: Engine, session: Session, queued: list[QueuedCommand]) -> list[object]:
+    """The replies of a transaction.  Those before a HELLO are encoded in the protocol in which their commands ran."""
+    replies: list[object] = []
+    encoded = 0
+    for each in queued:
+        resp = session.context.resp
+        reply = engine.call_queued(session, each)
+        if session.context.resp != resp:
+            replies[encoded:] = [Preencoded(encode_reply(earlier, resp)) for earlier in replies[encoded:]]
+            encoded = len(replies)
+        replies.append(reply)
+    return replies
 
 
 def _conditions_hold(ctx: Context, argv: list[bytes]) -> bool:

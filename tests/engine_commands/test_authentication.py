@@ -57,3 +57,13 @@ def test_an_unauthenticated_client_may_not_send_large_requests() -> None:
     client.send(b"*11\r\n")
     assert client.received() == b"-ERR Protocol error: unauthenticated multibulk length\r\n"
     assert client.is_closed
+
+
+def test_hello_in_a_transaction_changes_the_protocol_of_later_replies_only() -> None:
+    client = MemoryServer().connect()
+    client.call(b"HSET", b"h", b"a", b"b")
+    hello_3, hello_2 = client.call(b"HELLO", b"3"), client.call(b"HELLO", b"2")
+    for line in (b"MULTI", b"GET x", b"HGETALL h", b"HELLO 3", b"GET x", b"HGETALL h", b"HELLO 2", b"GET x"):
+        client.call(*line.split())
+    pair = b"$1\r\na\r\n$1\r\nb\r\n"
+    assert client.call(b"EXEC") == b"*7\r\n$-1\r\n*2\r\n%b%b_\r\n%%1\r\n%b%b$-1\r\n" % (pair, hello_3, pair, hello_2)
