@@ -72,6 +72,11 @@ def test_a_new_literal_in_one_module_does_not_change_the_unit_of_another():
     assert "COPY(literals_of_store_0, 2);" in after["shared"].text
 
 
+def test_a_literal_that_is_shifted_has_64_bits():
+    text = units_of(log="(cpy_r_a = 1 << cpy_r_bits, cpy_r_b = -5 >> cpy_r_bits)")["disk_0"].text
+    assert "cpy_r_a = 1LL << cpy_r_bits, cpy_r_b = -5LL >> cpy_r_bits" in text
+
+
 def test_forms_and_calls_that_mypyc_no_longer_generates_are_named():
     code = TABLE % (1, 1) + 'CPy_AddTraceback("log.py", "write", 7, globals); CPyType_errors___ReplyError; Kept(1);'
     code += "CPyArg_ParseStackAndKeywordsSimple(args, nargs, kwnames, &parser, &obj_ctx, &obj_argv)"

@@ -43,6 +43,8 @@ _TRACEBACK = re.compile(r'CPy_AddTraceback\(("[^"]*", "[^"]*"), (\d+), (\w+)\);'
 _REPLY_ERROR = re.compile(r"CPyType_(?:resp___)?errors___ReplyError")
 #: How a function with two parameters, such as the code of a command, takes the arguments of a general call.
 _TWO_ARGUMENTS = re.compile(r"CPyArg_ParseStackAndKeywordsSimple(\(args, nargs, kwnames, &parser, &\w+, &\w+\))")
+#: mypyc writes `1 << bits` for an `i64` with a literal of C's type `int`, which loses all from the 32nd bit on.
+_SHIFTED_LITERAL = re.compile(r" = (-?\d+) (<<|>>) (?=cpy_r_)")
 #: Faster versions of mypyc's most frequent calls, from native/common.
 _SHORTCUTS = '#include "shortcuts.h"\n'
 #: What the rewriting looks for in mypyc's code.  If one is not found, the build would only be slower, unnoticed.
@@ -180,6 +182,7 @@ def arrange(
         table = f"literals_of_{unit.name}"
         code, literals = _renumber(_LITERAL, table + "[%d]", unit.text)
         code, _ = _renumber(_LABEL, "__LL%d", code)
+        code = _SHIFTED_LITERAL.sub(r" = \1LL \2 ", code)
         code = shorten_tracebacks(_TWO_ARGUMENTS.sub(r"take_two_arguments\1", code), untraced)
         definition = f"PyObject *{table}[{len(literals) or 1}];\n"
         shortcuts = ("#define HOT_UNIT\n" if unit.is_hot else "") + _SHORTCUTS

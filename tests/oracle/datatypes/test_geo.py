@@ -346,3 +346,21 @@ def test_geosearch_in_infinite_areas_agrees_with_redis(oracle: Peer, centre: str
         + [f"GEOSEARCH g FROMLONLAT {centre} {shape} ASC WITHDIST" for shape in shapes]
         + [f"GEORADIUS g {centre} {radius} km ASC" for radius in ("inf", "1e308")]
     )
+
+
+@pytest.mark.parametrize("bits", range(24))
+def test_searches_agree_with_redis_for_each_size_of_cells(oracle: Peer, bits: int) -> None:
+    """The radius doubles from a metre to 8,000 km, and the members lie around the area's edge at each size."""
+    chance, metres = random.Random(bits), 2**bits
+    spread = min(metres / 70_000, 25)
+    commands: list[str] = []
+    for longitude, latitude in ((13.69, 52.62), (-70.6, -33.4), (0, 0)):
+        places = [
+            f"{longitude + chance.uniform(-spread, spread):.7f} {latitude + chance.uniform(-spread, spread):.7f}"
+            for _ in range(40)
+        ]
+        commands += ["DEL g", "GEOADD g " + " ".join(f"{place} p{at}" for at, place in enumerate(places))]
+        for place in places[:5]:
+            commands.append(f"GEOSEARCH g FROMLONLAT {place} BYRADIUS {metres} m WITHDIST")
+            commands.append(f"GEOSEARCH g FROMLONLAT {place} BYBOX {2 * metres} {metres} m WITHDIST")
+    oracle.compare(commands)
