@@ -123,6 +123,8 @@ class Connection:
 class SocketConnection(Connection):
     """A client of a real server."""
 
+    reply_seconds = REPLY_SECONDS
+
     def __init__(self, address: tuple[str, int] | str) -> None:
         if isinstance(address, str):
             self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
@@ -161,7 +163,7 @@ class SocketConnection(Connection):
             self._ended = True
 
     def frames(self, count: int) -> list[bytes]:
-        deadline = time.monotonic() + REPLY_SECONDS
+        deadline = time.monotonic() + self.reply_seconds
         while len(self._ready) < count:
             readable, _, _ = select.select([self._socket], [], [], max(0.0, deadline - time.monotonic()))
             if readable:

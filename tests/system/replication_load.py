@@ -6,7 +6,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from random import Random
 
 import hiredis
@@ -15,6 +15,8 @@ from oracle.servers import ServerProcess
 from oracle.wire import encode
 
 KEYS = 40
+#: The digest of a million keys takes 15 s of CPU time at 2 GHz, 7 s in Redis, and other tests share the processor.
+DIGEST_SECONDS = 120.0
 #: A script whose effects must arrive, with and without an engine for scripts on the other side.
 SCRIPT = b"redis.call('SET', KEYS[1], ARGV[1]) redis.call('INCR', KEYS[2]) return redis.call('PEXPIRE', KEYS[1], 900)"
 
@@ -247,7 +249,9 @@ def follow(replica: ServerProcess, port: int) -> None:
 
 
 def digest(server: ServerProcess) -> bytes:
-    reply = ask(server, "DEBUG", "DIGEST")
+    with closing(server.connect()) as client:
+        client.reply_seconds = DIGEST_SECONDS
+        reply = client(b"DEBUG", b"DIGEST")
     assert len(reply) == 43, reply
     return reply
 
