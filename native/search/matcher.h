@@ -7,6 +7,7 @@
 #include "windows.h"
 
 #define MAX_DEPTH 200
+#define ALIVE(matcher) ((const uint8_t *)PyByteArray_AS_STRING((matcher)->alive))
 
 typedef struct {
     PyObject_HEAD
@@ -255,11 +256,10 @@ begin_step(Matcher *self, uint64_t first, uint64_t last, int wants_windows)
 static Py_ssize_t
 count_living(Matcher *self, const Window *window, const Bits *documents, uint8_t *restrict bits)
 {
-    const uint8_t *const alive = (uint8_t *)PyByteArray_AS_STRING(self->alive);
     const size_t size = (size_t)(window->end - window->base);
     Bits living = NO_BITS;
-    if (size < PAGE || memchr(alive + window->base, 0, size) != NULL)
-        add_marks(alive, window->end, window->base, documents, &living);
+    if (size < PAGE || memchr(window->alive, 0, size) != NULL)
+        add_marks(ALIVE(self), window->end, window->base, documents, &living);
     else
         living = *documents;
     if (bits != NULL)
@@ -274,46 +274,42 @@ static Py_ssize_t
 count_window(Matcher *self, uint64_t *number, uint64_t last, uint8_t *bits)
 {
     Window window = {.matching = &self->matching, .needed = INFINITY};
-    open_window(&window, *number, last);
+    open_window(&window, ALIVE(self), *number, last);
     match_window(&self->root, &window, &window.all);
     *number = NEXT(&self->root);
     return self->root.is_in_window ? count_living(self, &window, MATCHED(&self->root), bits) : 0;
 }
 
-/* The lowest length and the highest own score in the page of a document; NULL if they give no upper bound. */
-static inline const double *
-limits_at(const Matcher *self, const Selection *selection, uint64_t number)
+/* The highest own score in the page of a document; infinite if the scores of the query have no upper bounds. */
+static inline double
+limit_at(const Matcher *self, const Selection *selection, uint64_t number)
 {
     const size_t page = (size_t)(number / PAGE);
-    const int are_known = page < (size_t)selection->limits.len / (2 * sizeof(double));
-    return are_known && self->beside_words < INFINITY ? (const double *)selection->limits.buf + 2 * page : NULL;
+    const int is_known = page < (size_t)selection->limits.len / sizeof(double);
+    return is_known && self->beside_words < INFINITY ? ((const double *)selection->limits.buf)[page] : INFINITY;
 }
 
-/* Whether a match would score too low even with these limits.  Its own length and score would be cache misses. */
+/* Whether a match would score too low even with that limit and its rounded length.  The exact ones are cache misses. */
 static inline int
 is_hopeless(Matcher *self, const Selection *selection, uint64_t number)
 {
-    const double *const limits = limits_at(self, selection, number);
-    if (limits == NULL || !(selection->too_low > 0.0))
+    const double limit = limit_at(self, selection, number);
+    if (limit == INFINITY || !(selection->too_low > 0.0))
         return 0;
-    self->matching.length = limits[0];
-    return limits[1] * score_of(&self->root, number, &self->matching) < selection->too_low;
+    self->matching.length = LEAST_LENGTH(ALIVE(self)[number] / 2);
+    return limit * score_of(&self->root, number, &self->matching) < selection->too_low;
 }
 
 /* Lets a window find its promising documents; returns 0 if all are. */
 static int
 begin_bounds(const Matcher *self, const Selection *selection, Window *window)
 {
-    const double *const limits = limits_at(self, selection, window->base);
     /* The margin and the range allow for sums in single precision. */
-    const double needed = limits == NULL ? 0.0 : 0.9999 * selection->too_low / limits[1] - self->beside_words;
-    float damping;
+    const double needed = 0.9999 * selection->too_low / limit_at(self, selection, window->base) - self->beside_words;
     if (!(needed > 1e-20 && needed < 1e20))
         return 0;
     window->needed = (float)needed;
-    damping = (float)(K1 * (1.0 - B + B * limits[0] / self->matching.average_length));
-    for (int frequency = 0; frequency < LOW_FREQUENCIES; frequency++)
-        saturations[frequency] = (float)frequency / ((float)frequency + damping);
+    fill_saturations(self->matching.average_length);
     memset(window_bounds, 0, sizeof window_bounds);
     return 1;
 }
@@ -323,7 +319,6 @@ static int
 select_matches(Matcher *self, Window *window, Column *columns, double sign, Selection *selection, Py_ssize_t most)
 {
     const int formula = self->matching.formula, scores = window->has_scores;
-    const char *const alive = PyByteArray_AS_STRING(self->alive);
     const uint64_t base = window->base;
     const double *values;
     double value;
@@ -343,7 +338,7 @@ select_matches(Matcher *self, Window *window, Column *columns, double sign, Sele
         value = scores ? document_score(formula, value, window_sums[place], window->lengths[place]) : value * sign;
         window_sums[place] = 0.0;
         self->matching.work += 4;
-        if (value < selection->too_low || !alive[base + place])
+        if (value < selection->too_low || !window->alive[place])
             continue;
         if ((failed = select_match(selection, base + place, value)) < 0 || selection->count >= most) {
             memset(window_sums, 0, PAGE * sizeof(double));
@@ -363,9 +358,9 @@ select_in_window(Matcher *self, uint64_t *number, uint64_t last, Column *columns
     Window window = {.matching = &self->matching, .needed = INFINITY, .has_scores = columns[2].pages == Py_None};
     Py_ssize_t count = 0;
     int has_bounds;
-    open_window(&window, *number, last);
-    for (uint64_t each = window.base; each < window.end; each += 64)
-        prefetch_to_read(PyByteArray_AS_STRING(self->alive) + each);
+    open_window(&window, ALIVE(self), *number, last);
+    for (uint64_t each = window.end; each < Py_MIN(window.end + PAGE, last); each += 64)
+        prefetch_to_read(ALIVE(self) + each);
     has_bounds = window.has_scores && begin_bounds(self, selection, &window);
     if (match_window(&self->root, &window, &window.all)) {
         const Bits matched = *MATCHED(&self->root);
@@ -399,7 +394,7 @@ matcher_mark(Matcher *self, PyObject *args)
             continue;
         }
         advance(&self->root, number, &self->matching);
-        if (MATCHES(&self->root, number) && PyByteArray_AS_STRING(self->alive)[number]) {
+        if (MATCHES(&self->root, number) && ALIVE(self)[number]) {
             bits[number / 8] |= (uint8_t)(1 << number % 8);
             count++;
         }
@@ -456,7 +451,7 @@ matcher_run(Matcher *self, PyObject *const *args, Py_ssize_t nargs)
         number = NEXT(root);
         if (!(root->state & 1) || number > last)
             continue;
-        if (PyByteArray_AS_STRING(self->alive)[number]) {
+        if (ALIVE(self)[number]) {
             count++;
             matching->work += MOVE_WORK;
             if (args[7] != Py_None) {

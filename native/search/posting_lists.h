@@ -22,6 +22,10 @@
 #define MAX_NUMBER_BYTES 10
 /* The blocks that one step of cleaning reads. */
 #define CLEANED_AT_ONCE 32
+/* A cursor that goes from block to block prefetches this many at once.  They lie in different pages of memory, and a
+ * prefetch waits for the page table, but several that follow each other wait together.
+ */
+#define FETCHED_AT_ONCE 8
 
 #define FORM_BITS 3
 #define FORM_MASK 7
@@ -49,6 +53,8 @@ typedef struct {
     uint32_t number;
     /* The block that is being read, and its last number; 0 before the first one. */
     uint32_t block, last;
+    /* The first block that was not prefetched. */
+    uint32_t unfetched;
 } Cursor;
 
 /* Counts the changes of all lists: a cursor is valid only until the next one. */
@@ -324,6 +330,18 @@ block_reaching(const PostingList *list, uint32_t low, uint32_t target)
     return low;
 }
 
+/* Prefetches the blocks from `first` to before `end`, as far as they exist. */
+static void
+prefetch_blocks(PostingList *list, uint32_t first, uint32_t end)
+{
+    end = Py_MIN(end, list->block_count + (list->tail.size > 0));
+    for (size_t at = 0; at <= BLOCK_BYTES; at += 64)
+        for (uint32_t place = first; place < end; place++) {
+            const Block *block = block_at(list, place);
+            prefetch_to_read(block->data + Py_MIN(at, block->size - 1));
+        }
+}
+
 /* Moves to the first posting from `target` on, which is at least 1; returns whether there is one.  Adds the bytes that
  * it has read to `work`.
  */
@@ -332,13 +350,14 @@ seek_posting(Cursor *cursor, PostingList *list, uint32_t target, int64_t *work)
 {
     const uint8_t *start;
     if (target > cursor->last) {
+        const uint32_t following = cursor->last ? cursor->block + 1 : 0;
         if (target > last_number(list))
             return 0;
-        open_block(cursor, list, block_reaching(list, cursor->last ? cursor->block + 1 : 0, target));
-        if (cursor->block < list->block_count) {
-            const Block *next = block_at(list, cursor->block + 1);
-            for (size_t at = 0; next->size && at <= BLOCK_BYTES; at += 64)
-                prefetch_to_read(next->data + Py_MIN(at, next->size - 1));
+        open_block(cursor, list, block_reaching(list, following, target));
+        if (cursor->block + 1 >= cursor->unfetched) {
+            const uint32_t first = Py_MAX(cursor->block, cursor->unfetched);
+            cursor->unfetched = first + (cursor->block - following < FETCHED_AT_ONCE / 2 ? FETCHED_AT_ONCE : 1);
+            prefetch_blocks(list, first, cursor->unfetched);
         }
     }
     start = cursor->at;

@@ -5,7 +5,8 @@
  *
  * The exact total needs all postings decoded, but matches whose scores must be too low are only counted.  This is the
  * test of WAND: Broder and others, "Efficient query evaluation using a two-level retrieval process" (2003).  The upper
- * bound of a posting is its BM25 in the shortest document of the page, so it needs no data of its own document.
+ * bound of a posting is its BM25 at the rounded length of its document.  That is in a byte which is read anyway, whereas
+ * the exact length would be a cache miss.
  *
  * Here the state of a part is only a lower bound, and heaps are not kept: rewind the parts before `advance`.
  */
@@ -25,6 +26,9 @@
 #define BYTE_WORK 6
 /* Higher frequencies have the bound of an infinite one. */
 #define LOW_FREQUENCIES 32
+/* `living_mark` in doc_table.py: the byte of a document is 0, or 1 plus twice the class of its length. */
+#define LENGTH_CLASSES 128
+#define LEAST_LENGTH(class) ((class) < 16 ? (class) : (8 + (class) % 8) << ((class) / 8 - 1))
 
 typedef struct {
     uint64_t rows[ROWS];
@@ -36,6 +40,8 @@ typedef struct {
     int has_scores;
     /* The sum of bounds that makes a document `promising`. */
     float needed;
+    /* Both begin with the page. */
+    const uint8_t *alive;
     const double *lengths;
     Matching *matching;
     Bits all, promising;
@@ -50,8 +56,8 @@ typedef struct {
 /* All queries share this memory, since no other code runs during a window.  Most of it is never touched. */
 static Sheet sheets[MAX_WINDOW_PARTS];
 static double high_frequencies[MAX_WINDOW_PARTS][PAGE];
-/* The sums of bounds; and for each frequency the share of `highest` that it has in the shortest document. */
-static float window_bounds[PAGE], saturations[LOW_FREQUENCIES];
+/* The sums of bounds; and the share of `highest` that a frequency has at most in each class of lengths. */
+static float window_bounds[PAGE], saturations[LENGTH_CLASSES][LOW_FREQUENCIES];
 /* A page of sums for each depth of a query; all are 0 between two windows. */
 static double window_sums[(MAX_WINDOW_DEPTH + 1) * PAGE];
 
@@ -119,6 +125,21 @@ weigh_words(Part *part, double scale)
     return others;
 }
 
+/* Fills `saturations` for an average length.  Those of a slightly higher one are bounds too, so they outlast writes. */
+static void
+fill_saturations(double average_length)
+{
+    static double filled_for;
+    if (filled_for >= average_length && filled_for <= 1.02 * average_length)
+        return;
+    filled_for = 1.01 * average_length;
+    for (int class = 0; class < LENGTH_CLASSES; class++) {
+        const float damping = (float)(K1 * (1.0 - B + B * LEAST_LENGTH(class) / filled_for));
+        for (int frequency = 0; frequency < LOW_FREQUENCIES; frequency++)
+            saturations[class][frequency] = (float)frequency / ((float)frequency + damping);
+    }
+}
+
 /* At least the number of matches. */
 static uint64_t
 most_matches(const Part *part)
@@ -147,11 +168,12 @@ plan_windows(Part *root)
 
 /* The window from `first` to the end of its page, or to `last`. */
 static void
-open_window(Window *window, uint64_t first, uint64_t last)
+open_window(Window *window, const uint8_t *alive, uint64_t first, uint64_t last)
 {
     const size_t low = first % PAGE, high = (size_t)Py_MIN(last - (first - low), PAGE - 1);
     window->base = first - low;
     window->end = window->base + high + 1;
+    window->alive = alive + window->base;
     window->all = window->promising = NO_BITS;
     memset(&window->all.rows[low / 64], 255, 8 * (high / 64 - low / 64 + 1));
     window->all.rows[low / 64] &= UINT64_MAX << low % 64;
@@ -190,7 +212,7 @@ keep_bits(Bits *restrict bits, const Bits *restrict among)
     return any != 0;
 }
 
-/* Sets those bits of `among` in `found` whose bytes are 1 and not 0; the first bit has the byte at `base`. */
+/* Sets those bits of `among` in `found` whose bytes are odd; the first bit has the byte at `base`. */
 static void
 add_marks(const uint8_t *marks, uint64_t size, uint64_t base, const Bits *among, Bits *found)
 {
@@ -202,50 +224,45 @@ add_marks(const uint8_t *marks, uint64_t size, uint64_t base, const Bits *among,
         if (PY_LITTLE_ENDIAN && first + 64 <= size) {
             for (int at = 0; at < 64; at += 8) {
                 memcpy(&eight, marks + first + at, 8);
-                bits |= eight * 0x0102040810204080 >> 56 << at; /* the product has their lowest bits in its top byte */
+                /* The product has their lowest bits in its top byte. */
+                bits |= (eight & 0x0101010101010101) * 0x0102040810204080 >> 56 << at;
             }
         } else {
             for (int at = 0; at < 64 && first + at < size; at++)
-                bits |= (uint64_t)marks[first + at] << at;
+                bits |= (uint64_t)(marks[first + at] & 1) << at;
         }
         found->rows[row] |= bits & among->rows[row];
     }
 }
 
-/* Notes the posting at the cursor, whose number is a place in the page.  The flags are constants. */
-static inline __attribute__((always_inline)) void
-note_posting(const Part *part, Sheet *sheet, Window *window, const Cursor *cursor, int has_fields, int scores)
-{
-    const size_t place = cursor->number;
-    const uint8_t *positions;
-    float bound = part->highest;
-    if (has_fields && !(posting_mask(cursor, &positions) & part->detail))
-        return;
-    SET_BIT(&sheet->matched, place);
-    if (!scores)
-        return;
-    sheet->frequencies[place] = (uint8_t)cursor->frequency;
-    if (__builtin_expect(cursor->frequency < LOW_FREQUENCIES, 1))
-        bound *= saturations[cursor->frequency];
-    else
-        high_frequencies[part->sheet][place] = (double)posting_frequency(cursor);
-    if (__builtin_expect((window_bounds[place] += bound) >= window->needed, 0))
-        SET_BIT(&window->promising, place);
-}
-
 /* Notes the postings of a block from the cursor on, up to the place `last`.  The cursor stays at the last of them, but
- * without its details.
+ * without its details.  The flags are constants.
  */
 static inline __attribute__((always_inline)) void
 note_postings(Part *part, Window *window, uint32_t last, int has_fields, int scores)
 {
     /* Local copies stay in registers. */
     Sheet *const sheet = &sheets[part->sheet];
+    const uint8_t *const alive = window->alive, *positions;
+    const float highest = part->highest, needed = window->needed;
     Cursor ahead = part->cursor, cursor;
     ahead.number %= PAGE;
     do {
+        const size_t place = ahead.number;
         cursor = ahead;
-        note_posting(part, sheet, window, &cursor, has_fields, scores);
+        if (!has_fields || posting_mask(&cursor, &positions) & part->detail) {
+            SET_BIT(&sheet->matched, place);
+            if (scores) {
+                float bound = highest;
+                sheet->frequencies[place] = (uint8_t)cursor.frequency;
+                if (__builtin_expect(cursor.frequency < LOW_FREQUENCIES, 1))
+                    bound *= saturations[alive[place] / 2][cursor.frequency];
+                else
+                    high_frequencies[part->sheet][place] = (double)posting_frequency(&cursor);
+                if (__builtin_expect((window_bounds[place] += bound) >= needed, 0))
+                    SET_BIT(&window->promising, place);
+            }
+        }
         if (ahead.at == ahead.end)
             break;
         if (!scores && (*ahead.at & (128 | FORM_MASK)) == OF_TAG)

@@ -136,6 +136,14 @@ class Draft:
         self.digest: int = 0
 
 
+def living_mark(length: int) -> int:
+    """An odd byte whose seven high bits are a length, rounded down to four binary digits.  C bounds scores with it."""
+    if length < 16:
+        return 2 * max(length, 0) + 1
+    shift = length.bit_length() - 4
+    return 2 * min(8 * shift + (length >> shift), 127) + 1
+
+
 class DocTable:
     """All documents of an index, by key and by number."""
 
@@ -150,14 +158,14 @@ class DocTable:
         self.max_frequencies: list[array[float]] = []
         #: The same by the number of a SORTABLE field that has had numbers; None or not a number where there is none.
         self.sort_columns: dict[int, list[array[float] | None]] = {}
-        #: Two numbers for each page that limit its BM25: no document is shorter, and none has a higher own score.
+        #: For each page, a number that no own score in it exceeds.
         self.limits = array("d")
         self._pages: list[list[Document | None]] = []
         #: How many documents each page still has.
         self._living: list[int] = []
         #: The number of pages that have their own lists and columns.
         self._open_pages: int = 0
-        #: By document number: 1 if the document exists.
+        #: By document number: the `living_mark` of a document that exists, or else 0.
         self.alive = bytearray(PAGE)
         self.last_number: int = 0
         #: The sum of all document lengths.
@@ -226,7 +234,7 @@ class DocTable:
     def _append_columns(self, page: Page) -> None:
         self.scores.append(page.scores)
         self.lengths.append(page.lengths)
-        self.limits.extend((math.inf, 1.0))
+        self.limits.append(1.0)
         self.max_frequencies.append(page.max_frequencies)
         for columns in self.sort_columns.values():
             columns.append(None)
@@ -266,9 +274,10 @@ class DocTable:
                 raise ValueError("two documents have one key")
             self.last_number = number
             slots[number % PAGE] = document
-            self.alive[number] = 1
             length = document.length
-            self._widen_limits(float(length), 1.0 if page.scores is _ONES else document.score)
+            self.alive[number] = living_mark(length)
+            if page.scores is not _ONES:
+                self._widen_limit(document.score)
             self.total_length += length
             self.total_size += page.sizes[number % PAGE]
             self.total_records += page.records[number % PAGE]
@@ -288,7 +297,7 @@ class DocTable:
         self._name(document)
         self._pages[-1][number % PAGE] = document
         self._living[-1] += 1
-        self.alive[number] = 1
+        self.alive[number] = living_mark(draft.length)
         self.changes += 1
         self._fill_columns(draft, document.page, number % PAGE)
         if draft.payload is not None:
@@ -302,6 +311,7 @@ class DocTable:
             if page.scores is _ONES:
                 page.scores = self.scores[-1] = _ONES[:]
             page.scores[place] = draft.score
+            self._widen_limit(draft.score)
         if draft.length:
             if page.lengths is _ZEROS:
                 page.lengths = self.lengths[-1] = _ZEROS[:]
@@ -310,7 +320,6 @@ class DocTable:
             if page.max_frequencies is _ZEROS:
                 page.max_frequencies = self.max_frequencies[-1] = _ZEROS[:]
             page.max_frequencies[place] = float(draft.max_frequency)
-        self._widen_limits(float(draft.length), draft.score)
         size = min(draft.size, MAX_SIZE)
         page.sizes[place] = size
         page.records[place] = draft.records
@@ -319,13 +328,10 @@ class DocTable:
         self.total_records += draft.records
         self.total_length += int(float(draft.length))  # as `remove` will read it
 
-    def _widen_limits(self, length: float, score: float) -> None:
-        """Let the limits of the last page include a document."""
-        limits, at = self.limits, 2 * len(self._pages) - 2
-        if length < limits[at]:
-            limits[at] = length
+    def _widen_limit(self, score: float) -> None:
+        """Let the limit of the last page include a score."""
         if not -1.0 <= score <= 1.0:
-            limits[at + 1] = math.inf if math.isnan(score) else max(limits[at + 1], abs(score))
+            self.limits[-1] = math.inf if math.isnan(score) else max(self.limits[-1], abs(score))
 
     def _sort_column(self, sort_number: int) -> array[float]:
         """The values of a SORTABLE field in the last page."""

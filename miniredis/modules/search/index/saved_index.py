@@ -40,7 +40,7 @@ NUMBERS_A_BYTE: Final = 8
 def records_of(index: SearchIndex, is_cleaning: bool) -> Iterator[bytes]:
     documents = index.documents
     # The newest number may be that of a long document whose postings are still being added.
-    complete = documents.last_number - 1 + documents.alive[documents.last_number]
+    complete = documents.last_number - (0 if documents.alive[documents.last_number] else 1)
     for field, terms in [(TEXTS, index.terms), *index.tags.items()]:
         yield from _term_records(field, terms)
     for kind, fields in ((b"present", index.numbers), (b"missing", index.missing)):

@@ -174,6 +174,21 @@ def test_the_best_match_is_found_on_a_later_page(distance, frequency, length, ow
         documents = [each for each in slots if each is not None]
         loaded.load_page(documents[0].page, documents)
     assert loaded.limits == index.documents.limits
+    assert loaded.alive[: 2 * PAGE] == index.documents.alive[: 2 * PAGE]
+
+
+@pytest.mark.parametrize("distance", [1, 150], ids=["windows", "one by one"])
+def test_a_later_match_that_is_one_word_shorter_is_the_best(distance: int, both_ways: Callable) -> None:
+    # Each index has another average length than the one before it, higher or lower.
+    for length in (2, 500, 15, 16, 17, 18, 4100, 31, 32, 33, 36, 127, 128, 300_000, 40):
+        index = SearchIndex(
+            parse_definition(b"i", [*b"SCHEMA t TEXT f TEXT WEIGHT".split(), b"%d" % (length - 1), b"g", b"TEXT"])
+        )
+        for number in range(PAGE + 20):
+            index.put(b"%d" % number, [b"x" if number % distance else b"sea", b"x", b"x"], 1.0, b"english", None)
+        index.put(b"best", [b"sea", b"x", None], 1.0, b"english", None)
+        assert index.documents.find(b"best").length == length
+        assert both_ways(ranked, index, "sea", Scorer.BM25_STANDARD, 2, False)[1][0][0] == b"best", length
 
 
 def sorted_by(index: SearchIndex, query: str, number: int, wanted: int, order: Order) -> tuple[int, list[object]]:
