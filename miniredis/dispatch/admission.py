@@ -32,6 +32,7 @@ from miniredis.dispatch.gates import (
     GATE_DISK,
     GATE_HELD_KEYS,
     GATE_IMPORT,
+    GATE_INDEXING,
     GATE_INTERCEPTED,
     GATE_LOADING,
     GATE_LOG_REQUESTS,
@@ -173,6 +174,10 @@ class Admission:
                 return waiting
         if gates & GATE_HELD_KEYS:
             waiting = self.rules[GATE_HELD_KEYS].apply(session, command, argv)
+            if waiting is not None:
+                return waiting
+        if gates & GATE_INDEXING:
+            waiting = self.rules[GATE_INDEXING].apply(session, command, argv)
             if waiting is not None:
                 return waiting
         if gates & GATE_DISK:

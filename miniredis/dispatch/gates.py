@@ -38,3 +38,4 @@ GATE_INTERCEPTED: Final = 1 << 26  # a test server injects faults into commands
 GATE_SNAPSHOT: Final = 1 << 27  # a snapshot without a fork is running: writes may have to wait for it
 GATE_SYNC: Final = 1 << 28  # min-sync-replicas: output waits for replicas
 GATE_DISK: Final = 1 << 29  # values may be on disk: commands wait for them, or for a checkpoint
+GATE_INDEXING: Final = 1 << 30  # long documents wait for a search index: further writes may have to wait, too

@@ -420,7 +420,7 @@ DIFFERENCES: tuple[Difference, ...] = (
         rb"\$\d\d\r\n-?[\d.]{16,}(e[+-]?\d+)?\r\n",
         rb"\$\d\d\r\n-?[\d.]{16,}(e[+-]?\d+)?\r\n",
         "A score is written with the fewest digits.  Redis writes about one in a thousand differently, which"
-        " also changes DEBUG DIGEST.",
+        " also changes DEBUG DIGEST.  The same holds for the coordinates of places.",
         ("ZADD z 0.003812987555737176 a", "ZSCORE z a"),
     ),
     Difference(

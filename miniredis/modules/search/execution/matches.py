@@ -50,7 +50,7 @@ class Matches:
 
     def __init__(self, index: SearchIndex, tree: Node, options: Options) -> None:
         self._documents = index.documents
-        self._last = index.documents.last_number
+        self._last = index.documents.last_shown
         clock_ns = options.clock_ns
         self._planner = Planner(index, options)
         if clock_ns is not None:

@@ -181,8 +181,8 @@ def open_plan(
 ) -> tuple[Plan, Matches, int]:
     """The plan and matches of a request, and the number of documents that a KNN query wants; -1 for other queries."""
     definition = entry.definition
-    tree = query_tree(query, definition, entry.index.stopwords, request)
-    matches = Matches(entry.index, tree, options_of(request, definition))
+    tree = query_tree(query, definition, entry.current_index.stopwords, request)
+    matches = Matches(entry.current_index, tree, options_of(request, definition))
     for name in matches.distance_names():
         if definition.field(name) is not None:
             raise search_error(Code.INDEX_EXISTS, b"Property `" + name + b"` already exists in schema")

@@ -19,6 +19,7 @@ from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import NULL, parsed_number
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.deadlines import Deadlines
+from miniredis.modules.search.ft.held_writes import HeldWrites
 from miniredis.modules.search.ft.key_scan import KeyScan
 from miniredis.modules.search.ft.sources import Source, source_to_index
 from miniredis.modules.search.index.cleaning import start_cleaning
@@ -37,6 +38,8 @@ PAUSE_SECONDS: Final = 0.0015
 IDLE_PAUSE_SECONDS: Final = 0.000_001
 #: The saved documents that are compared with their keys in one step.
 COMPARED_AT_ONCE: Final = 64
+#: Writes wait while this many keys wait for an index, if long documents were among them.
+MOST_CHANGED_KEYS: Final = 8
 
 
 class Entry:
@@ -48,7 +51,14 @@ class Entry:
         self.current_index = SearchIndex(definition)
         #: A document that is being indexed in steps, and the keys that have changed since: they wait for it.
         self.long_document: LongDocument | None = None
-        self.changed_keys: OrderedDict[bytes, None] = OrderedDict()
+        self.changed_keys: OrderedDict[bytes, int] = OrderedDict()
+        #: Such changes have ascending numbers, which are the values of `changed_keys`; 0 is older than any query.
+        #: These are the latest, that of the long document, and the latest that a query has waited for.
+        self.last_change: int = 0
+        self.long_change: int = 0
+        self.awaited_change: int = 0
+        #: Whether a write of a long document has had to wait for another one since the index was last up to date.
+        self.is_outrun = False
         #: Slots that the shard has gained or lost; their keys join `changed_keys` whenever that is empty.
         self.changed_slots: set[int] = set()
         self.deadlines = Deadlines(definition)
@@ -103,10 +113,32 @@ class Entry:
         return self.scan is not None and not self.scan.is_done()
 
     def is_incomplete(self) -> bool:
-        """Whether queries must wait.  An index that was dropped while they waited has no scan."""
-        if self.restoring is not None:
+        """Whether new queries must wait."""
+        return self._is_rebuilding() or self.is_behind()
+
+    def _is_rebuilding(self) -> bool:
+        """An index that was dropped while queries waited has no scan."""
+        return self.restoring is not None or (self.awaits_scan and (self.scan is None or not self.scan.is_done()))
+
+    def awaited(self) -> int:
+        """The latest change, for a query that will wait while the index `lacks` it."""
+        self.awaited_change = self.last_change
+        return self.last_change
+
+    def lacks(self, change: int) -> bool:
+        """Like `is_incomplete`, but without the writes after this change."""
+        if self._is_rebuilding():
             return True
-        return (self.awaits_scan and (self.scan is None or not self.scan.is_done())) or self.is_behind()
+        if not self.is_behind():
+            return False
+        if self.deadlines.has_due or self.changed_slots:
+            return True
+        oldest = self.long_change if self.long_document is not None else next(iter(self.changed_keys.values()))
+        return oldest <= change
+
+    def is_crowded(self) -> bool:
+        """Whether writes should wait."""
+        return self.is_outrun and len(self.changed_keys) >= MOST_CHANGED_KEYS
 
     def catch_up(self) -> None:
         """Index changes or existing keys for a slice of time.  Raises an error reply if the index was dropped."""
@@ -144,6 +176,7 @@ class Indexer:
         self.prefixes = KeyPrefixes()
         self._by_prefix: dict[bytes, list[Entry]] = {}
         self._job = engine.scheduler.job("indexing")
+        self._held = HeldWrites(engine, self._is_crowded, self._relieve)
         #: The time that all requests had taken when the last slice was scheduled.
         self._request_ns: int = -1
         #: The longest time for one slice, also for one that a command runs itself.
@@ -235,12 +268,14 @@ class Indexer:
         while by_slot is not None and entry.changed_slots and not entry.changed_keys and entry.restoring is None:
             slot = entry.changed_slots.pop()
             for key in by_slot.some(slot, by_slot.count(slot)):
-                entry.changed_keys[key] = None
+                entry.changed_keys[key] = 0
 
     def _index_or_log(self, entry: Entry, key: bytes) -> None:
         """Index a key; a long document only in part."""
         self._begin_to_index(entry, key)
         if entry.long_document is not None:
+            entry.last_change += 1
+            entry.long_change = entry.last_change
             self.catch_up(entry, self.slice_end_ns())
 
     def _begin_to_index(self, entry: Entry, key: bytes) -> None:
@@ -259,9 +294,19 @@ class Indexer:
 
     def _index_later(self, entry: Entry, key: bytes) -> None:
         """Index a key after a long document, and go on with that one, so that the number of waiting keys is limited."""
-        entry.changed_keys[key] = None
-        entry.changed_keys.move_to_end(key)
+        entry.last_change += 1
+        if entry.changed_keys.get(key, entry.last_change) > entry.awaited_change:  # or else a query relies on its place
+            entry.changed_keys[key] = entry.last_change
+            entry.changed_keys.move_to_end(key)
         self.catch_up(entry, self.slice_end_ns())
+
+    def _is_crowded(self, key: bytes) -> bool:
+        return any(entry.is_crowded() for entry in self.covering(key))
+
+    def _relieve(self, end_ns: int) -> None:
+        for entry in self.entries.values():
+            if entry.is_crowded():
+                self.catch_up(entry, end_ns)
 
     def catch_up(self, entry: Entry, end_ns: int) -> None:
         """Go on to index a long document, and then the keys that have changed since, for one slice."""
@@ -269,10 +314,7 @@ class Indexer:
         while entry.is_behind():
             document = entry.long_document
             if document is None:
-                key = entry.changed_keys.popitem(last=False)[0] if entry.changed_keys else entry.deadlines.take_due()
-                self._queue_slot(entry)
-                if entry.definition.covers(key):
-                    self._begin_to_index(entry, key)
+                self._begin_next(entry)
             else:
                 try:
                     if not advance(document.steps):
@@ -284,6 +326,25 @@ class Indexer:
                 break
         if entry.is_behind():
             self._fill_later()
+
+    def _begin_next(self, entry: Entry) -> None:
+        """Index the key that has expired, or has waited longest."""
+        if entry.deadlines.has_due:
+            key, entry.long_change = entry.deadlines.take_due(), 0
+        else:
+            key, entry.long_change = entry.changed_keys.popitem(last=False)
+        self._queue_slot(entry)
+        if entry.definition.covers(key):
+            self._begin_to_index(entry, key)
+        if entry.long_document is not None and entry.long_change:
+            entry.is_outrun = True
+            self._held.begin()
+
+    def _end_holding(self) -> None:
+        for entry in self.entries.values():
+            entry.is_outrun = entry.is_outrun and entry.is_behind()
+        if not any(entry.is_outrun for entry in self.entries.values()):
+            self._held.end()
 
     def _index_key(self, entry: Entry, key: bytes) -> LongDocument | None:
         """Index a key.  Returns a long document instead of indexing it."""
@@ -409,6 +470,7 @@ class Indexer:
 
     def _fill_on(self, end_ns: int) -> None:
         end_ns = min(end_ns, self.slice_end_ns())
+        self._end_holding()
         behind = [entry for entry in self.entries.values() if entry.is_behind()]
         if behind:
             self.catch_up(behind[0], end_ns)

@@ -78,9 +78,9 @@ def query_tree(text: bytes, definition: Definition, stopwords: frozenset[bytes],
     return tree
 
 
-def wait_for_index(entry: Entry) -> QuerySteps:
-    """Help an index to catch up until it is complete.  Raises an error reply if it is dropped."""
-    while entry.is_incomplete():
+def wait_for_index(entry: Entry, change: int) -> QuerySteps:
+    """Help an index to catch up with a change, see `Entry.awaited`.  Raises an error reply if it is dropped."""
+    while entry.lacks(change):
         entry.catch_up()
         yield Wait.FOR_INDEX
 
@@ -97,11 +97,12 @@ class PendingQuery(SlicedQuery):
 
     def run(self) -> QuerySteps:
         entry = self._entry
-        yield from wait_for_index(entry)
+        change = entry.awaited()
+        yield from wait_for_index(entry, change)
         for text in reversed(self._texts):
             yield from self._parse(text)
             yield None
-        yield from wait_for_index(entry)  # other clients may have written meanwhile
+        yield from wait_for_index(entry, change)  # it may have been dropped or loaded again meanwhile
         query = self._open()
         self._query = query
         if self.is_late:
@@ -138,21 +139,21 @@ def open_query(
 
 
 class _Delayed(SlicedQuery):
-    """Waits until an index is complete, then runs a short command."""
+    """Waits until an index has the changes so far, then runs a short command."""
 
     def __init__(self, entry: Entry, code: Callable[[], object]) -> None:
         self._entry = entry
         self._code = code
 
     def run(self) -> QuerySteps:
-        return wait_for_index(self._entry)
+        return wait_for_index(self._entry, self._entry.awaited())
 
     def reply(self) -> object:
         return self._code()
 
 
 def after_changes(ctx: Context, entry: Entry, code: Callable[[], object]) -> object:
-    """Run a short command on an index: at once, or as soon as the index is complete."""
+    """Run a short command on an index: at once, or as soon as the index has the changes so far."""
     if not entry.is_incomplete():
         return code()
     return reply_in_slices(catalog_of(ctx).engine, _Delayed(entry, code), 0, ctx)

@@ -82,10 +82,10 @@ class Search(SlicedQuery):
         self._terms: dict[int, dict[bytes, float]] = {}
         self._is_bare = request.is_bare()
         self._hidden = [] if self._is_bare else entry.definition.special_fields()
-        self._stopwords = entry.index.stopwords
+        self._stopwords = entry.current_index.stopwords
         self.matches = Matches(
-            entry.index,
-            query_tree(query, entry.definition, entry.index.stopwords, request),
+            entry.current_index,
+            query_tree(query, entry.definition, entry.current_index.stopwords, request),
             options_of(request, entry.definition),
         )
         for name in self.matches.distance_names():

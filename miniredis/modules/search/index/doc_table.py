@@ -168,6 +168,8 @@ class DocTable:
         #: By document number: the `living_mark` of a document that exists, or else 0.
         self.alive = bytearray(PAGE)
         self.last_number: int = 0
+        #: The same without a document that is reserved, but not shown yet.
+        self.last_shown: int = 0
         #: The sum of all document lengths.
         self.total_length: int = 0
         #: The sums of their sizes and records.
@@ -272,7 +274,7 @@ class DocTable:
                 raise ValueError("the documents are out of order")
             if not self._name(document):
                 raise ValueError("two documents have one key")
-            self.last_number = number
+            self.last_number = self.last_shown = number
             slots[number % PAGE] = document
             length = document.length
             self.alive[number] = living_mark(length)
@@ -285,7 +287,7 @@ class DocTable:
 
     def skip_to(self, number: int) -> None:
         """After the last `load_page`: count the numbers up to this one as used."""
-        self.last_number = number
+        self.last_number = self.last_shown = number
         if len(self._pages) <= number // PAGE:
             self._skip_pages(number // PAGE)
             self._open_page(Page())
@@ -294,6 +296,7 @@ class DocTable:
         """Add the document that was reserved last; its key must not be indexed already."""
         document = draft.document
         number = document.number
+        self.last_shown = number
         self._name(document)
         self._pages[-1][number % PAGE] = document
         self._living[-1] += 1

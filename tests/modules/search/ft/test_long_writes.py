@@ -5,11 +5,16 @@ from __future__ import annotations
 import pytest
 
 from miniredis.modules.loading import LoadedModules
+from miniredis.modules.search.base.ast import MatchAll
 from miniredis.modules.search.base.long_work import Steps
+from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexer import MOST_CHANGED_KEYS, Entry
 from miniredis.modules.search.index.long_documents import LongDocument
+from miniredis.resp.encoder import encode_command
+from miniredis.testing.memory import MemoryClient
 from modules.servers import call, serving
 
 TEXT = b" ".join([b"word%d" % number for number in range(3000)])
@@ -175,3 +180,84 @@ def test_a_command_waits_for_the_index_in_slices(
     monkeypatch.setattr(scheduler, "run_slice", run)
     assert reply in call(served.client, command)
     assert behind.count(True) > 5
+
+
+def send_now(client: MemoryClient, *commands: list[bytes]) -> None:
+    """Run requests without the turns that follow them."""
+    client.session.decoder.feed(b"".join(map(encode_command, commands)))
+    client.proceed()
+
+
+@pytest.mark.parametrize("keys", [1, 1000])
+@pytest.mark.parametrize(
+    ("command", "reply"),
+    [
+        ("FT.SEARCH i last NOCONTENT", b"d:0"),
+        ("FT.AGGREGATE i last LOAD 1 @n", b"$1\r\n7\r\n"),
+        ("FT.INFO i", b"num_docs"),
+        ("FT.SPELLCHECK i lasd", b"last"),
+    ],
+)
+def test_a_command_does_not_wait_for_later_writes(served: Served, keys: int, command: str, reply: bytes) -> None:
+    engine, writer, written = served.server.engine, served.server.connect(), []
+
+    def write_one(_end_ns: int) -> float | None:
+        key = b"d:%d" % (len(written) % keys)
+        written.append(key)
+        send_now(writer, [b"HSET", key, b"t", TEXT + (b" last" if key == b"d:0" else b"")])
+        return None if served.client.session.waiting is None or len(written) == 60 else 0.0
+
+    served.write_long(b"d:first")
+    call(served.client, "HSET d:0 t last n 7")
+    engine.scheduler.budget_ns = -1
+    engine.scheduler.job("writing").start(write_one)
+    assert reply in call(served.client, command)
+    assert 5 < len(written) < 60 and served.entry().is_behind()
+
+
+def test_a_query_does_not_find_a_document_that_was_half_indexed_when_it_began(served: Served) -> None:
+    call(served.client, "HSET d:1 t word7")
+    documents = served.entry().current_index.documents
+    served.write_long()
+    while documents.last_number == 1:
+        served.entry().catch_up()
+    matches = Matches(served.entry().current_index, MatchAll(), Options())
+    assert matches.next().key == b"d:1"
+    served.entry().finish()
+    assert matches.next() is None
+
+
+def long_writes(form: str, count: int) -> list[list[bytes]]:
+    writes = [[b"HSET", b"d:%d" % number, b"t", b"word7".ljust(100) * 300] for number in range(count)]
+    if form == "transactions":
+        return [words for write in writes for words in ([b"MULTI"], write, [b"EXEC"])]
+    script = b"return redis.call('HSET', KEYS[1], ARGV[1], ARGV[2])"
+    return [[b"EVAL", script, b"1", *write[1:]] for write in writes] if form == "scripts" else writes
+
+
+@pytest.mark.parametrize("form", ["commands", "transactions", "scripts"])
+def test_a_writer_of_long_documents_waits_for_the_index(served: Served, form: str) -> None:
+    writer, engine = served.server.connect(), served.server.engine
+    send_now(writer, *long_writes(form, 40))
+    early = writer.received()
+    assert early.count(b":1\r\n") < 20 and len(served.entry().changed_keys) < 20
+    send_now(served.client, [b"HSET", b"other", b"t", TEXT], [b"HLEN", b"d:1"], [b"SELECT", b"1"], [b"DEL", b"d:1"])
+    assert served.client.received() == b":1\r\n:1\r\n+OK\r\n:0\r\n"
+    served.server.end_turn()
+    assert (early + writer.received()).count(b":1\r\n") == 40
+    assert len(served.entry().changed_keys) <= MOST_CHANGED_KEYS
+    assert writer.call(b"FT.SEARCH", b"i", b"word7", b"LIMIT", b"0", b"0") == b"*1\r\n:40\r\n"
+    served.server.advance(0.01)
+    assert engine.admission.gates == served.server.first_gates
+
+
+@pytest.mark.parametrize("command", ["FT.DROPINDEX i", "SWAPDB 0 1", "FLUSHALL", "CLIENT KILL TYPE normal"])
+def test_writers_do_not_wait_for_an_index_that_is_gone(served: Served, command: str) -> None:
+    writer = served.server.connect()
+    send_now(writer, *long_writes("commands", 40))
+    assert not call(served.client, command).startswith(b"-")
+    assert (writer.received().count(b":1\r\n") == 40) == ("KILL" not in command)
+    for _ in range(1000):
+        served.server.advance(0.01)
+    assert served.server.engine.admission.gates == served.server.first_gates
+    assert not [text for level, text in served.server.logged if level == "warning"]

@@ -83,7 +83,7 @@ def _vector_query(request: HybridRequest, spec: VectorOptions) -> VectorQuery:
 
 def _subquery(text: bytes, clause: bytes, entry: Entry, request: HybridRequest) -> Node:
     """The tree of the query of a clause.  Raises an error reply."""
-    tree = query_tree(text, entry.definition, entry.index.stopwords, request)
+    tree = query_tree(text, entry.definition, entry.current_index.stopwords, request)
     if b"$" in text and any(isinstance(node, VectorQuery) for node in special_nodes(tree)):
         raise search_error(Code.VECTOR_NOT_ALLOWED, b"Vector expressions are not allowed in FT.HYBRID " + clause)
     return tree
@@ -110,7 +110,9 @@ class LocalBranches(Branches):
         node = _vector_query(request, field.vector)
         text_options = options_of(request, definition)
         text_options.scores_tags = False
-        self.text_matches = Matches(entry.index, _subquery(request.query, b"SEARCH", entry, request), text_options)
+        self.text_matches = Matches(
+            entry.current_index, _subquery(request.query, b"SEARCH", entry, request), text_options
+        )
 
         options = options_of(request, definition)
         options.scorer = Scorer.DOCSCORE  # the cheapest: only distances count here
@@ -122,11 +124,11 @@ class LocalBranches(Branches):
                 text = b"Weight attributes are not allowed in FT.HYBRID VSIM FILTER"
                 raise search_error(Code.WEIGHT_NOT_ALLOWED, text)
             if request.is_range:
-                self._allowing = Matches(entry.index, filtered, options)
+                self._allowing = Matches(entry.current_index, filtered, options)
             else:
                 node.children = [filtered]
-        self.vector_matches = Matches(entry.index, node, options)
-        self._allowed = bytearray(0 if self._allowing is None else entry.index.documents.last_number + 1)
+        self.vector_matches = Matches(entry.current_index, node, options)
+        self._allowed = bytearray(0 if self._allowing is None else entry.current_index.documents.last_number + 1)
         self._text_ranking = TopK(request.fusion.window, Order.BY_SCORE, request.explains_scores, by_name)
         self._vector_ranking = TopK(request.fusion.window, Order.BY_SCORE, by_name=by_name)
         # The number of documents that each search found, also of those outside the window.

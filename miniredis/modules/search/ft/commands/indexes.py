@@ -391,7 +391,8 @@ def ft_info(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv, b"Unknown index name")
     resp = ctx.resp
     if shards_of(ctx, argv):
-        return info_reply(entry, catalog.cursors, resp)  # the merge of all shards needs the reply now
+        entry.finish()  # the merge of all shards needs the reply now
+        return info_reply(entry, catalog.cursors, resp)
     return after_changes(ctx, entry, lambda: info_reply(entry, catalog.cursors, resp))
 
 

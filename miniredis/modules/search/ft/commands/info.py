@@ -35,7 +35,6 @@ class _Fields:
 def info_reply(entry: Entry, open_cursors: ResultCursors, resp: int) -> MapReply:
     """The reply of FT.INFO for an index."""
     definition = entry.definition
-    entry.finish()
     index = entry.current_index
     sizes = IndexSizes(index)
     documents = index.documents.size()

@@ -158,7 +158,7 @@ def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
         raise search_error(Code.ATTR_BAD, b"No such field")
     if field.kind is not FieldType.TAG:
         raise search_error(Code.ATTR_BAD, b"Not a tag field")
-    return after_changes(ctx, entry, lambda: _tags_of(entry.index.tags[field.number]))
+    return after_changes(ctx, entry, lambda: _tags_of(entry.current_index.tags[field.number]))
 
 
 def _tags_of(tags: Terms) -> SetReply:

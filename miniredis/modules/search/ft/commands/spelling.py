@@ -103,8 +103,8 @@ class SpellCheck(SlicedQuery):
             for at in range(0, len(terms), NODES_AT_ONCE):
                 self._excluded.update(map(lower_case, terms[at : at + NODES_AT_ONCE]))
                 yield None
-        yield from wait_for_index(self._entry)
-        self._index = self._entry.index
+        yield from wait_for_index(self._entry, self._entry.awaited())
+        self._index = self._entry.current_index
         yield from self._parser.parse()
         self._report.documents = self._index.documents.size()
         # The nodes to examine, the next one last.

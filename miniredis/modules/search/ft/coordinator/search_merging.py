@@ -221,7 +221,7 @@ def merged_search(ctx: Context, shards: list[Shard], argv: list[bytes]) -> Slice
     demand_expandable(request, entry.definition, ctx.resp)
 
     def open_() -> SlicedQuery:
-        tree = query_tree(argv[2], entry.definition, entry.index.stopwords, request)
+        tree = query_tree(argv[2], entry.definition, entry.current_index.stopwords, request)
         return MergedSearch(ctx, shards, request, argv, tree.count if isinstance(tree, VectorQuery) else -1)
 
     query = open_query(entry, request, [argv[2]], open_)
