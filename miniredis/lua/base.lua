@@ -27,8 +27,8 @@ local collectgarbage = collectgarbage
 local as_function = python.as_function
 -- If native/scripting/lua_bridge.c was built, it makes the calls between Lua and Python, and has the usual cases of
 -- some library functions.  These return nothing in other cases.
-local attach = host.bridge and package.loadlib(host.bridge_library, "attach_bridge")
-local native = attach and attach(host.bridge) or {}
+local native = attach_bridge and attach_bridge() or {}
+attach_bridge = nil
 local is_over, touch = native.is_over or as_function(host.is_over), native.touch or function() end
 
 local SCRIPT, LIBRARY = "@user_script", "@user_function"

@@ -15,12 +15,11 @@ from miniredis.native import from_native
 class Bridge(Protocol):
     """Calls between Python and one Lua state, implemented in native/scripting/lua_bridge.c."""
 
-    #: Address of the bridge, which Lua passes to the function `attach_bridge` of the library.
-    address: int
-    #: Path from which Lua loads the library.
-    library: bytes
-    #: Whether Lua has loaded it.
+    #: Whether Lua has called `attach_bridge`.
     is_attached: bool
+
+    def offer(self, coroutine: int, /) -> None:
+        """Make `attach_bridge` a global of a new Lua state, given by the address of a coroutine in it."""
 
     def run(self, number: int, resp: int, keys: list[bytes], argv: list[bytes], is_function: bool) -> object:
         """Call `run` or `call_function` of the program in lua/base.lua and return the result."""

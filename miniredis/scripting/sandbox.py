@@ -40,6 +40,8 @@ HOOK_INSTRUCTIONS: Final = 100_000
 MAX_MEMORY: Final = 256 << 20
 #: Reserve for memory that Lua itself needs around a value.
 MARGIN: Final = 256 << 10
+#: Returns a table that keeps a coroutine, and "thread: 0x...": only by that address can C reach lupa's Lua state.
+NEW_COROUTINE: Final = b"local made = coroutine.create(function() end) return {made}, tostring(made)"
 #: Arguments up to this size fit into the reserve, which the bridge checks by itself.
 SMALL_BYTES: Final = 4096
 #: Size of a table entry without its contents; includes the growth of the table.
@@ -61,6 +63,8 @@ class LuaRuntime(Protocol):
     """The methods of lupa's LuaRuntime that are used here."""
 
     def compile(self, lua_code: bytes, name: bytes) -> LuaFunction: ...
+
+    def execute(self, lua_code: bytes) -> tuple[object, bytes]: ...
 
     def table_from(self, contents: object, *, recursive: bool) -> object: ...
 
@@ -123,8 +127,9 @@ class Sandbox:
         }
         bridge = self._bridge = self._bridge_to(lua51.__file__, make_bridge)
         if bridge is not None:
-            functions[b"bridge"] = bridge.address
-            functions[b"bridge_library"] = bridge.library
+            coroutine, text = runtime.execute(NEW_COROUTINE)
+            bridge.offer(int(text.split()[-1], 16))
+            del coroutine  # until here it was not to be collected
         if HAS_SHORT_LONG:
             _load_chunk(runtime, WIDE_INTEGERS)()
         chunks = [_load_chunk(runtime, code) for code in (ENCODER, JSON, MSGPACK, LIBRARIES, API)]
@@ -141,7 +146,7 @@ class Sandbox:
         self._forget_function = _function_of(program, b"forget_function")
         self._reset = _function_of(program, b"reset")
         self._collect = _function_of(program, b"collect")
-        #: The `run` method of the bridge; None if Lua cannot load it.
+        #: The `run` method of the bridge; None if there is none.
         self._enter: Callable[[int, int, list[bytes], list[bytes], bool], object] | None = None
         if bridge is not None and bridge.is_attached:
             self._enter = bridge.run

@@ -1,15 +1,14 @@
 /* Calls between Python and Lua in C: a faster replacement for lupa's calls in miniredis/scripting/sandbox.py, which
  * uses lupa if this file was not compiled.  The tests of scripts run with both.
  *
- * The Lua functions are those of lupa's own library, looked up by name.  Lua loads this file a second time with
- * package.loadlib, which passes the Lua state to `attach_bridge`.
+ * The Lua functions are those of lupa's own library, looked up by name.  Python makes `attach_bridge` a global of Lua,
+ * which calls it with its state.  A lupa that was built from source has no package.loadlib to load it with.
  *
  * A script runs while Python's lock is held.  A Lua function that fails leaves its callers with longjmp.  Therefore no
  * function here owns a reference to a Python object while it calls a Lua function that may fail; `reply` owns the
  * object that is being pushed.
  */
 
-#define _GNU_SOURCE /* dladdr */
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 #ifndef _WIN32
@@ -31,7 +30,8 @@ typedef int (*lua_CFunction)(lua_State *);
 typedef void *(*lua_Alloc)(void *, void *, size_t, size_t);
 
 #define LUA_REGISTRYINDEX (-10000)
-#define UPVALUE(number) (-10002 - (number))
+#define LUA_GLOBALSINDEX (-10002)
+#define UPVALUE(number) (LUA_GLOBALSINDEX - (number))
 #define LUA_MULTRET (-1)
 #define LUA_ERRMEM 4
 #define LUA_GCCOUNT 3
@@ -460,10 +460,8 @@ enter_by(lua_State *L)
     return 0;
 }
 
-/* Lua: attach_bridge(address) -> a table of functions */
-#define EXPORTED __attribute__((visibility("default")))
-EXPORTED int attach_bridge(lua_State *L);
-EXPORTED int
+/* Lua: attach_bridge() -> a table of functions */
+static int
 attach_bridge(lua_State *L)
 {
     static const struct {
@@ -475,7 +473,7 @@ attach_bridge(lua_State *L)
         {"json", json_functions},     {"pack", msgpack_pack},           {"unpack_at", msgpack_unpack_at},
         {"struct_pack", struct_pack}, {"struct_unpack", struct_unpack},
     };
-    Bridge *self = (Bridge *)(uintptr_t)lua_tonumber(L, 1);
+    Bridge *self = lua_touserdata(L, UPVALUE(1));
     size_t index;
     self->L = L;
     keep_freed_blocks(L);
@@ -489,24 +487,17 @@ attach_bridge(lua_State *L)
     return 1;
 }
 
+/* offer(address of a new coroutine).  Lua has used next to no memory yet, so nothing here fails. */
 static PyObject *
-Bridge_address(Bridge *self, void *closure)
+Bridge_offer(Bridge *self, PyObject *address)
 {
-    return PyLong_FromVoidPtr(self);
-}
-
-/* The path of this file's library. */
-static PyObject *
-Bridge_library(Bridge *self, void *closure)
-{
-#ifdef _WIN32
-    return PyBytes_FromString(""); /* there is no bridge: see find_functions */
-#else
-    Dl_info found;
-    if (!dladdr((void *)attach_bridge, &found) || found.dli_fname == NULL)
-        return PyBytes_FromString("");
-    return PyBytes_FromString(found.dli_fname);
-#endif
+    lua_State *coroutine = PyLong_AsVoidPtr(address);
+    if (coroutine == NULL)
+        return PyErr_Occurred() ? NULL : PyErr_Format(PyExc_ValueError, "not the address of a coroutine");
+    lua_pushlightuserdata(coroutine, self);
+    lua_pushcclosure(coroutine, attach_bridge, 1);
+    lua_setfield(coroutine, LUA_GLOBALSINDEX, "attach_bridge");
+    Py_RETURN_NONE;
 }
 
 static PyObject *
@@ -517,13 +508,12 @@ Bridge_is_attached(Bridge *self, void *closure)
 
 static PyMethodDef bridge_methods[] = {
     {"run", (PyCFunction)(void (*)(void))Bridge_run, METH_FASTCALL, "Run a script or a function of a library."},
+    {"offer", (PyCFunction)Bridge_offer, METH_O, "Make attach_bridge a global of Lua."},
     {NULL, NULL, 0, NULL},
 };
 
 static PyGetSetDef bridge_fields[] = {
-    {"address", (getter)Bridge_address, NULL, "What Lua gives attach_bridge.", NULL},
-    {"library", (getter)Bridge_library, NULL, "The path from which Lua loads attach_bridge.", NULL},
-    {"is_attached", (getter)Bridge_is_attached, NULL, "Whether Lua has loaded it.", NULL},
+    {"is_attached", (getter)Bridge_is_attached, NULL, "Whether Lua has attached it.", NULL},
     {NULL, NULL, NULL, NULL, NULL},
 };
 
