@@ -234,7 +234,8 @@ def test_a_long_vector_is_stored_once_also_after_changes_and_a_start(tmp_path: P
             if IS_NATIVE:
                 value = server.engine.keyspace.databases[0].table.peek(key)
                 holder = value.lend(value.get(b"v")).obj
-                assert sys.getrefcount(holder) == 4  # the hash, the index, `holder` and the argument
+                unshared = object()  # whether the argument counts depends on the version of Python
+                assert sys.getrefcount(holder) == sys.getrefcount(unshared) + 2  # the hash and the index
         assert server.persistence.stop(save=True)
         server = DiskServer(tmp_path, FaultyDisk()).load()
         client = server.connect()
