@@ -62,6 +62,11 @@ def test_fixed_seeds_keep_the_rules(what: str, count: Callable[[str, int], None]
     count("seeds", seeds)
 
 
+def test_a_member_is_replaced_during_a_blackout() -> None:
+    module, function, _, _ = SIMULATIONS["min-sync-replicas"]
+    run_seeds(module, function, 739_980_410, 1)
+
+
 @pytest.mark.nightly
 @pytest.mark.parametrize("what", SIMULATIONS)
 def test_fresh_seeds_keep_the_rules(what: str, count: Callable[[str, int], None]) -> None:

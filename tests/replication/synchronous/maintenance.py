@@ -56,8 +56,9 @@ class Maintenance:
 
     def _discard(self, server: Server) -> None:
         world = self.world
-        world.note(server)
-        server.crash()
+        if world.stopped.pop(server.number, None) is None:  # a job that was put off may find it down
+            world.note(server)
+            server.crash()
         del world.servers[server.number]
         world.elector.forget(server.number)
         self.has_lost_servers = True
