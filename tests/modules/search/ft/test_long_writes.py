@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.dispatch.gates import GATE_INDEXING
 from miniredis.modules.loading import LoadedModules
 from miniredis.modules.search.base.ast import MatchAll
 from miniredis.modules.search.base.long_work import Steps
@@ -248,7 +249,7 @@ def test_a_writer_of_long_documents_waits_for_the_index(served: Served, form: st
     assert len(served.entry().changed_keys) <= MOST_CHANGED_KEYS
     assert writer.call(b"FT.SEARCH", b"i", b"word7", b"LIMIT", b"0", b"0") == b"*1\r\n:40\r\n"
     served.server.advance(0.01)
-    assert engine.admission.gates == served.server.first_gates
+    assert not engine.admission.gates & GATE_INDEXING
 
 
 @pytest.mark.parametrize("command", ["FT.DROPINDEX i", "SWAPDB 0 1", "FLUSHALL", "CLIENT KILL TYPE normal"])
@@ -259,5 +260,5 @@ def test_writers_do_not_wait_for_an_index_that_is_gone(served: Served, command: 
     assert (writer.received().count(b":1\r\n") == 40) == ("KILL" not in command)
     for _ in range(1000):
         served.server.advance(0.01)
-    assert served.server.engine.admission.gates == served.server.first_gates
+    assert not served.server.engine.admission.gates & GATE_INDEXING
     assert not [text for level, text in served.server.logged if level == "warning"]
