@@ -36,9 +36,10 @@ COMPILED = """
     modules.search.base.* modules.search.analysis.* modules.search.expr.* modules.search.index.*
     modules.search.query.* modules.search.execution.* modules.search.aggregation.*
     modules.search.ft.catalog modules.search.ft.commands.queries modules.search.ft.formatting
-    modules.search.ft.deadlines modules.search.ft.index_access modules.search.ft.key_listener modules.search.ft.key_scan
+    modules.search.ft.indexing.deadlines modules.search.ft.indexing.key_listener modules.search.ft.indexing.key_scan
+    modules.search.ft.index_access
     modules.search.ft.query_parsing modules.search.ft.request modules.search.ft.row_loading
-    modules.search.ft.indexer modules.search.ft.row_writing modules.search.ft.scheduler
+    modules.search.ft.indexing.indexer modules.search.ft.row_writing modules.search.ft.scheduler
     modules.search.ft.search_replies modules.search.ft.searching modules.search.ft.sources
     modules.search.ft.commands.info modules.search.ft.index_files.restoring modules.search.ft.aggregat*
     modules.search.ft.commands.aggregate_commands modules.search.ft.commands.suggestion_commands

@@ -1,6 +1,6 @@
 """Long work is a generator that yields between its steps, so that other clients can be served there.
 
-A step takes well under a millisecond.  ft/scheduler.py resumes queries, and ft/indexer.py the work on indexes.
+A step takes well under a millisecond.  ft/scheduler.py resumes queries, and ft/indexing/indexer.py the work on indexes.
 
 Two rules let a long query be freed in steps (incremental_free.py):
 

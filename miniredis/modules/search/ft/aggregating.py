@@ -18,7 +18,7 @@ from miniredis.modules.search.ft.aggregate_request import AggregateRequest, pars
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import readable_cursor
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor, RemoteRows, ResultCursors, SearchCursor

@@ -11,8 +11,8 @@ from miniredis.modules.search.analysis.chinese import CHINESE, shared_segmenter
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.object_sizes import DICTIONARY_BYTES
 from miniredis.modules.search.base.schema import AnalysisSettings, Definition
-from miniredis.modules.search.ft.indexer import Entry, Indexer
-from miniredis.modules.search.ft.key_listener import IndexedKeys, KeyListener
+from miniredis.modules.search.ft.indexing.indexer import Entry, Indexer
+from miniredis.modules.search.ft.indexing.key_listener import IndexedKeys, KeyListener
 from miniredis.modules.search.ft.request import QUERY_DIRECTIVES, QueryDefaults
 from miniredis.modules.search.ft.result_cursors import ResultCursors
 from miniredis.modules.search.ft.sources import Source, source_to_return

@@ -15,7 +15,7 @@ from miniredis.dispatch.gates import GATE_ACL
 from miniredis.modules.search.base.errors import index_not_found
 from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.resp.errors import ReplyError
 
 NOT_PERMITTED: Final = b"NOPERM User does not have the required permissions to query the index"

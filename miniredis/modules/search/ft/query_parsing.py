@@ -12,7 +12,7 @@ from miniredis.modules.search.base.ast import Intersection, MatchNone, Node, Vec
 from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.ft.index_access import catalog_of
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.request import SearchRequest
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, Wait, reply_in_slices
 from miniredis.modules.search.query.expansion import EVERY_KIND, expand

@@ -17,7 +17,7 @@ from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.top_k import Hit, Order, TopK
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import ReturnField, SearchRequest, demand_expandable, parse_request
 from miniredis.modules.search.ft.result_cursors import PagedSearch

@@ -12,7 +12,7 @@ from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.indexer import MOST_CHANGED_KEYS, Entry
+from miniredis.modules.search.ft.indexing.indexer import MOST_CHANGED_KEYS, Entry
 from miniredis.modules.search.index.long_documents import LongDocument
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryClient

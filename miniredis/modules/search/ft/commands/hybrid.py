@@ -29,7 +29,7 @@ from miniredis.modules.search.ft.coordinator.search_merging import shared_option
 from miniredis.modules.search.ft.coordinator.shards import Shard, demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query
 from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor

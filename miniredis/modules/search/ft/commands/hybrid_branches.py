@@ -24,7 +24,7 @@ from miniredis.modules.search.ft.coordinator.requests import READ
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s
 from miniredis.modules.search.ft.coordinator.shard_rows import placed_rows
 from miniredis.modules.search.ft.coordinator.shards import Here, Shard
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import query_tree
 from miniredis.modules.search.ft.searching import options_of
 from miniredis.modules.search.index.doc_table import Document

@@ -38,7 +38,7 @@ from miniredis.modules.search.ft.formatting import short_text
 from miniredis.modules.search.ft.index_access import catalog_of, demand_access, find_alias, find_index, readable_index
 from miniredis.modules.search.ft.index_files.graph_file import GraphFile
 from miniredis.modules.search.ft.index_files.term_file import TermFile
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import after_changes
 from miniredis.modules.search.ft.rdb import SavedDictionaries, SavedIndexes
 from miniredis.modules.search.index.definition import ArgumentReader, add_new_field, parse_definition, parse_field

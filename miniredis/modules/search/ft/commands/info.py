@@ -6,7 +6,7 @@ from typing import Final
 
 from miniredis.modules.search.base.schema import VAMANA, Definition, Field, FieldType
 from miniredis.modules.search.ft.formatting import format_score, short_text
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.result_cursors import ResultCursors
 from miniredis.modules.search.index.memory import IndexSizes
 from miniredis.modules.search.index.search_index import SearchIndex

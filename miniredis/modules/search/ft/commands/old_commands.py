@@ -13,7 +13,7 @@ from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
 from miniredis.modules.search.ft.index_access import readable_index
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.sources import without_fields
 from miniredis.modules.search.index.definition import LANGUAGES, ArgumentReader
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments

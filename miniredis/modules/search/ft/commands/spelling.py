@@ -16,7 +16,7 @@ from miniredis.modules.search.execution.suggestions import is_close
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import wait_for_index
 from miniredis.modules.search.ft.request import SearchRequest, parse_request
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices

@@ -23,7 +23,7 @@ from miniredis.modules.search.ft.coordinator.search_merging import Answers, cut_
 from miniredis.modules.search.ft.coordinator.shard_rows import ROWS_A_REQUEST, ClusterReader, ShardReader, ShardRows
 from miniredis.modules.search.ft.coordinator.shards import Shard
 from miniredis.modules.search.ft.index_access import catalog_of, cursor_number, readable_cursor, readable_index
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query
 from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor

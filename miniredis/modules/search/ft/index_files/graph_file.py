@@ -16,7 +16,7 @@ from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.index_files.links import save_parts
 from miniredis.modules.search.ft.index_files.restoring import Restoring
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.index.vector import VectorField
 from miniredis.persistence.persistence import Persistence
 

@@ -19,7 +19,7 @@ from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.definitions import field_words
-from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.index.geoshape import has_shapely
 from miniredis.modules.search.index.lexicon import native
 from miniredis.modules.search.index.packed import pack, unpack

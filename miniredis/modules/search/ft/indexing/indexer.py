@@ -18,9 +18,9 @@ from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import NULL, parsed_number
 from miniredis.modules.search.expr.document_filter import DocumentFilter
-from miniredis.modules.search.ft.deadlines import Deadlines
-from miniredis.modules.search.ft.held_writes import HeldWrites
-from miniredis.modules.search.ft.key_scan import KeyScan
+from miniredis.modules.search.ft.indexing.deadlines import Deadlines
+from miniredis.modules.search.ft.indexing.held_writes import HeldWrites
+from miniredis.modules.search.ft.indexing.key_scan import KeyScan
 from miniredis.modules.search.ft.sources import Source, source_to_index
 from miniredis.modules.search.index.cleaning import start_cleaning
 from miniredis.modules.search.index.definition import LANGUAGES

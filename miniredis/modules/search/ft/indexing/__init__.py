@@ -1,0 +1,1 @@
+"""Keep the indexes up to date with the keys."""
