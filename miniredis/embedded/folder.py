@@ -89,7 +89,9 @@ class Folder:
 
     def has_users(self) -> bool:
         """Whether a process has the database open.  An exclusive lock is that of a server that stops."""
-        return not _was_free(self.lock_users(LockMode.EXCLUSIVE)) and _was_free(self.lock_users(LockMode.SHARED))
+        if _was_free(self.lock_users(LockMode.EXCLUSIVE)) or not _was_free(self.lock_users(LockMode.SHARED)):
+            return False
+        return not _was_free(self.lock_users(LockMode.EXCLUSIVE))  # that server may have ended between the two looks
 
     def is_users_lock(self, descriptor: int) -> bool:
         """False if the folder was deleted, moved or replaced since it was locked, or the descriptor was closed."""

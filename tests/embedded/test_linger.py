@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
 
 import miniredis
 from embedded.processes import eventually, is_served, output_of, server_pid
+from miniredis.embedded.folder import Folder
+from miniredis.operating_system import LockMode
 
 WITHOUT_CLOSE = "import sys, miniredis; print(miniredis.open(sys.argv[1]).client().info()['process_id'])"
 
@@ -39,3 +42,20 @@ def test_the_server_saves_and_ends_when_the_time_is_over(tmp_path: Path) -> None
 def test_linger_is_a_number_of_seconds(tmp_path: Path, linger: float) -> None:
     with pytest.raises((TypeError, ValueError), match="linger must be"):
         miniredis.open(tmp_path, linger=linger)
+
+
+def test_a_server_that_ends_between_two_looks_is_not_taken_for_a_user(tmp_path: Path) -> None:
+    class Ending(Folder):
+        def lock_users(self, mode: LockMode) -> int | None:
+            found = super().lock_users(mode)
+            while held:
+                os.close(held.pop())
+            return found
+
+    folder = Folder(str(tmp_path))
+    folder.create()
+    held = [folder.lock_users(LockMode.EXCLUSIVE)]
+    assert not Ending(str(tmp_path)).has_users()
+    held.append(folder.lock_users(LockMode.SHARED))
+    assert folder.has_users()
+    os.close(held.pop())
