@@ -67,6 +67,7 @@ def test_requests_are_decoded_byte_by_byte() -> None:
 @settings(max_examples=examples(60))
 @given(st.integers(0, 2**32), st.integers(1, 30_000))
 @pytest.mark.slow
+@pytest.mark.timeout(600)  # many examples have tiny pieces, and coverage makes them slow
 def test_requests_are_decoded_from_random_pieces(seed: int, longest: int) -> None:
     chance = Random(seed)
     pieces: list[bytes] = []
