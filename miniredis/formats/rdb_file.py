@@ -117,10 +117,6 @@ class RdbReader:
         """Whether a large value has been read only in part."""
         return self._loader is not None
 
-    def has_templates(self) -> bool:
-        """Whether later hashes may refer to field names that were read before."""
-        return len(self._source.templates) > 0
-
     def offset(self) -> int:
         """The number of input bytes that were parsed."""
         return self._source.offset() if self._compressed is None else self._compressed.offset

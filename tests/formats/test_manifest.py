@@ -108,3 +108,10 @@ def test_no_manifest_is_guessed_for_two_base_files() -> None:
     guessed = guess_manifest(b"log", names)
     assert guessed is not None and [entry.name for entry in guessed.files()] == names
     assert guess_manifest(b"log", [*names, b"log.2.base.aof"]) is None
+
+
+def test_guessed_segments_come_before_the_swaps() -> None:
+    names = [b"log.1.base.rdb", b"log.2-0000000a.swap.aof", b"log.7-0000000b.seg.aof", b"log.3-0000000c.seg.aof"]
+    guessed = guess_manifest(b"log", names)
+    assert guessed is not None
+    assert [(entry.name, entry.sequence) for entry in guessed.segments] == [(names[3], 3), (names[2], 7), (names[1], 8)]

@@ -232,6 +232,16 @@ def test_corrupt_expiries_are_refused(server, client, extension) -> None:
         load(server, writer.finish())
 
 
+def test_a_written_entry_has_the_expiries_of_its_members(server, client) -> None:
+    client.run("ZADD z 1 a")
+    client.run(f"ZPEXPIREAT z {LATER} MEMBERS 1 a")
+    writer = RdbWriter(server.engine.keyspace.values)
+    writer.database(0, 1, 0)
+    writer.entry(b"y", value_of(server))
+    load(server, writer.finish())
+    assert client.run("ZPEXPIRETIME y MEMBERS 1 a") == integers(LATER)
+
+
 def test_a_replayed_removal_of_a_range_is_not_taken_for_an_expiry():
     replica = CommandServer().replaying_client()
     replica.run("ZADD z 0 A 0 a 0 b")
