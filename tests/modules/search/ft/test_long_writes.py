@@ -12,7 +12,7 @@ from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.indexing.indexer import MOST_CHANGED_KEYS, Entry
+from miniredis.modules.search.ft.indexing.indexer import MAX_INDEXING_BACKLOG, Entry
 from miniredis.modules.search.index.long_documents import LongDocument
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryClient
@@ -246,7 +246,7 @@ def test_a_writer_of_long_documents_waits_for_the_index(served: Served, form: st
     assert served.client.received() == b":1\r\n:1\r\n+OK\r\n:0\r\n"
     served.server.end_turn()
     assert (early + writer.received()).count(b":1\r\n") == 40
-    assert len(served.entry().changed_keys) <= MOST_CHANGED_KEYS
+    assert len(served.entry().changed_keys) <= MAX_INDEXING_BACKLOG
     assert writer.call(b"FT.SEARCH", b"i", b"word7", b"LIMIT", b"0", b"0") == b"*1\r\n:40\r\n"
     served.server.advance(0.01)
     assert not engine.admission.gates & GATE_INDEXING

@@ -38,8 +38,9 @@ PAUSE_SECONDS: Final = 0.0015
 IDLE_PAUSE_SECONDS: Final = 0.000_001
 #: The saved documents that are compared with their keys in one step.
 COMPARED_AT_ONCE: Final = 64
-#: Writes wait while this many keys wait for an index, if long documents were among them.
-MOST_CHANGED_KEYS: Final = 8
+#: Backpressure: once long documents are queued for an index, writes wait while the queue has this many keys.  A query
+#: waits for the whole queue, so it is short.
+MAX_INDEXING_BACKLOG: Final = 8
 
 
 class Entry:
@@ -138,7 +139,7 @@ class Entry:
 
     def is_crowded(self) -> bool:
         """Whether writes should wait."""
-        return self.is_outrun and len(self.changed_keys) >= MOST_CHANGED_KEYS
+        return self.is_outrun and len(self.changed_keys) >= MAX_INDEXING_BACKLOG
 
     def catch_up(self) -> None:
         """Index changes or existing keys for a slice of time.  Raises an error reply if the index was dropped."""
