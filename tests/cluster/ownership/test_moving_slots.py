@@ -67,6 +67,32 @@ def test_a_reshard_continues_after_planned_failovers_of_both_shards(needed):
     assert Client(world.servers[7012]).call("ASKING", "INCR {06S}a") == OK + b":2\r\n"
 
 
+def test_a_returning_slot_is_open_again_if_the_target_dies_before_it_has_answered_setslot_node():
+    world = Shards(cluster_replica_no_failover="yes")
+    world.migrate(to=1)
+    world.run_until(lambda: world.is_only_with(1))
+    source, target = Client(world.primary(1)), Client(world.primary(0))
+    finish = f"CLUSTER SETSLOT 0 NODE {node_id(7001)}"
+    assert source.call("SET {06S}a 1") == OK
+    assert target.call(f"CLUSTER SETSLOT 0 IMPORTING {node_id(7011)}") == OK
+    assert source.call(f"CLUSTER SETSLOT 0 MIGRATING {node_id(7001)}") == OK
+    assert source.call(f"MIGRATE {HOST} 7001 {{06S}}a 0 1000") == OK
+    world.cut.add((7001, 7002))
+    assert target.send(finish) == b""
+    world.step_until(lambda: world.cluster(source.server).view.owners[0].port == 7001)
+    files = target.server.end(Restart.CRASH)
+    for connection in list(world.connections):
+        connection.break_now()  # so the replica never gets the record
+    world.cut.clear()
+    target = Client(world.start(7001, files))
+    world.run_until(lambda: world.is_calm() and world.owners() == {7011})
+    assert source.call("INCR {06S}a") == b"-ASK 0 10.0.0.1:7001\r\n"
+    assert target.call("ASKING", "INCR {06S}a") == OK + b":2\r\n"
+    assert (target.call(finish), source.call(finish)) == (OK, OK)
+    world.run_until(lambda: world.is_only_with(0))
+    assert target.call("INCR {06S}a") == b":3\r\n"
+
+
 LISTINGS = (
     *("DBSIZE", "KEYS *", "SCAN 0 COUNT 100", "SCAN 0 COUNT 100 TYPE hash", "RANDOMKEY", "INFO keyspace"),
     *("TS.QUERYINDEX a=b", "TS.MGET FILTER a=b", "_FT.SHARD FT.SEARCH i * NOCONTENT", "_FT.SHARD FT.TAGVALS i t"),

@@ -96,6 +96,13 @@ class Trial(Nodes):
         ports = [each[2][1] for each in ranges if each[0] <= slot <= each[1]] if isinstance(ranges, list) else []
         return next((node for node in self.processes if node.port in ports), None)
 
+    def has_settled(self, slot: int, owner: NodeProcess, asked: NodeProcess) -> bool:
+        """A claim alone is not enough: a target that was killed before SETSLOT NODE replied may lose it again."""
+        if self.owner(slot, asked) is not owner:
+            return False
+        nodes = call(asked.port, "CLUSTER", "NODES")
+        return isinstance(nodes, str) and f"[{slot}-" not in nodes
+
     def is_healthy(self) -> bool:
         for node in self.processes:
             info = str(call(node.port, "INFO", "replication")) + str(call(node.port, "CLUSTER", "INFO"))
@@ -148,7 +155,7 @@ class Trial(Nodes):
 
             def has_arrived(send=send, slot=slot) -> bool:
                 source, target = self.primary(origin), self.primary(destination)
-                if target is not None and all(self.owner(slot, node) is target for node in self.processes):
+                if target is not None and all(self.has_settled(slot, target, node) for node in self.processes):
                     return True
                 if source is not None and target is not None:
                     send(source, target, lender)
