@@ -185,6 +185,10 @@ class Trial(Nodes):
             )
 
     def remove_shard(self) -> None:
+        # redis-cli leaves out nodes with that flag, and each node clears it only when its own next ping is answered.
+        patiently(
+            lambda: not any(",fail" in node.cli("CLUSTER", "NODES") for node in self.processes), "a node stays failed"
+        )
         for node in sorted(self.processes[6:], key=lambda node: "master" in node.cli("ROLE")):
             run_cli("--cluster", "del-node", self.processes[0].address, self.ids[node])
             self.processes.remove(node)
