@@ -67,6 +67,11 @@ def test_a_member_is_replaced_during_a_blackout() -> None:
     run_seeds(module, function, 739_980_410, 1)
 
 
+def test_a_newcomer_to_the_old_group_joins_the_new_one_after_syncgroup_leave() -> None:
+    module, function, _, _ = SIMULATIONS["min-sync-replicas"]
+    run_seeds(module, function, 739_981_156, 1)
+
+
 @pytest.mark.nightly
 @pytest.mark.parametrize("what", SIMULATIONS)
 def test_fresh_seeds_keep_the_rules(what: str, count: Callable[[str, int], None]) -> None:

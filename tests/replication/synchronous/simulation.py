@@ -350,6 +350,11 @@ class Simulation(World):
                 if each.engine.role.is_replica and "SYNCGROUP LEAVE" in each.problem():
                     self.counts["left"] += each.call("SYNCGROUP", "LEAVE") == b"+OK\r\n"
             return False
+        # A new group serves only with a replica, and refuses one that joined the old group too late to be noted.
+        refusals = [each.problem() for each in servers if each.said("Beginning a new min-sync-replicas group")]
+        for each in servers:
+            if any(f"another group: {HOST}:{each.number}" in text for text in refusals):
+                self.counts["left"] += each.call("SYNCGROUP", "LEAVE") == b"+OK\r\n"
         stuck = self.elector.stuck_primary()
         if stuck is not None:
             Client(stuck).call("SYNCGROUP FORCE")
