@@ -458,8 +458,8 @@ class Engine(Server):
             waiter = self.clients.waiting.waiters.get(session.id)
             if waiter is not None:
                 waiter.argv = argv
-            if session.connection.has_input_ended:
-                session.connection.wake()  # it is given up if it is blocked now
+            if session.connection.has_input_ended or not session.decoder.is_idle():
+                session.connection.wake()  # if it is blocked now, it is read to its end, and then given up
         return reply
 
     def _after_delayed(self) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Any, Final, Protocol
 
-from miniredis.dispatch.clients.departure import close_if_done
+from miniredis.dispatch.clients.departure import close_if_done, is_blocked
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.server.hub_loop import HubConnection
@@ -18,6 +18,8 @@ from miniredis.server.turn_loop import Turns, TurnTaker
 
 #: Bytes to give a transport of Twisted at once: it copies, and TLS encrypts, all that it has in one step.
 WRITE_BYTES: Final = 256 * 1024
+#: Bytes to read behind a command that waits for the server; the rest of a pipeline stays with its sender.
+READ_AHEAD_BYTES: Final = 256 * 1024
 
 
 class Owner(Protocol):
@@ -99,9 +101,20 @@ class SessionConnection(TurnTaker):
             return
         if not (self.has_more or self.is_held):
             self._run()
-        elif self._is_reading:
+        else:
+            self._stop_reading()
+
+    def _stop_reading(self) -> None:
+        if self._is_reading:
             self._is_reading = False
             self.protocol.set_reading(on=False)
+
+    def _has_read_enough(self) -> bool:
+        """Of a client that waits.  A blocked one is read on, to see whether it leaves."""
+        session = self.session
+        if session.decoder.is_idle() or is_blocked(self.engine, session):
+            return False
+        return session.decoder.pending_bytes() >= READ_AHEAD_BYTES
 
     def end_input(self) -> None:
         """The client has sent its last byte; unless the output is lost, it may still read."""
@@ -146,6 +159,8 @@ class SessionConnection(TurnTaker):
             return
         elif self.has_input_ended:
             close_if_done(engine, session)
+        elif session.waiting is not None and self._has_read_enough():
+            self._stop_reading()
         elif not self._is_reading:
             self._is_reading = True
             self.protocol.set_reading(on=True)

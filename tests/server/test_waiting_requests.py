@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Iterator
+from contextlib import suppress
 
 import pytest
 
@@ -63,6 +64,43 @@ def test_a_client_that_has_left_is_given_up_when_its_delayed_command_blocks(wire
     wire.turns()
     assert connection.is_lost
     assert wire.engine.clients.waiting.is_empty()
+
+
+def send_what_fits(wire: Wire, client: socket.socket, data: bytes) -> bytes:
+    """Send while the server reads; returns the rest."""
+    client.setblocking(False)
+    for _ in range(100):
+        with suppress(BlockingIOError):
+            data = data[client.send(data) :]
+        wire.turns()
+    return data
+
+
+LONG_PIPELINE = encode_command([b"APPEND", b"text", bytes(10_000)]) * 300
+
+
+def test_a_pipeline_behind_a_delayed_command_stays_with_its_sender(wire: Wire) -> None:
+    client, connection = wire.connect()
+    wire.engine.client_limits.query_bytes = 1 << 20
+    wire.engine.held_keys.hold(0, [b"text"])
+    rest = send_what_fits(wire, client, LONG_PIPELINE)
+    assert rest and not connection.is_lost
+    wire.engine.held_keys.release(0, [b"text"])
+    assert not send_what_fits(wire, client, rest)
+    assert wire.memory.connect().call(b"STRLEN", b"text") == b":3000000\r\n"
+
+
+def test_a_pipeline_is_read_on_when_its_delayed_command_blocks(wire: Wire) -> None:
+    """Otherwise the server would not see its sender leave."""
+    client, connection = wire.connect()
+    wire.engine.held_keys.hold(0, [b"jobs"])
+    rest = send_what_fits(wire, client, b"BLPOP jobs 0\r\n" + LONG_PIPELINE)
+    assert rest
+    wire.engine.held_keys.release(0, [b"jobs"])
+    assert not send_what_fits(wire, client, rest)
+    client.close()
+    wire.turns()
+    assert connection.is_lost
 
 
 def test_a_closed_connection_that_waits_for_the_log_reports_no_events(wire: Wire) -> None:

@@ -21,9 +21,14 @@ def close_if_done(engine: Engine, session: Session) -> None:
     if session.waiting is None:
         if session.drawn is None:
             session.closing = True
-    elif session.is_blocked or session.id in engine.clients.waiting.waiters or _reads_for_nobody(session):
+    elif is_blocked(engine, session) or _reads_for_nobody(session):
         engine.blocking.forget(session)
         session.closing = True
+
+
+def is_blocked(engine: Engine, session: Session) -> bool:
+    """Whether the client's wait may never end."""
+    return session.is_blocked or session.id in engine.clients.waiting.waiters
 
 
 def _reads_for_nobody(session: Session) -> bool:
