@@ -130,7 +130,7 @@ class Catalog(IndexedKeys):
         self.indexer.remove_prefixes(entry)
         for alias in entry.aliases:
             del self.aliases[alias]
-        entry.awaits_scan = entry.awaits_scan and entry.is_scanning()
+        entry.awaits_scan = entry.is_incomplete()  # queries that wait for it fail
         entry.scan = None
         entry.restoring = None
         entry.forget_changes()

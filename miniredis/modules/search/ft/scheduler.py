@@ -78,6 +78,8 @@ class RunningQuery:
         #: 0: there is no timeout, or it was reached already.
         self.deadline_ns = 0
         self.begin_timeout()
+        #: Whether the last step waited for the index; others may have worked for it since.
+        self.waits_for_index = False
         self._resp = resp
         self._deferred: Deferred[object]
 
@@ -142,9 +144,12 @@ def _free_for_a_slice(time: TimeSource, steps: Steps, end_ns: int) -> float | No
 def run_slice(running: RunningQuery, end_ns: int) -> bool:
     """Run the query for one time slice; returns whether it is finished."""
     monotonic_ns = running.engine.time.monotonic_ns
+    if running.waits_for_index:
+        running.begin_timeout()
     for pause in running.steps:
         now_ns = monotonic_ns()
-        if pause is Wait.FOR_INDEX:
+        running.waits_for_index = pause is Wait.FOR_INDEX
+        if running.waits_for_index:
             running.begin_timeout()
         if running.deadline_ns and now_ns >= running.deadline_ns:
             running.deadline_ns = 0

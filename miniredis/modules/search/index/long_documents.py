@@ -29,6 +29,11 @@ _chinese_division: Final = re.compile('[^\\\\][ \t,;"]|\u3001|\u3002|\uff0c'.enc
 
 def is_long(values: list[Value]) -> bool:
     """Whether indexing a document with these values may take long."""
+    return size_of(values) > LONG
+
+
+def size_of(values: list[Value]) -> int:
+    """The bytes and items of the values of a document."""
     size = 0
     for each in values:
         value = each.values if isinstance(each, AfterNull) else each
@@ -38,7 +43,7 @@ def is_long(values: list[Value]) -> bool:
             size += len(value)
             if value and isinstance(value[0], bytes):
                 size += sum(map(len, value))
-    return size > LONG
+    return size
 
 
 @dataclass

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import pytest
 
 from miniredis.dispatch.gates import GATE_INDEXING
@@ -12,7 +14,8 @@ from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.indexing.indexer import MAX_INDEXING_BACKLOG, Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry
+from miniredis.modules.search.index.cleaning import start_cleaning
 from miniredis.modules.search.index.long_documents import LongDocument
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryClient
@@ -232,11 +235,16 @@ def long_writes(form: str, count: int) -> list[list[bytes]]:
     writes = [[b"HSET", b"d:%d" % number, b"t", b"word7".ljust(100) * 300] for number in range(count)]
     if form == "transactions":
         return [words for write in writes for words in ([b"MULTI"], write, [b"EXEC"])]
+    if form == "scripts without keys":
+        return [[b"EVAL", b"return redis.call(unpack(ARGV))", b"0", *write] for write in writes]
+    if form == "short requests":
+        script = b"return redis.call('HSET', ARGV[1], 't', string.rep('word7' .. string.rep(' ', 95), 300))"
+        return [[b"EVAL", script, b"0", write[1]] for write in writes]
     script = b"return redis.call('HSET', KEYS[1], ARGV[1], ARGV[2])"
     return [[b"EVAL", script, b"1", *write[1:]] for write in writes] if form == "scripts" else writes
 
 
-@pytest.mark.parametrize("form", ["commands", "transactions", "scripts"])
+@pytest.mark.parametrize("form", ["commands", "transactions", "scripts", "scripts without keys", "short requests"])
 def test_a_writer_of_long_documents_waits_for_the_index(served: Served, form: str) -> None:
     writer, engine = served.server.connect(), served.server.engine
     send_now(writer, *long_writes(form, 40))
@@ -246,7 +254,7 @@ def test_a_writer_of_long_documents_waits_for_the_index(served: Served, form: st
     assert served.client.received() == b":1\r\n:1\r\n+OK\r\n:0\r\n"
     served.server.end_turn()
     assert (early + writer.received()).count(b":1\r\n") == 40
-    assert len(served.entry().changed_keys) <= MAX_INDEXING_BACKLOG
+    assert len(served.entry().changed_keys) <= 8
     assert writer.call(b"FT.SEARCH", b"i", b"word7", b"LIMIT", b"0", b"0") == b"*1\r\n:40\r\n"
     served.server.advance(0.01)
     assert not engine.admission.gates & GATE_INDEXING
@@ -262,3 +270,121 @@ def test_writers_do_not_wait_for_an_index_that_is_gone(served: Served, command: 
         served.server.advance(0.01)
     assert not served.server.engine.admission.gates & GATE_INDEXING
     assert not [text for level, text in served.server.logged if level == "warning"]
+
+
+HUGE = TEXT * 10
+
+
+def crowd(served: Served, prefix: bytes = b"d:") -> MemoryClient:
+    """A client whose third document waits, with its index."""
+    writer = served.server.connect()
+    send_now(writer, *[[b"HSET", prefix + name, b"t", HUGE] for name in (b"a", b"b", b"c")])
+    assert writer.received() == b":1\r\n" * 2
+    return writer
+
+
+def test_huge_documents_wait_from_the_third_on(served: Served) -> None:
+    writer = crowd(served)
+    served.server.end_turn()
+    assert writer.received() == b":1\r\n"
+
+
+def test_writes_that_add_little_work_do_not_wait(served: Served) -> None:
+    crowd(served)
+    send_now(served.client, [b"HSET", b"d:new", b"n", b"1"], *[[b"HINCRBY", b"d:b", b"n", b"1"]] * 3)
+    assert served.client.received() == b":1\r\n:1\r\n:2\r\n:3\r\n"
+
+
+def test_short_changes_of_many_long_documents_wait(served: Served) -> None:
+    for write in long_writes("commands", 20):
+        served.client.call(*write)
+    served.entry().finish()
+    send_now(served.client, *[[b"HINCRBY", b"d:%d" % number, b"n", b"1"] for number in range(20)])
+    assert served.client.received().count(b":1\r\n") < 15
+
+
+@pytest.mark.parametrize("later", [b"short", TEXT], ids=["short", "long"])
+def test_a_later_write_does_not_overtake_one_that_waits(served: Served, later: bytes) -> None:
+    call(served.client, "FT.CREATE j PREFIX 1 e: SCHEMA t TEXT")
+    crowd(served)
+    crowd(served, b"e:")
+    served.catalog.entries[b"j"].finish()
+    send_now(served.client, [b"HSET", b"e:c", b"t", later])
+    served.server.end_turn()
+    assert served.client.received() == b":0\r\n"
+    assert later + b"\r\n" == call(served.client, "HGET e:c t").partition(b"\r\n")[2]
+
+
+@pytest.mark.parametrize("command", ["SWAPDB", "DEBUG RELOAD"])
+@pytest.mark.parametrize("index", [b"i", b"j"])
+def test_the_first_search_after_a_reload_finds_all_long_documents(served: Served, command: str, index: bytes) -> None:
+    call(served.client, "FT.CREATE j SCHEMA t TEXT")
+    for write in long_writes("commands", 5):
+        served.client.call(*write)
+    if command == "DEBUG RELOAD":
+        served.catalog.restore([(entry.definition, []) for entry in served.catalog.entries.values()])
+    else:
+        send_now(served.client, [b"SWAPDB", b"0", b"1"], [b"SWAPDB", b"0", b"1"])
+        served.client.received()
+    assert served.client.call(b"FT.SEARCH", index, b"*", b"LIMIT", b"0", b"0") == b"*1\r\n:5\r\n"
+
+
+def begin_to_wait(served: Served) -> None:
+    served.write_long(text=HUGE)
+    served.server.engine.scheduler.budget_ns = -1
+    send_now(served.client, [b"FT.SEARCH", b"i", b"word7", b"NOCONTENT", b"TIMEOUT", b"10"])
+    assert served.client.session.waiting is not None
+
+
+def test_a_search_does_not_time_out_while_another_client_completes_the_index(served: Served) -> None:
+    call(served.client, "CONFIG SET search-on-timeout fail")
+    begin_to_wait(served)
+    served.entry().finish()
+    served.server.clock.moved_s += 1
+    served.server.end_turn()
+    assert served.client.received() == FOUND
+
+
+@pytest.mark.parametrize("command", ["FT.DROPINDEX i", "FLUSHALL"])
+def test_a_search_that_waits_fails_if_its_index_is_dropped(served: Served, command: str) -> None:
+    begin_to_wait(served)
+    send_now(served.server.connect(), command.encode().split())
+    served.server.end_turn()
+    assert b"no such index" in served.client.received()
+
+
+def stays_behind_until(served: Served, is_done: Callable[[], bool]) -> bool:
+    """Write long documents so that the index never catches up, as a primary may."""
+    writer, entry = served.server.connect(), served.entry()
+    writer.session.context.may_block = False
+    for number in range(600):
+        while len(entry.changed_keys) < 3:
+            send_now(writer, [b"HSET", b"d:long%d" % (entry.last_change % 10), b"t", b"word7".ljust(100) * 300])
+        served.catalog.indexer._fill_on(0)
+        assert entry.is_behind()
+        if number and is_done():
+            return True
+    return False
+
+
+@pytest.mark.parametrize(
+    ("command", "index"), [("FT.CREATE j SCHEMA t TEXT", b"j"), ("FT.ALTER i SCHEMA ADD u TAG", b"i"), ("", b"i")]
+)
+def test_a_scan_ends_while_long_documents_keep_arriving(served: Served, command: str, index: bytes) -> None:
+    for number in range(40):
+        call(served.client, f"HSET d:{number} t short")
+    if command:
+        send_now(served.client, command.encode().split())
+    else:
+        served.catalog.replaced()
+    entry = served.catalog.entries[index]
+    assert entry.is_scanning()
+    assert stays_behind_until(served, lambda: not entry.is_scanning())
+    served.client.received()
+    assert served.client.call(b"FT.SEARCH", index, b"short", b"LIMIT", b"0", b"0") == b"*1\r\n:40\r\n"
+
+
+def test_postings_are_cleaned_while_long_documents_keep_arriving(served: Served) -> None:
+    entry = served.entry()
+    entry.cleaning = start_cleaning(entry.current_index)
+    assert stays_behind_until(served, lambda: entry.cleaning is None)

@@ -1,7 +1,8 @@
 """Keep the indexes up to date with the keys.
 
 A write is indexed before the next command runs.  Three kinds of work take longer and run in time slices between
-commands: indexing a long document, scanning the existing keys for a new index, and cleaning postings.
+commands: indexing a long document, scanning the existing keys for a new index, and cleaning postings.  The last two
+are the *upkeep*.  It cannot run during a long document, and so gets as many slices afterwards as that one took.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from miniredis.modules.search.index.cleaning import start_cleaning
 from miniredis.modules.search.index.definition import LANGUAGES
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.modules.search.index.field_values import AfterNull, CannotIndex, Value
-from miniredis.modules.search.index.long_documents import LongDocument, is_long, put_in_steps
+from miniredis.modules.search.index.long_documents import LONG, LongDocument, is_long, put_in_steps, size_of
 from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.shared_values import trim_caches
@@ -38,9 +39,9 @@ PAUSE_SECONDS: Final = 0.0015
 IDLE_PAUSE_SECONDS: Final = 0.000_001
 #: The saved documents that are compared with their keys in one step.
 COMPARED_AT_ONCE: Final = 64
-#: Backpressure: once long documents are queued for an index, writes wait while the queue has this many keys.  A query
-#: waits for the whole queue, so it is short.
-MAX_INDEXING_BACKLOG: Final = 8
+#: Backpressure: writers wait while the long documents in the queue of an index have this size.  A query waits for the
+#: whole queue, so it is short.
+MAX_INDEXING_BACKLOG: Final = 200_000
 
 
 class Entry:
@@ -58,8 +59,11 @@ class Entry:
         self.last_change: int = 0
         self.long_change: int = 0
         self.awaited_change: int = 0
-        #: Whether a write of a long document has had to wait for another one since the index was last up to date.
-        self.is_outrun = False
+        #: The sizes of the long documents that writes have left in `changed_keys`, and their sum.
+        self.long_sizes: dict[bytes, int] = {}
+        self.backlog: int = 0
+        #: The slices that the upkeep gets before the next of `changed_keys`.
+        self.upkeep_slices: int = 0
         #: Slots that the shard has gained or lost; their keys join `changed_keys` whenever that is empty.
         self.changed_slots: set[int] = set()
         self.deadlines = Deadlines(definition)
@@ -100,7 +104,7 @@ class Entry:
     def finish(self) -> None:
         """Index all changes of documents; also needed before the definition is changed."""
         while self.is_behind():
-            self.catch_up()
+            self._indexer.index_changes(self, self._indexer.slice_end_ns())
 
     def is_behind(self) -> bool:
         """Whether some changes of documents are not in the index yet."""
@@ -112,6 +116,9 @@ class Entry:
 
     def is_scanning(self) -> bool:
         return self.scan is not None and not self.scan.is_done()
+
+    def needs_upkeep(self) -> bool:
+        return self.is_scanning() or self.cleaning is not None
 
     def is_incomplete(self) -> bool:
         """Whether new queries must wait."""
@@ -138,8 +145,8 @@ class Entry:
         return oldest <= change
 
     def is_crowded(self) -> bool:
-        """Whether writes should wait."""
-        return self.is_outrun and len(self.changed_keys) >= MAX_INDEXING_BACKLOG
+        """Whether writers of further long documents should wait."""
+        return self.backlog >= MAX_INDEXING_BACKLOG
 
     def catch_up(self) -> None:
         """Index changes or existing keys for a slice of time.  Raises an error reply if the index was dropped."""
@@ -158,6 +165,8 @@ class Entry:
     def forget_changes(self) -> None:
         self.long_document = None
         self.changed_keys.clear()
+        self.long_sizes.clear()
+        self.backlog = 0
         self.changed_slots.clear()
         self.deadlines = Deadlines(self.definition)
 
@@ -177,7 +186,9 @@ class Indexer:
         self.prefixes = KeyPrefixes()
         self._by_prefix: dict[bytes, list[Entry]] = {}
         self._job = engine.scheduler.job("indexing")
-        self._held = HeldWrites(engine, self._is_crowded, self._relieve)
+        self._held = HeldWrites(engine, self._lacks_room, self._relieve)
+        #: Counts the slices of the job, which the indexes get in turn.
+        self._slices: int = 0
         #: The time that all requests had taken when the last slice was scheduled.
         self._request_ns: int = -1
         #: The longest time for one slice, also for one that a command runs itself.
@@ -277,6 +288,7 @@ class Indexer:
         if entry.long_document is not None:
             entry.last_change += 1
             entry.long_change = entry.last_change
+            entry.upkeep_slices = 0
             self.catch_up(entry, self.slice_end_ns())
 
     def _begin_to_index(self, entry: Entry, key: bytes) -> None:
@@ -299,10 +311,27 @@ class Indexer:
         if entry.changed_keys.get(key, entry.last_change) > entry.awaited_change:  # or else a query relies on its place
             entry.changed_keys[key] = entry.last_change
             entry.changed_keys.move_to_end(key)
+        before, size = entry.long_sizes.pop(key, 0), self._size(entry.definition, key)
+        entry.backlog -= before
+        if size > LONG:
+            entry.long_sizes[key] = size
+            entry.backlog += size
+            if not before:
+                self._held.note_long_document()
         self.catch_up(entry, self.slice_end_ns())
 
-    def _is_crowded(self, key: bytes) -> bool:
-        return any(entry.is_crowded() for entry in self.covering(key))
+    def _size(self, definition: Definition, key: bytes) -> int:
+        try:
+            source = source_to_index(self.engine.keyspace.databases[0], definition, key)
+            return 0 if source is None else size_of(source.values(definition))
+        except Exception:
+            return 0  # indexing the key reports it
+
+    def _lacks_room(self, keys: list[bytes]) -> bool:
+        """See `HeldWrites`.  A long document that is in the queue already needs no more room."""
+        if not keys:
+            return any(entry.is_crowded() for entry in self.entries.values())
+        return any(entry.is_crowded() and key not in entry.long_sizes for key in keys for entry in self.covering(key))
 
     def _relieve(self, end_ns: int) -> None:
         for entry in self.entries.values():
@@ -310,7 +339,22 @@ class Indexer:
                 self.catch_up(entry, end_ns)
 
     def catch_up(self, entry: Entry, end_ns: int) -> None:
-        """Go on to index a long document, and then the keys that have changed since, for one slice."""
+        """One slice for an index that is behind: for its changes, or for its upkeep."""
+        if not entry.needs_upkeep():
+            self.index_changes(entry, end_ns)
+        elif entry.long_document is not None:
+            # A document without a change is one of the scan.
+            entry.upkeep_slices += 1 if entry.long_change else -1
+            self.index_changes(entry, end_ns, is_one=True)
+        elif entry.upkeep_slices > 0:
+            entry.upkeep_slices -= 1
+            self._keep_up(entry, end_ns)
+            self._fill_later()
+        else:
+            self.index_changes(entry, end_ns)
+
+    def index_changes(self, entry: Entry, end_ns: int, is_one: bool = False) -> None:
+        """Go on to index a long document for one slice, and unless `is_one` the keys that have changed since."""
         monotonic_ns = self.engine.time.monotonic_ns
         while entry.is_behind():
             document = entry.long_document
@@ -323,7 +367,7 @@ class Indexer:
                 except Exception as defect:
                     self._drop_failed(entry, document.key, defect)
                 self._note_change(entry)
-            if monotonic_ns() >= end_ns:
+            if monotonic_ns() >= end_ns or (is_one and entry.long_document is None):
                 break
         if entry.is_behind():
             self._fill_later()
@@ -334,18 +378,11 @@ class Indexer:
             key, entry.long_change = entry.deadlines.take_due(), 0
         else:
             key, entry.long_change = entry.changed_keys.popitem(last=False)
+            entry.backlog -= entry.long_sizes.pop(key, 0)
+        entry.upkeep_slices = 0
         self._queue_slot(entry)
         if entry.definition.covers(key):
             self._begin_to_index(entry, key)
-        if entry.long_document is not None and entry.long_change:
-            entry.is_outrun = True
-            self._held.begin()
-
-    def _end_holding(self) -> None:
-        for entry in self.entries.values():
-            entry.is_outrun = entry.is_outrun and entry.is_behind()
-        if not any(entry.is_outrun for entry in self.entries.values()):
-            self._held.end()
 
     def _index_key(self, entry: Entry, key: bytes) -> LongDocument | None:
         """Index a key.  Returns a long document instead of indexing it."""
@@ -471,19 +508,26 @@ class Indexer:
 
     def _fill_on(self, end_ns: int) -> None:
         end_ns = min(end_ns, self.slice_end_ns())
-        self._end_holding()
-        behind = [entry for entry in self.entries.values() if entry.is_behind()]
-        if behind:
-            self.catch_up(behind[0], end_ns)
+        if not any(entry.is_behind() for entry in self.entries.values()):
+            self._held.end()
+        busy = [entry for entry in self.entries.values() if entry.is_behind() or entry.needs_upkeep()]
+        if not busy:
+            return
+        self._slices += 1
+        entry = busy[self._slices % len(busy)]
+        was_behind = entry.is_behind()
+        if was_behind:
+            self.catch_up(entry, end_ns)
+        else:
+            self._keep_up(entry, end_ns)
+        if len(busy) > 1 or was_behind or entry.needs_upkeep():
             self._fill_later()
-            return
-        waiting = [entry for entry in self.entries.values() if entry.is_scanning() or entry.cleaning is not None]
-        if not waiting:
-            return
-        entry = waiting[0]
+
+    def _keep_up(self, entry: Entry, end_ns: int) -> None:
+        """One slice of the upkeep of an index that has no long document."""
         try:
-            if entry.is_scanning():
-                entry.catch_up_until(end_ns)
+            if entry.scan is not None and not entry.scan.is_done():
+                self.fill_slice(entry, entry.scan, end_ns)
             elif entry.cleaning is not None:
                 began_ns = self.engine.time.monotonic_ns()
                 self._clean_slice(entry, entry.cleaning, end_ns)
@@ -495,8 +539,6 @@ class Indexer:
                 entry.scan.stop()
             entry.cleaning = None
             self.engine.log.defect("an index could not be filled or cleaned", defect)
-        if len(waiting) > 1 or entry.is_scanning() or entry.cleaning is not None:
-            self._fill_later()
 
     def _clean_slice(self, entry: Entry, cleaning: Steps, end_ns: int) -> None:
         monotonic_ns = self.engine.time.monotonic_ns
@@ -512,7 +554,7 @@ class Indexer:
         monotonic_ns = self.engine.time.monotonic_ns
         began_ns = monotonic_ns()
         table = self.engine.keyspace.databases[0].table
-        while not scan.is_done() and not entry.is_behind():
+        while not scan.is_done() and entry.long_document is None:
             keys = scan.refill(table)
             # Look at the clock after each document: one with a vector can take a millisecond.
             while keys and not self._index_scanned(keys.pop(), scan):
@@ -528,11 +570,20 @@ class Indexer:
             document = entry.current_index.documents.find(key)
             if entry.scan is scan and (document is None or document.number <= entry.stale_number):
                 is_indexed = True
-                if entry.is_behind():
-                    self._index_later(entry, key)
-                else:
-                    self._index_or_log(entry, key)
+                self._index_existing(entry, key)
         return is_indexed
+
+    def _index_existing(self, entry: Entry, key: bytes) -> None:
+        """Index a key of a scan.  It comes before all changes: a query that waits for the scan must find it."""
+        if entry.long_document is None:
+            entry.long_change = 0
+            self._begin_to_index(entry, key)
+            if entry.is_behind():
+                self._fill_later()
+        else:
+            entry.changed_keys[key] = 0
+            entry.changed_keys.move_to_end(key, last=False)
+            self.index_changes(entry, self.slice_end_ns())
 
 
 def _passes_filter(condition: DocumentFilter, definition: Definition, source: Source, key: bytes) -> bool:
