@@ -18,8 +18,6 @@ from miniredis.server.turn_loop import Turns, TurnTaker
 
 #: Bytes to give a transport of Twisted at once: it copies, and TLS encrypts, all that it has in one step.
 WRITE_BYTES: Final = 256 * 1024
-#: Bytes to read behind a command that waits for the server; the rest of a pipeline stays with its sender.
-READ_AHEAD_BYTES: Final = 256 * 1024
 
 
 class Owner(Protocol):
@@ -114,7 +112,7 @@ class SessionConnection(TurnTaker):
         session = self.session
         if session.decoder.is_idle() or is_blocked(self.engine, session):
             return False
-        return session.decoder.pending_bytes() >= READ_AHEAD_BYTES
+        return self.engine.client_limits.has_read_enough(session)
 
     def end_input(self) -> None:
         """The client has sent its last byte; unless the output is lost, it may still read."""

@@ -8,6 +8,7 @@ from contextlib import suppress
 
 import pytest
 
+from miniredis.dispatch.clients.client_limits import ALL_READ_AHEAD_BYTES
 from miniredis.dispatch.clients.session import DRAWN_AHEAD_BYTES
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.resp.encoder import encode_command
@@ -79,9 +80,25 @@ def send_what_fits(wire: Wire, client: socket.socket, data: bytes) -> bytes:
 LONG_PIPELINE = encode_command([b"APPEND", b"text", bytes(10_000)]) * 300
 
 
-def test_a_pipeline_behind_a_delayed_command_stays_with_its_sender(wire: Wire) -> None:
+def test_some_megabytes_behind_a_delayed_command_run_although_their_sender_has_left(wire: Wire) -> None:
+    client, _ = wire.connect()
+    wire.engine.held_keys.hold(0, [b"text"])
+    assert not send_what_fits(wire, client, LONG_PIPELINE)
+    client.close()
+    wire.engine.held_keys.release(0, [b"text"])
+    wire.turns(100)
+    assert wire.memory.connect().call(b"STRLEN", b"text") == b":3000000\r\n"
+
+
+@pytest.mark.parametrize(
+    "setting", [b"client-query-buffer-limit 1mb", b"maxmemory 100mb", b"maxmemory-clients 2mb", b"maxmemory 0"]
+)
+def test_a_pipeline_behind_a_delayed_command_stays_with_its_sender(wire: Wire, setting: bytes) -> None:
     client, connection = wire.connect()
-    wire.engine.client_limits.query_bytes = 1 << 20
+    other = wire.memory.connect()
+    assert other.call(b"CONFIG", b"SET", *setting.split()) == b"+OK\r\n"
+    if setting == b"maxmemory 0":
+        other.session.count(ALL_READ_AHEAD_BYTES)
     wire.engine.held_keys.hold(0, [b"text"])
     rest = send_what_fits(wire, client, LONG_PIPELINE)
     assert rest and not connection.is_lost
@@ -93,6 +110,7 @@ def test_a_pipeline_behind_a_delayed_command_stays_with_its_sender(wire: Wire) -
 def test_a_pipeline_is_read_on_when_its_delayed_command_blocks(wire: Wire) -> None:
     """Otherwise the server would not see its sender leave."""
     client, connection = wire.connect()
+    wire.memory.connect().call(b"CONFIG", b"SET", b"maxmemory", b"100mb")
     wire.engine.held_keys.hold(0, [b"jobs"])
     rest = send_what_fits(wire, client, b"BLPOP jobs 0\r\n" + LONG_PIPELINE)
     assert rest

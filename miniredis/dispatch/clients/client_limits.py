@@ -29,6 +29,10 @@ FREE_REPLY_BYTES: Final = 16 * 1024
 LONG_REPLY_BYTES: Final = 16 * 1024 * 1024
 #: The hard limit of unsent output before AUTH: anyone could otherwise fill the memory with errors.
 UNAUTHENTICATED_BYTES: Final = 64 * 1024
+#: Bytes to read behind a command that waits for the server: of each client, and beyond that of all together.  The rest
+#: of a pipeline stays with its sender, where it is lost if that closes without reading its replies.
+READ_AHEAD_BYTES: Final = 256 * 1024
+ALL_READ_AHEAD_BYTES: Final = 16 * 1024 * 1024
 
 
 class ClientLimits:
@@ -111,6 +115,15 @@ class ClientLimits:
             self._evict(session, complete)
             return session.closing
         return False
+
+    def has_read_enough(self, session: Session) -> bool:
+        """Whether the further requests of a waiting client should stay unread, before they evict keys or clients."""
+        pending = session.decoder.pending_bytes()
+        if pending < READ_AHEAD_BYTES:
+            return False
+        memory = self._clients.memory
+        limits = (ALL_READ_AHEAD_BYTES, self.query_bytes // 4, memory.limit // 4, self._config.int("maxmemory") // 100)
+        return max(pending, memory.total) >= min(limit for limit in limits if limit > 0)
 
     def admit(self, session: Session, request_bytes: int) -> bool:
         """Whether a complete request of this size may run; if not, disconnect the client."""
