@@ -148,6 +148,8 @@ def run_slice(running: RunningQuery, end_ns: int) -> bool:
         running.begin_timeout()
     for pause in running.steps:
         now_ns = monotonic_ns()
+        if running.waits_for_index and pause is not Wait.FOR_INDEX:
+            end_ns = now_ns + FIRST_SLICE * running.engine.scheduler.budget_ns  # as if it had arrived now
         running.waits_for_index = pause is Wait.FOR_INDEX
         if running.waits_for_index:
             running.begin_timeout()

@@ -79,3 +79,26 @@ def test_a_key_is_found_again_if_a_late_primary_keeps_it(served: Served, command
     server.engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
     assert call(client, command) == b":1\r\n"
     assert found(client) == [b"a", b"b"]
+
+
+@pytest.mark.parametrize(
+    ("early", "late", "query"),
+    [
+        ("PING", "PEXPIREAT a 1", "*"),
+        ("EXPIRE a 1", "EXPIREAT a 1", "*"),
+        ("EXPIRE a 1", "RENAME a c", "*"),
+        ("HEXPIRE a 1 FIELDS 1 t", "EXPIRE a 9", "pony"),
+        ("HEXPIRE a 1 FIELDS 1 t", "RENAME a c", "pony"),
+    ],
+)
+def test_what_has_expired_is_not_found_after_a_command_of_a_late_primary(
+    served: Served, early: str, late: str, query: str
+) -> None:
+    server, client = served
+    call(client, early)
+    server.advance(2)
+    database = server.engine.keyspace.databases[0]
+    policy, database.expire_policy = database.expire_policy, EXPIRE_IGNORE
+    assert call(client, late) in (b":1\r\n", b"+OK\r\n")
+    database.expire_policy = policy
+    assert found(client, query) == [b"b"]

@@ -295,6 +295,13 @@ def test_writes_that_add_little_work_do_not_wait(served: Served) -> None:
     assert served.client.received() == b":1\r\n:1\r\n:2\r\n:3\r\n"
 
 
+def test_long_requests_without_a_long_document_do_not_wait(served: Served) -> None:
+    crowd(served)
+    writes = [[b"HSET", b"d:%d" % number, b"t", bytes(500)] for number in range(60)]
+    send_now(served.client, [b"PUBLISH", b"news", TEXT], [b"MULTI"], *writes, [b"EXEC"])
+    assert served.client.received().endswith(b":1\r\n" * 60)
+
+
 def test_short_changes_of_many_long_documents_wait(served: Served) -> None:
     for write in long_writes("commands", 20):
         served.client.call(*write)
@@ -351,6 +358,27 @@ def test_a_search_that_waits_fails_if_its_index_is_dropped(served: Served, comma
     send_now(served.server.connect(), command.encode().split())
     served.server.end_turn()
     assert b"no such index" in served.client.received()
+
+
+def test_a_search_that_waits_is_told_of_a_reload(served: Served) -> None:
+    begin_to_wait(served)
+    served.catalog.restore([(served.entry().definition, [])])
+    served.server.end_turn()
+    assert served.client.received().startswith(b"-LOADING")
+
+
+def test_a_query_that_has_waited_gets_a_whole_first_slice() -> None:
+    """A short query that is interrupted could miss the documents that are indexed again meanwhile."""
+
+    class Waited(scheduler.SlicedQuery):
+        def run(self) -> scheduler.QuerySteps:
+            yield from (scheduler.Wait.FOR_INDEX, None, None)
+
+    server, _ = serving()
+    server.engine.scheduler.budget_ns = 60_000_000_000
+    running = scheduler.RunningQuery(server.engine, Waited(), 0, 2)
+    assert not scheduler.run_slice(running, 0)
+    assert scheduler.run_slice(running, 0)
 
 
 def stays_behind_until(served: Served, is_done: Callable[[], bool]) -> bool:

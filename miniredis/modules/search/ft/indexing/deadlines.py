@@ -45,9 +45,10 @@ class Deadlines:
         if self.has_due:
             self._look()
 
-    def has_expired(self, key: bytes) -> bool:
-        """Whether the key was left out of the index although it is still stored."""
-        return self._keys.score(key) == math.inf
+    def has_expired(self, database: Database, key: bytes) -> bool:
+        """Whether the key or one of its fields has expired since it was noted, or had then."""
+        at_ms = self._keys.score(key)
+        return at_ms is not None and (at_ms == math.inf or at_ms <= database.clock.now_ms)
 
     def begin_query(self, now_ms: int) -> None:
         if self._keys.size() > 0:

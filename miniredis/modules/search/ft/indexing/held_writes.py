@@ -3,7 +3,7 @@
 A write indexes only a slice of a long document.  Without this rule, the keys that wait for the index would become ever
 more, and each query would wait for all of them.
 
-Whether a write leaves a long document is known only afterwards.  So a write waits if its request is long, or if the
+Whether a write leaves a long document is known only afterwards.  So a write waits if it has a long argument, or if the
 client's last write left one.  Others wait only behind a write to the same key, whose sender may have given it up.
 """
 
@@ -83,7 +83,7 @@ class HeldWrites(Rule):
         if any(key in self._waiting_keys for key in keys):
             return True
         requests = [each.argv for each in session.queued] if command.name == b"exec" else [argv]
-        is_long = sum(len(word) for request in requests for word in request) > LONG
+        is_long = len(keys) > 0 and any(len(word) > LONG for request in requests for word in request)
         return (is_long or session.id in self._long_writers) and self._lacks_room(keys)
 
     def _release(self, end_ns: int) -> float | None:

@@ -31,6 +31,7 @@ from miniredis.modules.search.index.long_documents import LONG, LongDocument, is
 from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.shared_values import trim_caches
+from miniredis.resp.errors import loading
 
 _NUMBER: Final = Struct("<cd")
 #: The pause between two slices of filling or cleaning an index.
@@ -160,7 +161,8 @@ class Entry:
         elif self.scan is not None:
             self._indexer.fill_slice(self, self.scan, end_ns)
         elif self.awaits_scan:
-            raise index_not_found(self.definition.name)
+            name = self.definition.name
+            raise loading() if name in self._indexer.entries else index_not_found(name)  # a reload replaces it
 
     def forget_changes(self) -> None:
         self.long_document = None
@@ -236,14 +238,15 @@ class Indexer:
             self.note_use(entry)
 
     def expiry_changed(self, key: bytes) -> None:
+        database = self.engine.keyspace.databases[0]
         for entry in self.covering(key):
             if entry.restoring is not None:
                 continue
-            if entry.deadlines.has_expired(key):
-                self._index_later(entry, key)
-            else:
-                entry.deadlines.note(self.engine.keyspace.databases[0], key)
+            if not entry.deadlines.has_expired(database, key):
+                entry.deadlines.note(database, key)
                 self._note_change(entry)
+            if entry.deadlines.has_expired(database, key):  # also the new time may be past, if a primary is late
+                self._index_later(entry, key)
 
     def key_renamed(self, old: bytes, new: bytes) -> None:
         for entry in dict.fromkeys(self.covering(old) + self.covering(new)):
@@ -256,8 +259,9 @@ class Indexer:
                         self._index_later(entry, key)
                 continue
             index = entry.current_index
+            is_same = old != new and not entry.deadlines.has_expired(self.engine.keyspace.databases[0], old)
             entry.deadlines.note(self.engine.keyspace.databases[0], old)
-            if old != new and index.documents.find(old) is not None and entry.definition.covers(new):
+            if is_same and index.documents.find(old) is not None and entry.definition.covers(new):
                 index.remove(new)
                 index.documents.rename(old, new)
                 entry.deadlines.note(self.engine.keyspace.databases[0], new)
