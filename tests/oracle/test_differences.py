@@ -28,11 +28,16 @@ FIXTURES = {
 def test_the_example_of_a_known_difference_shows_it(request: pytest.FixtureRequest, difference: Difference) -> None:
     peer: Peer = request.getfixturevalue(FIXTURES[difference.server])
     commands = [words(command) for command in ("FLUSHALL", *difference.example)]
+    # Later tests share these servers.
+    changed = [command[2] for command in commands if command[:2] == [b"CONFIG", b"SET"]]
     replies = []
     for backend in (peer.theirs, peer.ours):
         connection = backend.connect()
         try:
+            before = [connection.pipeline([[b"CONFIG", b"GET", name]])[0].split(b"\r\n")[-2] for name in changed]
             replies.append(connection.pipeline(commands))
+            for name, value in zip(changed, before, strict=True):
+                assert connection.pipeline([[b"CONFIG", b"SET", name, value]]) == [b"+OK\r\n"]
         finally:
             connection.close()
     assert replies[0][:-1] == replies[1][:-1]
