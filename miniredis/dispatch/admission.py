@@ -1,8 +1,8 @@
 """The checks before a command runs, in Redis's order; needed only while some gate is set.
 
-`admit` returns None if the command may run, returns a reply to send instead, or raises an error.  Clients depend on the
-order: authentication is checked first, and a command is queued for a transaction only after all checks that can make
-EXEC fail.
+`admit` returns None if the command may run, returns a reply to send instead or a `WaitQueue`, or raises an error.
+Clients depend on the order: authentication is checked first, and a command is queued for a transaction only after all
+checks that can make EXEC fail.
 """
 
 from __future__ import annotations
@@ -44,6 +44,7 @@ from miniredis.dispatch.gates import (
     GATE_PAUSED,
     GATE_PRIMARY_LINK,
     GATE_REPLICA,
+    GATE_SLOT_READS,
     GATE_SNAPSHOT,
     GATE_STALE,
     GATE_SUBSCRIBED,
@@ -63,6 +64,9 @@ NEVER_QUEUED: Final = {b"exec", b"discard", b"multi", b"watch", b"quit", b"reset
 
 #: Gates of the server's state that refuse some or all commands.
 REFUSING: Final = GATE_WRITES_REFUSED | GATE_REPLICA | GATE_STALE | GATE_LOADING
+#: Gates whose rules may postpone a request.  The last two rules also prepare for a command that they let pass.
+POSTPONING_ORDER: Final = [GATE_PAUSED, GATE_HELD_KEYS, GATE_INDEXING, GATE_DISK, GATE_SNAPSHOT]
+POSTPONING: Final = GATE_PAUSED | GATE_HELD_KEYS | GATE_INDEXING | GATE_DISK | GATE_SNAPSHOT
 
 
 class Admission:
@@ -138,6 +142,7 @@ class Admission:
             self.acl_rule.apply(session, command, argv)
         if gates & GATE_PRIMARY_LINK:
             return self.disk_rule.apply(session, command, argv) if gates & GATE_DISK else None
+        was_asking = session.asking
         if gates & GATE_CLUSTER:
             redirection = self.rules[GATE_CLUSTER].apply(session, command, argv)
             if redirection is not None:
@@ -163,33 +168,29 @@ class Admission:
         if gates & GATE_MULTI and command.full_name not in NEVER_QUEUED:
             if gates & GATE_LOG_REQUESTS:
                 self.rules[GATE_LOG_REQUESTS].apply(session, command, argv)
-            session.last_command = command
             session.queued.append(QueuedCommand(command, argv))
             if gates & GATE_MEMORY:  # without a limit, that can wait until somebody asks
                 session.count_queued()
             return QUEUED
-        if gates & GATE_PAUSED:
-            waiting = self.rules[GATE_PAUSED].apply(session, command, argv)
-            if waiting is not None:
-                return waiting
-        if gates & GATE_HELD_KEYS:
-            waiting = self.rules[GATE_HELD_KEYS].apply(session, command, argv)
-            if waiting is not None:
-                return waiting
-        if gates & GATE_INDEXING:
-            waiting = self.rules[GATE_INDEXING].apply(session, command, argv)
-            if waiting is not None:
-                return waiting
-        if gates & GATE_DISK:
-            waiting = self.disk_rule.apply(session, command, argv)
-            if waiting is not None:
-                return waiting
-        if gates & GATE_SNAPSHOT:
-            waiting = self.rules[GATE_SNAPSHOT].apply(session, command, argv)
-            if waiting is not None:
-                return waiting
+        if gates & POSTPONING:
+            queue = self._find_obstacle(session, command, argv)
+            if queue is not None:
+                if was_asking:  # ASKING is spent only when the command runs
+                    session.asking = True
+                    session.gates |= GATE_SLOT_READS
+                return queue
         if gates & GATE_SYNC:
             self.rules[GATE_SYNC].apply(session, command, argv)
-        if gates & GATE_LOG_REQUESTS:  # a delayed request comes here once, when it runs
+        if gates & GATE_LOG_REQUESTS:  # a postponed request comes here once, when it runs
             self.rules[GATE_LOG_REQUESTS].apply(session, command, argv)
+        return None
+
+    def _find_obstacle(self, session: Session, command: Command, argv: list[bytes]) -> object:
+        """The queue of the first rule that postpones the request, or None."""
+        for gate in POSTPONING_ORDER:
+            if self.gates & gate:
+                rule = self.disk_rule if gate == GATE_DISK else self.rules[gate]
+                queue = rule.apply(session, command, argv)
+                if queue is not None:
+                    return queue
         return None

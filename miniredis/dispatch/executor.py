@@ -48,6 +48,7 @@ from miniredis.dispatch.held_keys import HeldKeys
 from miniredis.dispatch.hooks import ModuleList, ProcessHooks, ScriptHooks, StorageHooks
 from miniredis.dispatch.memory_limit import MemoryLimit
 from miniredis.dispatch.parts import Parts
+from miniredis.dispatch.postponing.queues import PostponedRequest, WaitQueue
 from miniredis.dispatch.registry import CommandTable, find_within
 from miniredis.dispatch.replying import Replying
 from miniredis.dispatch.roles import ServerRole
@@ -132,10 +133,8 @@ class Engine(Server):
 
         # The rules behind gates.
         self.acl = AccessControl(self.clients, commands, config, self.role)
-        self.pause = Pause(
-            keyspace, self.admission, self.scripting, time, self.execute_delayed, self.begin_turn, self._after_delayed
-        )
-        self.held_keys = HeldKeys(self.admission, self.clients.waiting, self.execute_delayed)
+        self.pause = Pause(keyspace, self.admission, self.scripting, time)
+        self.held_keys = HeldKeys(self.admission, self.clients.waiting)
         self.memory_limit = MemoryLimit(
             self.own_session(ClientConnection()), keyspace, config, self.memory, self.clients, self.admission,
             self.delivery, self.role, self.stats, self.timer,
@@ -206,6 +205,7 @@ class Engine(Server):
             if session.is_replica:
                 self.stats.counters.replication_bytes_out += session.bytes_out
         self.blocking.forget(session)
+        session.give_up_postponed()
         if len(session.watched) > 0:
             self.delivery.unwatch(session)
         for callback in list(session.on_closed):
@@ -309,7 +309,12 @@ class Engine(Server):
         left: i64 = most
         while True:
             if session.waiting is not None or session.closing:
-                break
+                if not self._retry_if_woken(session):
+                    break
+                if session.drawn is not None:
+                    more = True
+                    break
+                continue
             if left <= 0 or timer.mark_ns - begun_ns > TURN_OF_CLIENT_NS:
                 more = not decoder.is_idle()
                 break
@@ -359,6 +364,8 @@ class Engine(Server):
                 if session.append_drawn(reply):
                     more = True
                     break
+            elif isinstance(reply, WaitQueue):
+                self.replying.postpone(session, argv, reply)
             else:
                 self.replying.append_and_log(session, argv, reply)
             reply = None  # free it now, not in the time of a later command
@@ -368,6 +375,30 @@ class Engine(Server):
         if self.effects.replaying and not is_in_turn:
             self.delivery.send_collected()
         return more
+
+    def _retry_if_woken(self, session: Session) -> bool:
+        """Run the client's postponed request with all checks, if it was woken; return whether it was."""
+        request = session.waiting
+        if session.closing:
+            session.give_up_postponed()
+        if not isinstance(request, PostponedRequest) or not request.is_woken:
+            return False
+        session.waiting = None
+        session.is_blocked = False
+        session.retried = request
+        try:
+            self.replying.append_by_gates(session, request.argv, self.execute(session, request.argv))
+        finally:
+            session.retried = None
+            if request.is_woken:  # otherwise it was postponed again
+                request.leave()
+        self.timer.interrupt()
+        return True
+
+    def give_up_postponed(self) -> None:
+        """Leave all postponed requests unanswered, because the server has saved its data for the last time."""
+        for session in self.clients.sessions.values():
+            session.give_up_postponed()
 
     def _admit_pieces(self, session: Session, argv: list[bytes]) -> bool:
         """Check the size of a request that arrived in pieces; False if the client was disconnected for it."""
@@ -383,7 +414,7 @@ class Engine(Server):
                 self.stats.command_log.note(LARGE_REQUEST, session, command, argv, size)
 
     def execute(self, session: Session, argv: list[bytes]) -> object:
-        """Run one request and return its reply, which may be an error."""
+        """Run one request and return its reply, which may be an error; a `WaitQueue` if it cannot run yet."""
         command = self._by_name.get(argv[0])
         try:
             if command is None or command.subcommands is not None:
@@ -403,6 +434,7 @@ class Engine(Server):
             ):
                 reply = self.admission.admit(session, command, argv)
                 if reply is not None:
+                    session.last_command = command
                     return reply
         except ReplyError as refusal:
             return self._reject(session, command, refusal)
@@ -448,24 +480,6 @@ class Engine(Server):
             if reply is not None:
                 return reply
         return self.call(session, queued.command, queued.argv)
-
-    def execute_delayed(self, session: Session, argv: list[bytes]) -> object:
-        """Run a command that a pause or a lock delayed, with all checks: this server may have become a replica."""
-        reply = self.execute(session, argv)
-        self.replying.end_access_modes(session)
-        if isinstance(reply, Deferred):
-            session.end_answer()
-            waiter = self.clients.waiting.waiters.get(session.id)
-            if waiter is not None:
-                waiter.argv = argv
-            if session.connection.has_input_ended or not session.decoder.is_idle():
-                session.connection.wake()  # if it is blocked now, it is read to its end, and then given up
-        return reply
-
-    def _after_delayed(self) -> None:
-        """If a command has ended a pause, the changes of the delayed commands are not its own: do not replay it."""
-        if self.delivery.gathers:
-            self.keyspace.effects.replay_nothing()
 
     def _find(self, session: Session, argv: list[bytes]) -> Command | None:
         """Look up an unusual spelling or an unused command; None if the client is a browser and was disconnected."""

@@ -12,16 +12,14 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Final
 
-from twisted.internet.defer import Deferred
-
-from miniredis.commands.declaration import MAY_REPLICATE, READONLY, WRITE, Command
+from miniredis.commands.declaration import MAY_REPLICATE, READONLY, SCRIPT_RUNNER, WRITE, Command
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_SNAPSHOT
-from miniredis.dispatch.routing import positions
+from miniredis.dispatch.postponing.footprint import Call, calls_of
+from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.snapshot_forms import Form
 from miniredis.keyspace.view import KeyspaceView
@@ -40,8 +38,6 @@ STALL_BYTES: Final = 2 << 10
 #: Bounds of the output that waits for the reader.
 MIN_OUTPUT_BYTES: Final = 256 << 10
 MAX_OUTPUT_BYTES: Final = 2 << 20
-#: Commands that run others, on keys that they may not have declared.
-SCRIPTS: Final = (b"eval", b"evalsha", b"eval_ro", b"evalsha_ro", b"fcall", b"fcall_ro")
 
 
 class ForklessSnapshot:
@@ -154,30 +150,24 @@ class ForklessSnapshot:
             self.fail(self.failure or "it was cancelled")
 
 
-@dataclass
-class _Delayed:
-    session: Session
-    argv: list[bytes]
-    keys: list[bytes]
-    deferred: Deferred[object]
-
-
 class ForklessSnapshots(Rule):
     """The running snapshots of one server, and the writes that wait for them."""
 
     def __init__(self, engine: Engine) -> None:
         self.engine: Engine = engine
         self.running: list[ForklessSnapshot] = []
-        #: The number of commands that had to wait, and the longest slice.
-        self.delayed_commands: int = 0
         self.longest_slice_ns: int = 0
-        self._for_room: deque[_Delayed] = deque()
-        self._for_values: list[_Delayed] = []
-        self._has_turn: Session | None = None  # a delayed client that need not queue again
+        self._for_room = WaitQueue()
+        self._for_values = WaitQueue()
         self._reads: bool = False
         self._job = engine.scheduler.job("a snapshot")
         self._listener: Callable[[Session, Command, list[bytes]], None] = self._after_command
         engine.admission.rules[GATE_SNAPSHOT] = self
+
+    @property
+    def delayed_commands(self) -> int:
+        """How often a command had to wait."""
+        return self._for_room.total + self._for_values.total
 
     def begin(self, form: Form) -> ForklessSnapshot:
         """Start a snapshot of this moment, at which `form` was created."""
@@ -199,23 +189,14 @@ class ForklessSnapshots(Rule):
             self.engine.admission.gates &= ~GATE_SNAPSHOT
             self.engine.timer.on_call = [each for each in self.engine.timer.on_call if each is not self._listener]
             self._reads = False
-            self._end_slices()
+            self._job.cancel()
+            self._wake_writers()
 
     def go_on(self, problem: OSError | None) -> None:
         """End the pause between slices, because a thread has read what a snapshot waits for."""
         if self.running:
             self._job.cancel()
             self._job.start(self._run_slice)
-
-    def forget_delayed(self) -> None:
-        """Leave the waiting writes unanswered, because the server has saved its data for the last time."""
-        self._for_room.clear()
-        self._for_values = []
-        self._end_slices()
-
-    def _end_slices(self) -> None:
-        if not self.running and not self._for_room and not self._for_values:
-            self._job.cancel()
 
     def is_full(self) -> bool:
         """Whether writes should wait."""
@@ -227,7 +208,7 @@ class ForklessSnapshots(Rule):
     # -- slices
 
     def _run_slice(self, end_ns: int) -> float | None:
-        """The snapshots get equal parts of the slice; the delayed writes follow."""
+        """The snapshots get equal parts of the slice."""
         engine = self.engine
         began_ns = engine.time.monotonic_ns()
         goes_on = False
@@ -235,38 +216,21 @@ class ForklessSnapshots(Rule):
             running = self.running
             for number, snapshot in enumerate(running):
                 part_ns = (end_ns - began_ns) * (number + 1) // len(running)
-                goes_on = snapshot.run_slice(began_ns + part_ns, len(self._for_room) > 0 or self.is_full()) or goes_on
+                goes_on = snapshot.run_slice(began_ns + part_ns, self.is_full()) or goes_on
             spent_ns = engine.time.monotonic_ns() - began_ns
             self.longest_slice_ns = max(self.longest_slice_ns, spent_ns)
             engine.stats.note_latency(b"snapshot-slice", spent_ns)
-            self._run_delayed()
+            self._wake_writers()
         except Exception as defect:
             engine.log.defect("a snapshot failed", defect)
-        if self.running or self._for_room or self._for_values:
-            return 0.0 if goes_on or not self.running else POLL_S
+        if self.running:
+            return 0.0 if goes_on else POLL_S
         return None
 
-    def _run_delayed(self) -> None:
-        """Run the writes that can go on, oldest first.  They are work of clients, with a time limit of its own."""
-        self.engine.begin_turn()  # or the first command would be timed with the slice
-        for_values, self._for_values = self._for_values, []
-        self._for_room.extendleft(reversed(for_values))
-        now_ns = self.engine.time.monotonic_ns
-        end_ns = now_ns() + self.engine.scheduler.budget_ns
-        while self._for_room and not self.is_full() and now_ns() < end_ns:
-            delayed = self._for_room.popleft()
-            if delayed.session.closed:
-                continue
-            if self._needs_values(delayed.session, delayed.keys):
-                self._for_values.append(delayed)
-                continue
-            self._has_turn = delayed.session
-            reply = self.engine.execute_delayed(delayed.session, delayed.argv)
-            self._has_turn = None
-            if isinstance(reply, Deferred):
-                reply.addCallbacks(delayed.deferred.callback, delayed.deferred.errback)
-            else:
-                delayed.deferred.callback(reply)
+    def _wake_writers(self) -> None:
+        if not self.is_full():
+            self._for_values.wake_all()
+            self._for_room.wake_all()
 
     # -- the gate
 
@@ -279,51 +243,30 @@ class ForklessSnapshots(Rule):
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         flags = command.flags
         self._reads = flags & (READONLY | WRITE | MAY_REPLICATE) == READONLY
-        if not session.context.may_block or session.id not in self.engine.clients.sessions:
+        if not session.may_wait() or (self._reads and not flags & SCRIPT_RUNNER):
             return None
-        if not flags & (WRITE | MAY_REPLICATE) and command.name != b"exec" and command.name not in SCRIPTS:
+        is_block = command.full_name == b"exec" or flags & SCRIPT_RUNNER != 0
+        if not is_block and not flags & (WRITE | MAY_REPLICATE):
             return None
-        keys = keys_of(session, command, argv)
-        is_blind = command.name == b"exec" or command.name in SCRIPTS
-        if session is not self._has_turn and self._lacks_room(session, keys, is_blind):
-            delayed = self._delay(session, command, argv, keys)
-            self._for_room.append(delayed)
-            return delayed.deferred
-        if self._needs_values(session, keys):
-            delayed = self._delay(session, command, argv, keys)
-            self._for_values.append(delayed)
-            return delayed.deferred
-        return None
+        # Within a transaction or a script, each lookup counts as a change.
+        queue = self._queue_for(session, calls_of(session, command, argv), is_block)
+        if queue is not None:
+            self._reads = False
+        return queue
 
-    def _delay(self, session: Session, command: Command, argv: list[bytes], keys: list[bytes]) -> _Delayed:
-        self._reads = False
-        self.delayed_commands += 1
-        session.last_command = command
-        return _Delayed(session, argv, keys, Deferred())
-
-    def _lacks_room(self, session: Session, keys: list[bytes], is_blind: bool) -> bool:
-        """Whether a write has to queue.  `is_blind`: it may use other keys than these."""
-        table = session.context.db.table
+    def _queue_for(self, session: Session, calls: list[Call], is_block: bool) -> WaitQueue | None:
+        """Where a write must wait: for room for the old data, or until a large value of it is written."""
+        places = [(call.db.table, key) for call in calls for key in call.named_keys()]
+        is_behind_others = self._for_room.has_older_than(session.retried)
         for snapshot in self.running:
-            if (self._for_room or snapshot.is_full()) and (
-                is_blind or any(snapshot.view.would_hold(table, key) for key in keys)
+            if (is_behind_others or snapshot.is_full()) and (
+                is_block or any(snapshot.view.would_hold(table, key) for table, key in places)
             ):
-                return True
-        return False
-
-    def _needs_values(self, session: Session, keys: list[bytes]) -> bool:
-        table = session.context.db.table
+                return self._for_room
         for snapshot in self.running:
-            for key in keys:
-                if snapshot.view.needs_value(table, key):
-                    return True
-        return False
-
-
-def keys_of(session: Session, command: Command, argv: list[bytes]) -> list[bytes]:
-    if command.name != b"exec":
-        return [argv[at] for at in positions(command, argv)]
-    return [queued.argv[at] for queued in session.queued for at in positions(queued.command, queued.argv)]
+            if any(snapshot.view.needs_value(table, key) for table, key in places):
+                return self._for_values
+        return None
 
 
 def forkless_snapshots(engine: Engine) -> ForklessSnapshots:

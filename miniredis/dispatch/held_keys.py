@@ -10,17 +10,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from twisted.internet.defer import Deferred
-
-from miniredis.commands.declaration import MAY_REPLICATE, MODULE, SCRIPT_RUNNER, WRITE, Command
+from miniredis.commands.declaration import MODULE, Command
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import WaitingClients
 from miniredis.dispatch.gates import GATE_HELD_KEYS
-from miniredis.dispatch.routing import positions
+from miniredis.dispatch.postponing.footprint import Call, calls_of
+from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
-
-Execute = Callable[[Session, list[bytes]], object]
 
 ACROSS_DATABASES: Final = (b"copy", b"move", b"swapdb")
 
@@ -28,12 +25,11 @@ ACROSS_DATABASES: Final = (b"copy", b"move", b"swapdb")
 class HeldKeys(Rule):
     """The locked keys of one server, and the clients that wait for them."""
 
-    def __init__(self, admission: Admission, blocked: WaitingClients, execute: Execute) -> None:
+    def __init__(self, admission: Admission, blocked: WaitingClients) -> None:
         self._admission = admission
         self._blocked = blocked
-        self.execute = execute
         self._keys: dict[tuple[int, bytes], int] = {}  # (database, key) -> number of locks
-        self._waiting: list[tuple[Session, list[bytes], Deferred[object]]] = []
+        self._queue = WaitQueue()
         self._calls: list[Callable[[], None]] = []
         admission.rules[GATE_HELD_KEYS] = self
 
@@ -51,7 +47,7 @@ class HeldKeys(Rule):
             call()
 
     def release(self, db_index: int, keys: list[bytes]) -> None:
-        """Unlock keys and run the commands that waited; those with other locked keys continue to wait."""
+        """Unlock keys."""
         for key in keys:
             place = (db_index, key)
             left = self._keys[place] - 1
@@ -64,41 +60,19 @@ class HeldKeys(Rule):
             calls, self._calls = self._calls, []
             for call in calls:
                 self.when_free(call)
-        waiting, self._waiting = self._waiting, []
-        for session, argv, deferred in waiting:
-            if session.closed:
-                continue
-            reply = self.execute(session, argv)
-            if isinstance(reply, Deferred):
-                reply.addCallbacks(deferred.callback, deferred.errback)
-            else:
-                deferred.callback(reply)
+        self._queue.wake_all()
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
-        if not session.context.may_block or session.is_primary or not self._touches(session, command, argv):
+        if not session.may_wait():
             return None
-        session.last_command = command
-        deferred: Deferred[object] = Deferred()
-        self._waiting.append((session, argv, deferred))
-        return deferred
+        if command.name == b"migrate" and (self._calls or self._queue.first() not in (None, session.retried)):
+            return self._queue  # or overlapping migrations could delay a script for ever
+        return self._queue if any(self._touches(call) for call in calls_of(session, command, argv)) else None
 
-    def _touches(self, session: Session, command: Command, argv: list[bytes]) -> bool:
-        if command.name == b"exec":
-            return any(
-                queued.command.name == b"select" or self._writes(session, queued.command, queued.argv)
-                for queued in session.queued
-            )
-        if command.name == b"migrate" and (self._waiting or self._calls):
-            return True  # or overlapping migrations could delay a script for ever
-        return self._writes(session, command, argv)
-
-    def _writes(self, session: Session, command: Command, argv: list[bytes]) -> bool:
-        if not command.flags & (WRITE | MAY_REPLICATE):
+    def _touches(self, call: Call) -> bool:
+        if not call.may_write():
             return False
-        if command.flags & (SCRIPT_RUNNER | MODULE) or command.name in ACROSS_DATABASES:
+        if call.is_script() or call.command.flags & MODULE or call.command.name in ACROSS_DATABASES:
             return True
-        index = session.context.db.index
-        return any(
-            (index, argv[at]) in self._keys or self._blocked.at(index, argv[at]) is not None
-            for at in positions(command, argv)
-        )
+        index = call.db.index
+        return any((index, key) in self._keys or self._blocked.at(index, key) is not None for key in call.named_keys())

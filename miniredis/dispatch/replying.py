@@ -18,6 +18,7 @@ from miniredis.dispatch.gates import (
     GATE_TRACKING,
 )
 from miniredis.dispatch.log_buffer import LogBuffer
+from miniredis.dispatch.postponing.queues import PostponedRequest, WaitQueue
 from miniredis.dispatch.stats.call_timer import CallTimer
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.resp.drawn import DrawnReply
@@ -62,8 +63,12 @@ class Replying:
             self._stats.command_log.note_large_reply(session, argv, before, self.large_reply_bytes)
 
     def append_by_gates(self, session: Session, argv: list[bytes], reply: object) -> None:
-        """Append a reply for a client that uses CLIENT REPLY, TRACKING, NO-TOUCH or IMPORT-SOURCE, or gets pushes."""
-        self.end_access_modes(session)
+        """Append any reply, also if the client uses CLIENT REPLY, TRACKING, NO-TOUCH, IMPORT-SOURCE or pushes."""
+        self._end_access_modes(session)
+        if isinstance(reply, WaitQueue):
+            session.end_answer()
+            self.postpone(session, argv, reply)
+            return
         if isinstance(reply, Deferred):
             session.end_answer()
             self.hold(session, argv, reply)
@@ -83,7 +88,7 @@ class Replying:
         session.end_answer()
         self._tracking.after_reply(session, argv)
 
-    def end_access_modes(self, session: Session) -> None:
+    def _end_access_modes(self, session: Session) -> None:
         """End what NO-TOUCH and IMPORT-SOURCE of a client change while its command runs."""
         self._keyspace.clock.is_no_touch = False
         if session.gates & GATE_IMPORT:
@@ -96,15 +101,22 @@ class Replying:
         if session.on_unsent is not None:
             session.on_unsent(reply)
 
+    def postpone(self, session: Session, argv: list[bytes], queue: WaitQueue) -> None:
+        """Keep a request until it is woken."""
+        request = session.retried or PostponedRequest(session.id, session.connection, argv)
+        session.waiting = request
+        request.enter(queue, self._timer.mark_ns)
+
     def hold(self, session: Session, argv: list[bytes], reply: Deferred[object]) -> None:
         """Run no further requests of the client until the reply is available."""
         session.waiting = reply
         waiter = self._waiting.waiters.get(session.id)
         if waiter is not None:
             waiter.argv = argv
-        reply.addCallbacks(self._resume, self._resume_with_failure, callbackArgs=(session,), errbackArgs=(session,))
+        request = (session, argv)
+        reply.addCallbacks(self._resume, self._resume_with_failure, callbackArgs=request, errbackArgs=request)
 
-    def _resume(self, reply: object, session: Session) -> None:
+    def _resume(self, reply: object, session: Session, argv: list[bytes]) -> None:
         session.waiting = None
         session.is_blocked = False
         if session.closed:
@@ -113,7 +125,7 @@ class Replying:
             if isinstance(reply, DrawnReply):
                 session.append_drawn(reply)
             else:
-                append_reply(session.out, reply, session.context.resp)
+                self.append_and_log(session, argv, reply)
         else:
             if session.reply_mode == REPLY_SKIP:
                 session.set_reply_mode(REPLY_ON)
@@ -123,7 +135,7 @@ class Replying:
             self._tracking.after_reply(session, [b""])
         session.connection.wake()
 
-    def _resume_with_failure(self, failure: Failure, session: Session) -> None:
+    def _resume_with_failure(self, failure: Failure, session: Session, argv: list[bytes]) -> None:
         problem = failure.value
         if not isinstance(problem, ReplyError):
             self._stats.counters.unexpected_errors += 1
@@ -132,7 +144,7 @@ class Replying:
         if session.last_command is not None:
             session.last_command.failed += 1
         self._stats.count_error(problem.message)
-        self._resume(problem, session)
+        self._resume(problem, session, argv)
 
     def refuse(self, session: Session, problem: ProtocolError) -> None:
         """Send a protocol error and close the connection: the rest of its input cannot be parsed."""

@@ -16,5 +16,5 @@ class Rule:
     """The check of one feature."""
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
-        """Return None to run the command, or a reply to send instead; raise an error to refuse it."""
+        """Return None to run the command, a `WaitQueue` to postpone it, or a reply; raise an error to refuse it."""
         return None

@@ -15,7 +15,6 @@ from twisted.logger import Logger
 from twisted.python.threadpool import ThreadPool
 
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.load_delay import LoadDelay
 from miniredis.dispatch.write_refusals import refuse_writes
@@ -221,7 +220,7 @@ class PersistenceService(Service):
         self._job.cancel()
         steps: list[StopStep] = [
             ("closing the files", self.persistence.close),
-            ("dropping delayed commands", forkless_snapshots(self.engine).forget_delayed),
+            ("dropping delayed commands", self.engine.give_up_postponed),
             ("unlocking the append only files", self.persistence.files.release),
         ]
         if self._uses_threads:

@@ -17,6 +17,7 @@ from miniredis.commands.declaration import Command
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_INTERCEPTED
+from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.resp.drawn import DrawnReply
 from miniredis.resp.encoder import append_reply
@@ -105,6 +106,9 @@ class FaultRule(Rule):
         self.faults: list[Fault] = []
         self._next_number = 1
         self._is_running_command = False
+        self._delayed = WaitQueue()
+        #: By client ID: the fault for the reply to a request that another rule has postponed.
+        self._unfinished: dict[int, Fault] = {}
         engine.admission.rules[GATE_INTERCEPTED] = self
 
     def add(
@@ -141,6 +145,10 @@ class FaultRule(Rule):
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         if self._is_running_command or session.id == 0 or session.is_primary or command.name == b"fault":
             return None
+        if session.retried is not None:  # the call was counted when it arrived
+            session.gates &= ~GATE_INTERCEPTED
+            unfinished = self._unfinished.pop(session.id, None)
+            return None if unfinished is None else self._apply_fault(unfinished, session, argv)
         for fault in list(self.faults):
             if fault.meets(session, command):
                 if fault.is_over():
@@ -155,16 +163,21 @@ class FaultRule(Rule):
             raise ReplyError(argument)
         if fault.kind == DELAY:
             assert isinstance(argument, float | int)
-            return self._delayed(session, argv, argument)
-        if fault.kind == TRUNCATE:
-            assert isinstance(argument, int)
-            return self._truncated(session, self._run_command(session, argv), argument)
+            session.is_blocked = True
+            self.engine.time.call_later(argument, lambda: self._delayed.wake(session.id))
+            return self._delayed
         if fault.kind == RESET:
             session.closing = True
             session.connection.close(abort=True)
             return Preencoded(b"")
-        if fault.kind == LOSE:
-            self._run_command(session, argv)
+        reply = None if fault.kind == DROP else self._run_command(session, argv)
+        if isinstance(reply, WaitQueue):
+            self._unfinished[session.id] = fault
+            session.gates |= GATE_INTERCEPTED  # the server's gate ends with its last fault
+            return reply
+        if fault.kind == TRUNCATE:
+            assert isinstance(argument, int)
+            return self._truncated(session, reply, argument)
         # DROP and LOSE send no reply, neither to this command nor to the client's later ones.
         session.is_blocked = True
         no_reply: Deferred[object] = Deferred()
@@ -177,23 +190,6 @@ class FaultRule(Rule):
             return self.engine.execute(session, argv)
         finally:
             self._is_running_command = False
-
-    def _delayed(self, session: Session, argv: list[bytes], seconds: float) -> Deferred[object]:
-        deferred: Deferred[object] = Deferred()
-
-        def run() -> None:
-            if session.closed:
-                return
-            self.engine.begin_turn()
-            reply = self._run_command(session, argv)
-            if isinstance(reply, Deferred):
-                reply.addCallbacks(deferred.callback, deferred.errback)
-            else:
-                deferred.callback(reply)
-
-        session.is_blocked = True
-        self.engine.time.call_later(seconds, run)
-        return deferred
 
     def _truncated(self, session: Session, reply: object, size: int) -> object:
         if isinstance(reply, Deferred):

@@ -1,27 +1,20 @@
-"""CLIENT PAUSE: delays all commands, or only those that may write, until the pause ends.
-
-A delayed command is a Deferred that runs the command when the pause ends, so the following requests of the connection
-wait as well.
-"""
+"""CLIENT PAUSE: postpones all commands, or only those that may write, until the pause ends."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from twisted.internet.defer import Deferred
-
-from miniredis.commands.declaration import MAY_REPLICATE, WRITE, Command
+from miniredis.commands.declaration import Command
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.environment import DelayedCall, TimeSource
-from miniredis.dispatch.gates import GATE_MULTI, GATE_PAUSED, GATE_REPLICA
+from miniredis.dispatch.gates import GATE_PAUSED, GATE_REPLICA
 from miniredis.dispatch.hooks import ScriptHooks
+from miniredis.dispatch.postponing.footprint import Call, calls_of
+from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.keyspace import Keyspace
-
-Execute = Callable[[Session, list[bytes]], object]
 
 #: Reasons for a pause, as INFO shows them.
 BY_CLIENT: Final = "client_pause"
@@ -46,28 +39,16 @@ class Pause(Rule):
     own reason.  During a pause no key is expired or evicted: expired keys are invisible, but not deleted.
     """
 
-    def __init__(
-        self,
-        keyspace: Keyspace,
-        admission: Admission,
-        scripting: ScriptHooks,
-        time: TimeSource,
-        execute: Execute,
-        begin_turn: Callable[[], None],
-        after_delayed: Callable[[], None],
-    ) -> None:
+    def __init__(self, keyspace: Keyspace, admission: Admission, scripting: ScriptHooks, time: TimeSource) -> None:
         self._keyspace = keyspace
         self._admission = admission
         self._scripting = scripting
         self._time = time
-        self.execute = execute
-        self._begin_turn = begin_turn
-        self._after_delayed = after_delayed
         self.writes_only = False
         #: The reason of the pause that ends last.
         self.reason: str = BY_CLIENT
         self._requests: dict[str, PauseRequest] = {}
-        self._held: list[tuple[Session, list[bytes], Deferred[object]]] = []
+        self._queue = WaitQueue()
         self._timer: DelayedCall | None = None
         admission.rules[GATE_PAUSED] = self
 
@@ -88,22 +69,21 @@ class Pause(Rule):
         self._requests[reason] = request
         self._settle()
         if known is not None and known.writes_only != writes_only:
-            self._release()
+            self._queue.wake_all()
 
     def end(self, reason: str = BY_CLIENT) -> None:
-        """End the pause for this reason; run the delayed commands in order, unless another reason still delays them."""
+        """End the pause for this reason."""
         self._requests.pop(reason, None)
         self._settle()
-        self._release()
+        self._queue.wake_all()
 
     def _end_expired(self) -> None:
-        self._begin_turn()  # the delayed commands need the present time
         now_ns = self._time.monotonic_ns()
         for reason, request in list(self._requests.items()):
             if request.until_ns <= now_ns:
                 del self._requests[reason]
         self._settle()
-        self._release()
+        self._queue.wake_all()
 
     def _settle(self) -> None:
         """Combine the pauses for all reasons, and set the timer for the first one that ends."""
@@ -129,25 +109,10 @@ class Pause(Rule):
         left_s = max(next_ns - self._time.monotonic_ns(), 0) / 1e9
         self._timer = self._time.call_later(left_s, self._end_expired)
 
-    def _release(self) -> None:
-        """Run the delayed commands; `apply` delays them again if the pause continues."""
-        held, self._held = self._held, []
-        for session, argv, deferred in held:
-            if session.closing:
-                continue
-            session.is_blocked = False
-            reply = self.execute(session, argv)
-            if isinstance(reply, Deferred):  # delayed again, by the pause or another rule
-                reply.addCallbacks(deferred.callback, deferred.errback)
-            else:
-                deferred.callback(reply)
-        if held:
-            self._after_delayed()
-
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
-        if session.is_replica or session.is_primary:
+        if session.is_replica or not session.may_wait():
             return None
-        if self.writes_only and not self._may_write(session, command, argv):
+        if self.writes_only and not any(self._writes(call) for call in calls_of(session, command, argv)):
             return None
         if session.takes_slots and len(self._requests) == 1 and self.reason == FOR_SLOT_MIGRATION:
             return None  # two nodes that send each other slots would wait for each other
@@ -157,19 +122,9 @@ class Pause(Rule):
         if command.full_name in (b"reset", b"quit") or command.container == b"client":
             # These must run, or clients could not inspect or end the pause.
             return None
-        session.last_command = command
         session.is_blocked = True
-        deferred: Deferred[object] = Deferred()
-        self._held.append((session, argv, deferred))
-        return deferred
+        return self._queue
 
-    def _may_write(self, session: Session, command: Command, argv: list[bytes]) -> bool:
-        if command.name == b"exec" and session.gates & GATE_MULTI:
-            return any(self._writes(each.command, each.argv) for each in session.queued)
-        return self._writes(command, argv)
-
-    def _writes(self, command: Command, argv: list[bytes]) -> bool:
-        if command.flags & WRITE:
-            return True
+    def _writes(self, call: Call) -> bool:
         only_reads = self._scripting.only_reads
-        return bool(command.flags & MAY_REPLICATE) and (only_reads is None or not only_reads(command, argv))
+        return call.may_write() and not (call.is_script() and only_reads and only_reads(call.command, call.argv))

@@ -26,6 +26,7 @@ from miniredis.dispatch.gates import (
     GATE_REPLY,
     GATE_TRACKING,
 )
+from miniredis.dispatch.postponing.queues import PostponedRequest
 from miniredis.resp.bytework import take_joined
 from miniredis.resp.decoder import RequestDecoder
 from miniredis.resp.drawn import DrawnReply
@@ -96,8 +97,10 @@ class Session(Client):
         #: Set while the command of a subscriber or monitor runs: what it pushes to the client itself follows the reply.
         self.is_answering = False
         self._pushed_meanwhile: list[bytes] = []
-        #: The reply that a blocked command waits for; later requests are not read meanwhile.
-        self.waiting: Deferred[object] | None = None
+        #: The reply of a command that has begun, or a request that has not; later requests do not run meanwhile.
+        self.waiting: Deferred[object] | PostponedRequest | None = None
+        #: Set while a postponed request is checked again and runs.
+        self.retried: PostponedRequest | None = None
         #: Whether that wait, though not for keys, may never end, as during a pause; see departure.py.
         self.is_blocked = False
         #: No more requests are read; the connection closes after the output is sent.
@@ -187,6 +190,16 @@ class Session(Client):
         self.user = caller.user
         self.tracking = caller.tracking
         self.gates = caller.gates & BORROWED_GATES
+
+    def may_wait(self) -> bool:
+        """Whether a rule may postpone the present request: it is a client's, and no part of another command."""
+        return self.context.may_block and self.id != 0
+
+    def give_up_postponed(self) -> None:
+        """Leave a postponed request unanswered for good."""
+        waiting = self.waiting
+        if isinstance(waiting, PostponedRequest):
+            waiting.leave()
 
     def break_cycles(self) -> None:
         """Let reference counting free a closed session with its buffers: old objects are hardly ever collected.

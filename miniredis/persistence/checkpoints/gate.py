@@ -10,15 +10,15 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from twisted.internet.defer import Deferred
-
 from miniredis.commands.declaration import DENYOOM, WRITE, Command
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.forkless import SCRIPTS, keys_of
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
+from miniredis.dispatch.postponing.footprint import Call, calls_of
+from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
+from miniredis.keyspace.database import Database
 from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.key_list import offset_at, size_at
 from miniredis.keyspace.segments.segment import LOCATION, DiskRead
@@ -53,18 +53,23 @@ def _reads_values(command: Command, argv: list[bytes]) -> bool:
     return command.full_name not in WITHOUT_VALUES
 
 
-class _Waiting:
-    def __init__(self, session: Session, argv: list[bytes]) -> None:
-        self.session = session
-        self.argv = argv
-        self.deferred: Deferred[object] = Deferred()
-        self.has_waited_for_room = False
-        #: Keys with their addresses.
-        self.reads: list[tuple[bytes, bytes, DiskRead]] = []
+class _Fetch:
+    """The cold values that the request of one client waits for."""
 
-    def read(self) -> None:
-        for _, _, read in self.reads:
+    def __init__(self, client_id: int) -> None:
+        self.client_id = client_id
+        #: Each has a database, a key, the address of its value, and the read.
+        self.reads: list[tuple[Database, bytes, bytes, DiskRead]] = []
+
+    def run(self) -> None:
+        for _, _, _, read in self.reads:
             read.run()
+
+    def warm_up(self) -> None:
+        for database, key, address, read in self.reads:
+            if database.table.address(key) == address:
+                with suppress(OSError, MemoryError):
+                    _warm_up(database.table, key, address, read.result())
 
 
 class DiskGate(Rule):
@@ -78,14 +83,24 @@ class DiskGate(Rule):
         self._wake = wake
         self._spill = spill
         self.refusal: bytes = b""
-        self.fetches: int = 0
-        self.delayed_writes: int = 0
         self._failed_looks: int = 0
         self._dirty: int = 0
         self._pressure: int = 0
-        self._for_room: list[_Waiting] = []
-        self._resumed: _Waiting | None = None
+        self._for_room = WaitQueue()
+        #: The client whose write may run although there is no room, or 0.
+        self._forced_id: int = 0
+        self._for_values = WaitQueue(self._forget_fetch)
+        #: By client ID.  The values enter memory only when the command runs, so that others cannot push them out.
+        self._fetches: dict[int, _Fetch] = {}
         self._is_closed = False
+
+    @property
+    def fetches(self) -> int:
+        return self._for_values.total
+
+    @property
+    def delayed_writes(self) -> int:
+        return self._for_room.total
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         store, engine = self._store, self._engine
@@ -122,133 +137,103 @@ class DiskGate(Rule):
         self._pressure = pressure
 
     def _wait_if_needed(self, session: Session, command: Command, argv: list[bytes]) -> object:
-        if (
-            not session.context.may_block
-            or self._engine.delivery.nesting > 0
-            or session.gates & GATE_PRIMARY_LINK
-            or session.id not in self._engine.clients.sessions
-        ):
+        if not session.may_wait() or self._engine.delivery.nesting > 0 or session.gates & GATE_PRIMARY_LINK:
             if self._pressure >= BLOCKING_PRESSURE and command.flags & WRITE:
                 self._spill()
                 self._note_changes()
             return None
-        resumed = self._resumed if self._resumed is not None and self._resumed.session is session else None
-        if resumed is not None and not resumed.has_waited_for_room:
-            return None
-        if self.refusal and self._runs_writes(session, command, DENYOOM):
+        calls = calls_of(session, command, argv)
+        if self.refusal and _may_run(calls, DENYOOM):
             raise ReplyError(self.refusal)
-        if (
-            resumed is None
-            and self.is_behind()
-            and (command.flags & WRITE or self._runs_writes(session, command, WRITE))
-        ):
-            waiting = _Waiting(session, argv)
-            waiting.has_waited_for_room = True
-            self._for_room.append(waiting)
-            self.delayed_writes += 1
-        else:
-            reads = self._fetch(session, command, argv)
-            if not reads:
-                return None
-            waiting = _Waiting(session, argv)
-            waiting.reads = reads
-            self.fetches += 1
-            self._engine.storage.fetching += 1
-            self._failed_looks += 1
-            is_hopeful = self._failed_looks < FUTILE_LOOKS or self._failed_looks % FUTILE_LOOKS == 0
-            is_small = len(reads) == 1 and size_at(reads[0][1], LOCATION) <= CACHED_BYTES
-            self._read_later(waiting, LOOKS if is_hopeful and is_small else 0)
-        session.last_command = command
-        return waiting.deferred
-
-    def _runs_writes(self, session: Session, command: Command, flag: int) -> bool:
-        """Whether a transaction has a command with this flag; a script may have any."""
-        if command.name == b"exec":
-            return any(each.command.flags & flag for each in session.queued)
-        return command.name in SCRIPTS and not command.name.endswith(b"_ro")
+        if self._for_values.has_held(session.retried):
+            fetched = self._fetches.get(session.id)
+            if fetched is not None:
+                fetched.warm_up()
+            return None
+        if session.id == self._forced_id:
+            self._forced_id = 0
+        elif self.is_behind() and _may_run(calls, WRITE):
+            return self._for_room
+        fetch = self._fetch(session.id, calls)
+        if not fetch.reads:
+            return None
+        self._fetches[session.id] = fetch
+        self._engine.storage.fetching += 1
+        self._failed_looks += 1
+        is_hopeful = self._failed_looks < FUTILE_LOOKS or self._failed_looks % FUTILE_LOOKS == 0
+        is_small = len(fetch.reads) == 1 and size_at(fetch.reads[0][2], LOCATION) <= CACHED_BYTES
+        self._read_later(fetch, LOOKS if is_hopeful and is_small else 0)
+        return self._for_values
 
     def is_behind(self) -> bool:
         """Whether writers should wait for a checkpoint."""
         return self._pressure >= WAITING_PRESSURE and not self.refusal
 
-    def _fetch(self, session: Session, command: Command, argv: list[bytes]) -> list[tuple[bytes, bytes, DiskRead]]:
-        """Load the command's cold keys that the system has in its cache, and return reads for the others."""
-        database = session.context.db
-        table, backing = database.table, database.table.backing
-        reads: list[tuple[bytes, bytes, DiskRead]] = []
-        if not isinstance(backing, TableBacking) or not _reads_values(command, argv):
-            return reads
-        if command.name == b"exec":
-            calls = [each for each in session.queued if _reads_values(each.command, each.argv)]
-            keys = [key for each in calls for key in keys_of(session, each.command, each.argv)]
-        else:
-            keys = keys_of(session, command, argv)
+    def _fetch(self, client_id: int, calls: list[Call]) -> _Fetch:
+        """Load the request's cold keys that the system has in its cache, and return reads for the others."""
+        fetch = _Fetch(client_id)
         room = self._store.limit // 2  # more would push the first ones out again
-        for key in keys:
-            address = table.address(key)
-            if address is None or room < 0 or database.is_expired(key):
+        for call in calls:
+            table, backing = call.db.table, call.db.table.backing
+            if not isinstance(backing, TableBacking) or not _reads_values(call.command, call.argv):
                 continue
-            file, offset, size = (
-                backing.segment_of(address).file,
-                offset_at(address, LOCATION),
-                size_at(address, LOCATION),
-            )
-            room -= int(size)
-            data: bytes | None = None
-            if self._engine.storage.has_readers:
-                data = file.read_cached(offset, size) if size <= CACHED_BYTES else None
-                if data is None:
-                    reads.append((key, address, DiskRead(file, offset, size)))
+            for key in call.named_keys():
+                address = table.address(key)
+                if address is None or room < 0 or call.db.is_expired(key):
                     continue
-            _warm_up(table, key, address, data)
-        return reads
+                file = backing.segment_of(address).file
+                offset, size = offset_at(address, LOCATION), size_at(address, LOCATION)
+                room -= int(size)
+                data: bytes | None = None
+                if self._engine.storage.has_readers:
+                    data = file.read_cached(offset, size) if size <= CACHED_BYTES else None
+                    if data is None:
+                        fetch.reads.append((call.db, key, address, DiskRead(file, offset, size)))
+                        continue
+                _warm_up(table, key, address, data)
+        return fetch
 
-    def _read_later(self, waiting: _Waiting, looks: int) -> None:
+    def _read_later(self, fetch: _Fetch, looks: int) -> None:
         if looks > 0:
-            self._engine.time.call_later(0, partial(self._look_again, waiting, looks - 1))
+            self._engine.time.call_later(0, partial(self._look_again, fetch, looks - 1))
         else:
-            self._engine.storage.in_reader(waiting.read, partial(self._fetched, waiting))
+            self._engine.storage.in_reader(fetch.run, partial(self._fetched, fetch))
 
-    def _look_again(self, waiting: _Waiting, looks: int) -> None:
-        if self._is_closed or waiting.reads[0][2].run_if_cached():
+    def _look_again(self, fetch: _Fetch, looks: int) -> None:
+        if self._is_closed or fetch.reads[0][3].run_if_cached():
             self._failed_looks = 0
-            self._fetched(waiting, None)
+            self._fetched(fetch, None)
         else:
-            self._read_later(waiting, looks)
+            self._read_later(fetch, looks)
 
-    def _fetched(self, waiting: _Waiting, problem: OSError | None) -> None:
+    def _fetched(self, fetch: _Fetch, problem: OSError | None) -> None:
         self._engine.storage.fetching -= 1
-        self._engine.begin_turn()
-        table = waiting.session.context.db.table
-        for key, address, read in waiting.reads:
-            if table.address(key) == address and not self._is_closed:
-                with suppress(OSError, MemoryError):
-                    _warm_up(table, key, address, read.result())
-        self._resume(waiting)
+        if not self._is_closed:
+            self._for_values.wake(fetch.client_id)
+
+    def _forget_fetch(self, client_id: int) -> None:
+        del self._fetches[client_id]
 
     def release_writers(self, is_forced: bool) -> None:
-        """Run the writes that wait, as far as there is room; `is_forced`: at least the first one."""
+        """Wake the writes that wait, if there is room; `is_forced`: at least the first one."""
         self._note_changes()
-        while self._for_room and (is_forced or not self.is_behind()):
-            is_forced = False
-            self._engine.begin_turn()
-            self._resume(self._for_room.pop(0))
-            self._note_changes()
-
-    def _resume(self, waiting: _Waiting) -> None:
-        if waiting.session.closed or self._is_closed:
+        first = self._for_room.first()
+        if first is None or self._is_closed:
             return
-        self._resumed = waiting
-        reply = self._engine.execute_delayed(waiting.session, waiting.argv)
-        self._resumed = None
-        if isinstance(reply, Deferred):
-            reply.addCallbacks(waiting.deferred.callback, waiting.deferred.errback)
-        else:
-            waiting.deferred.callback(reply)
+        if not self.is_behind():
+            self._for_room.wake_all()
+        elif is_forced:
+            self._forced_id = first.client_id
+            first.wake()
 
     def close(self) -> None:
-        """Leave the waiting commands unanswered, because the server has saved its data for the last time."""
+        """Wake no more requests, because the files are closed."""
         self._is_closed = True
+
+
+def _may_run(calls: list[Call], flag: int) -> bool:
+    """Whether a request has a command with this flag of writes; a script that may write can have any."""
+    return any(call.command.flags & flag or (call.is_script() and call.may_write()) for call in calls)
 
 
 def _warm_up(table: Table, key: bytes, address: bytes, data: bytes | None) -> None:

@@ -9,16 +9,15 @@ client's last write left one.  Others wait only behind a write to the same key, 
 
 from __future__ import annotations
 
-from collections import Counter, deque
+from collections import Counter
 from collections.abc import Callable
 
-from twisted.internet.defer import Deferred
-
-from miniredis.commands.declaration import MAY_REPLICATE, WRITE, Command
+from miniredis.commands.declaration import Command
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.forkless import keys_of
 from miniredis.dispatch.gates import GATE_INDEXING
+from miniredis.dispatch.postponing.footprint import Call, calls_of
+from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.modules.search.index.long_documents import LONG
 
@@ -37,9 +36,10 @@ class HeldWrites(Rule):
         self._lacks_room = lacks_room
         self._catch_up = catch_up
         self._job = engine.scheduler.job("a write that waited for an index")
-        self._waiting: deque[tuple[Session, list[bytes], list[bytes], Deferred[object]]] = deque()
+        self._queue = WaitQueue(self._left)
+        #: The keys of each waiting write by client ID, and how many waiting writes name each key.
+        self._keys: dict[int, list[bytes]] = {}
         self._waiting_keys: Counter[bytes] = Counter()
-        self._released: Session | None = None
         #: The client whose write was let through last, and those whose last write left a long document.
         self._writer = 0
         self._long_writers: set[int] = set()
@@ -56,63 +56,51 @@ class HeldWrites(Rule):
     def end(self) -> None:
         """All indexes are up to date: check no more writes, once none waits."""
         self._is_needed = False
-        if not self._waiting:
+        if self._queue.is_empty():
             self._writer = 0
             self._long_writers.clear()
             self._engine.admission.gates &= ~GATE_INDEXING
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
-        if not session.context.may_block or session.context.db.index or self._engine.delivery.nesting > 0:
+        calls = [call for call in calls_of(session, command, argv) if call.may_write() and call.db.index == 0]
+        if not calls or not session.may_wait():
             return None
-        commands = [each.command for each in session.queued] if command.name == b"exec" else [command]
-        if session.id not in self._engine.clients.sessions or not any(_may_write(each) for each in commands):
-            return None
-        keys = keys_of(session, command, argv)
-        if session is self._released or not self._must_wait(session, command, argv, keys):
+        keys = [key for call in calls for key in call.named_keys()]
+        if self._queue.has_held(session.retried) or not self._must_wait(session, calls, keys):
             self._writer = session.id
             self._long_writers.discard(session.id)
             return None
-        session.last_command = command
-        deferred: Deferred[object] = Deferred()
-        self._waiting.append((session, argv, keys, deferred))
+        self._keys[session.id] = keys
         self._waiting_keys.update(keys)
-        self._job.start(self._release)
-        return deferred
+        self._job.start(self._make_room)
+        return self._queue
 
-    def _must_wait(self, session: Session, command: Command, argv: list[bytes], keys: list[bytes]) -> bool:
+    def _must_wait(self, session: Session, calls: list[Call], keys: list[bytes]) -> bool:
         if any(key in self._waiting_keys for key in keys):
             return True
-        requests = [each.argv for each in session.queued] if command.name == b"exec" else [argv]
-        is_long = len(keys) > 0 and any(len(word) > LONG for request in requests for word in request)
+        is_long = len(keys) > 0 and any(len(word) > LONG for call in calls for word in call.argv)
         return (is_long or session.id in self._long_writers) and self._lacks_room(keys)
 
-    def _release(self, end_ns: int) -> float | None:
-        """Help the indexes, and then run the writes for which there is room, in their order."""
+    def _make_room(self, end_ns: int) -> float | None:
+        """Help the indexes until there is room for the first write."""
         self._catch_up(end_ns)
-        while self._waiting and not self._lacks_room(self._waiting[0][2]):
-            self._run_first()
-            if self._engine.time.monotonic_ns() >= end_ns:
-                break
-        if not self._is_needed:
-            self.end()
-        return 0.0 if self._waiting else None
+        return None if self._wake_first() else 0.0
 
-    def _run_first(self) -> None:
-        session, argv, keys, deferred = self._waiting.popleft()
-        for key in keys:
+    def _wake_first(self) -> bool:
+        """Returns False if the first write still lacks room."""
+        first = self._queue.first()
+        if first is not None:
+            if self._lacks_room(self._keys[first.client_id]):
+                return False
+            first.wake()
+        return True
+
+    def _left(self, client_id: int) -> None:
+        for key in self._keys.pop(client_id):
             self._waiting_keys[key] -= 1
             if not self._waiting_keys[key]:
                 del self._waiting_keys[key]
-        if session.closed:
-            return
-        self._released = session
-        reply = self._engine.execute_delayed(session, argv)
-        self._released = None
-        if isinstance(reply, Deferred):
-            reply.addCallbacks(deferred.callback, deferred.errback)
-        else:
-            deferred.callback(reply)
-
-
-def _may_write(command: Command) -> bool:
-    return command.flags & (WRITE | MAY_REPLICATE) != 0
+        if not self._wake_first():
+            self._job.start(self._make_room)
+        if not self._is_needed:
+            self.end()

@@ -1,0 +1,1 @@
+"""Requests that cannot run yet, and long reads that make writes wait."""
