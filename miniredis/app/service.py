@@ -78,7 +78,9 @@ class MiniRedisService(OrderedService):
         self.config = config
         self.reactor = reactor
         self._log = Logger(namespace="miniredis")
-        source = source or TimeSource(_read_wall_us, monotonic_ns, reactor.callLater, real_time.clock.sleep)
+        source = source or TimeSource(
+            _read_wall_us, monotonic_ns, reactor.callLater, real_time.clock.sleep, real_time.clock.thread_time_ns
+        )
         notes = [] if config.sentinel else follow_folder(config)
         engine = build_engine(config, source, random or SystemRandom(), self.log)
         super().__init__(engine)

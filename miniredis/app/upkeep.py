@@ -55,7 +55,11 @@ class Upkeep:
         self.engine.stats.counters.periodic_turns += 1
 
     def expire(self) -> None:
-        """Delete expired keys."""
+        """Delete expired keys, now or after a long read of some of them."""
+        if not self.engine.reads.defers_expiry(self._expire):
+            self._expire()
+
+    def _expire(self) -> None:
         config = self.engine.config
         share = EXPIRY_SHARE + EXPIRY_SHARE_A_STEP * (config.int("active-expire-effort") - 1)
         begun_ns = self.engine.time.monotonic_ns()

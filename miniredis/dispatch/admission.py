@@ -43,6 +43,8 @@ from miniredis.dispatch.gates import (
     GATE_NO_TOUCH,
     GATE_PAUSED,
     GATE_PRIMARY_LINK,
+    GATE_READ_BUDGET,
+    GATE_READ_LOCKS,
     GATE_REPLICA,
     GATE_SLOT_READS,
     GATE_SNAPSHOT,
@@ -50,6 +52,7 @@ from miniredis.dispatch.gates import (
     GATE_SUBSCRIBED,
     GATE_SYNC,
     GATE_WRITES_REFUSED,
+    SLICED_READS,
 )
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.keyspace import Keyspace
@@ -65,8 +68,10 @@ NEVER_QUEUED: Final = {b"exec", b"discard", b"multi", b"watch", b"quit", b"reset
 #: Gates of the server's state that refuse some or all commands.
 REFUSING: Final = GATE_WRITES_REFUSED | GATE_REPLICA | GATE_STALE | GATE_LOADING
 #: Gates whose rules may postpone a request.  The last two rules also prepare for a command that they let pass.
-POSTPONING_ORDER: Final = [GATE_PAUSED, GATE_HELD_KEYS, GATE_INDEXING, GATE_DISK, GATE_SNAPSHOT]
-POSTPONING: Final = GATE_PAUSED | GATE_HELD_KEYS | GATE_INDEXING | GATE_DISK | GATE_SNAPSHOT
+POSTPONING_ORDER: Final = [
+    GATE_PAUSED, GATE_HELD_KEYS, GATE_READ_BUDGET, GATE_READ_LOCKS, GATE_INDEXING, GATE_DISK, GATE_SNAPSHOT,
+]  # fmt: skip
+POSTPONING: Final = GATE_PAUSED | GATE_HELD_KEYS | SLICED_READS | GATE_INDEXING | GATE_DISK | GATE_SNAPSHOT
 
 
 class Admission:

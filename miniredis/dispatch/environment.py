@@ -27,12 +27,18 @@ class TimeSource:
         monotonic_ns: Callable[[], int],
         call_later: Callable[[float, Callable[[], None]], DelayedCall],
         sleep: Callable[[float], None],
+        cpu_ns: Callable[[], int] | None = None,
     ) -> None:
         self.wall_us = wall_us
         self.monotonic_ns = monotonic_ns
+        self._cpu_ns = cpu_ns
         self.call_later = call_later
         #: Blocks the whole server, for DEBUG SLEEP.
         self.sleep = sleep
+
+    def cpu_ns(self) -> int:
+        """The CPU time of this thread, which stands still while other programs run; in tests the monotonic time."""
+        return self.monotonic_ns() if self._cpu_ns is None else self._cpu_ns()
 
     def wall_ms(self) -> int:
         return self.wall_us() // 1000

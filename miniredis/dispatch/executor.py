@@ -49,6 +49,7 @@ from miniredis.dispatch.hooks import ModuleList, ProcessHooks, ScriptHooks, Stor
 from miniredis.dispatch.memory_limit import MemoryLimit
 from miniredis.dispatch.parts import Parts
 from miniredis.dispatch.postponing.queues import PostponedRequest, WaitQueue
+from miniredis.dispatch.postponing.read_locks import SlicedReads
 from miniredis.dispatch.registry import CommandTable, find_within
 from miniredis.dispatch.replying import Replying
 from miniredis.dispatch.roles import ServerRole
@@ -148,6 +149,10 @@ class Engine(Server):
         self.active_expiry = ActiveExpiry(keyspace)
         self.scheduler = Scheduler(time, self.log, self.begin_turn)
         self.freeing = Freeing(self.scheduler, time)
+        self.reads = SlicedReads(
+            self.own_session(ClientConnection()), self.admission, self.delivery, self.scheduler, self.stats, time,
+            self.log,
+        )  # fmt: skip
 
         self.clients.on_reset += [self.acl.begin, self.monitors.remove, self.pubsub.forget, self.tracking.stop]
         self.begin_turn()
@@ -386,6 +391,7 @@ class Engine(Server):
         session.waiting = None
         session.is_blocked = False
         session.retried = request
+        self.keyspace.clock.now_ms = self.time.wall_ms()  # a timer may have woken it, outside of any turn
         try:
             self.replying.append_by_gates(session, request.argv, self.execute(session, request.argv))
         finally:

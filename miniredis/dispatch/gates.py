@@ -39,3 +39,7 @@ GATE_SNAPSHOT: Final = 1 << 27  # a snapshot without a fork is running: writes m
 GATE_SYNC: Final = 1 << 28  # min-sync-replicas: output waits for replicas
 GATE_DISK: Final = 1 << 29  # values may be on disk: commands wait for them, or for a checkpoint
 GATE_INDEXING: Final = 1 << 30  # long documents wait for a search index: further writes may have to wait, too
+GATE_READ_LOCKS: Final = 1 << 31  # a long read is running: writes to its data have to wait
+GATE_READ_BUDGET: Final = 1 << 32  # many clients search: further searches may have to wait for a later turn
+#: Gates that are set while searches wait for the scheduler.
+SLICED_READS: Final = GATE_READ_LOCKS | GATE_READ_BUDGET

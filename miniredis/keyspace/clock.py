@@ -24,6 +24,8 @@ class Statistics:
         self.used_databases: int = 0
         #: The loaded and the expired keys of the last snapshot that has replaced the data.
         self.last_load: tuple[int, int] | None = None
+        #: The time that lookups have taken to load values from the disk.
+        self.disk_ns: int = 0
         self.reset()
 
     def reset(self) -> None:

@@ -23,6 +23,7 @@ MAX_WAITING: Final = 4 << 20
 LONGEST_HEADER: Final = 4096
 #: The stream waits this long before it checks again whether a busy script has ended.
 BUSY_WAIT_S: Final = 0.01
+NO_END_NS: Final = 1 << 62
 
 
 class PrimaryLink(PrimaryConnection):
@@ -166,6 +167,7 @@ class PrimaryLink(PrimaryConnection):
         link = self._link
         assert link is not None
         port = StreamConnection(self._cut_by_client)
+        port.on_wake = lambda: self._schedule(self._apply)
         port.peer = link.peer
         port.local = link.local
         return self.engine.connect(port)
@@ -263,6 +265,16 @@ class PrimaryLink(PrimaryConnection):
 
     # -- the stream
 
+    def link_lost(self, reason: str) -> None:
+        stream = self.stream
+        if stream is not None and stream.has_waited and stream.waiting_bytes() > 0:
+            # The primary may be gone for good, and a long read must not cost the writes that it has held up.
+            stream.waits_for_reads = False
+            self.engine.begin_turn()
+            self._apply(NO_END_NS)
+        if self.stream is stream:
+            super().link_lost(reason)
+
     def _apply(self, end_ns: int) -> None:
         stream = self.stream
         if stream is None or self.state != LinkState.CONNECTED:
@@ -289,7 +301,10 @@ class PrimaryLink(PrimaryConnection):
                         self._pause()
                     break
             else:
-                self._resume()
+                if stream.session.waiting is None:
+                    self._resume()
+                elif stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
+                    self._pause()
             if stream.failure:
                 # Our data does not equal any state of the primary's data any more.
                 self.history.is_whole = False

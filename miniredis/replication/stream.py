@@ -12,9 +12,11 @@ from typing import Final
 
 from miniredis.commands.declaration import WRITE
 from miniredis.dispatch.clients.connection import ClientConnection
-from miniredis.dispatch.clients.session import REPLY_OFF, Session
+from miniredis.dispatch.clients.session import REPLY_OFF, QueuedCommand, Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.gates import GATE_PRIMARY_LINK, GATE_WRITES_REFUSED
+from miniredis.dispatch.gates import GATE_PRIMARY_LINK, GATE_READ_LOCKS, GATE_WRITES_REFUSED
+from miniredis.dispatch.postponing.footprint import calls_of_block
+from miniredis.dispatch.postponing.queues import PostponedRequest
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.first_release import with_default_arguments
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
@@ -27,6 +29,12 @@ class StreamConnection(ClientConnection):
     def __init__(self, cut: Callable[[str], None]) -> None:
         super().__init__()
         self.cut = cut
+        #: Called when a postponed command may go on.
+        self.on_wake: Callable[[], None] | None = None
+
+    def wake(self) -> None:
+        if self.on_wake is not None:
+            self.on_wake()
 
     def close(self, abort: bool) -> None:
         self.cut("closed by a client")
@@ -63,6 +71,9 @@ class PrimaryStream:
         self.failure: str = ""
         #: Whether the server ends because the disk fails: further commands must not be applied.
         self.is_stopped = False
+        #: Whether a write waits for a long read of its data, as those of clients do, and whether one ever has.
+        self.waits_for_reads = True
+        self.has_waited = False
         self._warned_ms: int = NEVER_MS
         self._pending: list[bytes] = []  # received, but not sent to our replicas yet
         self._block: list[list[bytes]] | None = None
@@ -95,7 +106,7 @@ class PrimaryStream:
                 if most <= 0:
                     more = True
                     break
-                argv = decoder.next()
+                argv = decoder.next() if session.waiting is None else self._take_postponed()
                 if argv is None:
                     break
                 most -= 1
@@ -108,6 +119,8 @@ class PrimaryStream:
                 block = self._block
                 if block is not None:
                     if length == 4 and name.upper() == b"EXEC":
+                        if engine.admission.gates & GATE_READ_LOCKS and self._postpones(argv):
+                            break
                         if engine.admission.gates & GATE_WRITES_REFUSED and self._fails_with_disk(block):
                             break
                         self._block = None
@@ -120,6 +133,8 @@ class PrimaryStream:
                     else:
                         block.append(argv)
                     continue
+                if engine.admission.gates & GATE_READ_LOCKS and self._postpones(argv):
+                    break
                 if engine.admission.gates & GATE_WRITES_REFUSED and self._fails_with_disk([argv]):
                     break
                 before = self.applied
@@ -131,7 +146,7 @@ class PrimaryStream:
                     if self.failure:
                         self.applied = before
                         break
-            if self._block is None and not self.is_stopped and not self.failure and decoder.is_idle():
+            if self._block is None and not self.is_stopped and not self.failure and session.is_done():
                 self.applied = self.received  # including empty lines at the end
         finally:
             timer.end()
@@ -139,6 +154,35 @@ class PrimaryStream:
                 keyspace.set_expire_policy(EXPIRE_HIDE)
             self._forward()
         return more
+
+    def _postpones(self, argv: list[bytes]) -> bool:
+        """Postpone a command, or the EXEC of the open transaction, if it writes what a long read is reading."""
+        engine, session = self.engine, self.session
+        block: list[QueuedCommand] = []
+        for words in self._block or [argv]:
+            command = engine.commands.look_up(words)
+            if command is not None and command.min_arguments <= len(words) <= command.max_arguments:
+                block.append(QueuedCommand(command, words))
+        queue = engine.reads.queue_for(session, calls_of_block(session, block)) if self.waits_for_reads else None
+        if queue is not None:
+            self.has_waited = True
+            engine.replying.postpone(session, argv, queue)
+        return queue is not None
+
+    def _take_postponed(self) -> list[bytes] | None:
+        """The postponed command, if it can run now."""
+        session = self.session
+        request = session.waiting
+        assert isinstance(request, PostponedRequest)
+        session.retried = request
+        must_wait = self.waits_for_reads and (not request.is_woken or self._postpones(request.argv))
+        session.retried = None
+        if must_wait:
+            return None
+        session.waiting = None
+        session.commands_run -= 1  # it is counted again
+        request.leave()
+        return request.argv
 
     def db_index(self) -> int:
         """The database that is selected after the applied commands."""

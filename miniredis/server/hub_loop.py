@@ -15,6 +15,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis import operating_system
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.gates import SLICED_READS
 from miniredis.server.turn_loop import Turns, TurnTaker
 
 EVENTS_A_TURN: Final = 256
@@ -97,6 +98,8 @@ class Hub(Turns):
         while not self.pending and not self.left_events and not self.is_closed:
             log = engine.replying.log_buffer
             if (log is not None and log.is_behind()) or engine.storage.fetching > 0:
+                return
+            if engine.admission.gates & SLICED_READS:
                 return
             events = self.poll.poll(LINGER_S, EVENTS_A_TURN)
             if not events:

@@ -56,6 +56,8 @@ class ServerCollector(Collector):
         )
         yield from self._fields(fields)
         yield from self._disk(fields)
+        timeouts = self.engine.stats.counters.query_timeouts
+        yield CounterMetricFamily("miniredis_search_timeouts", "Queries that reached their timeout.", value=timeouts)
         yield from self._identity(fields)
         yield from self._databases()
         yield from self._commands()

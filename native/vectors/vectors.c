@@ -168,6 +168,24 @@ index_add(Index *index, PyObject *args)
 }
 
 static PyObject *
+index_refer_to(Index *index, PyObject *args)
+{
+    Graph *graph = &index->graph;
+    Given vector;
+    Py_ssize_t label;
+    Node *node;
+    if (!may_change(index) || !PyArg_ParseTuple(args, "nO&", &label, parse_given, &vector))
+        return NULL;
+    node = label < 0 ? NULL : find_node(graph, (size_t)label);
+    if (node != NULL && graph->shares && vector.size == graph->vector_bytes
+        && memcmp(vector_of(graph, node), PyBytes_AS_STRING(vector.bytes) + vector.offset, vector.size) == 0) {
+        node->offset = (uint16_t)vector.offset;
+        Py_XSETREF(node->shared, Py_NewRef(vector.bytes));
+    }
+    Py_RETURN_NONE;
+}
+
+static PyObject *
 index_remove(Index *index, PyObject *argument)
 {
     Py_ssize_t label = PyNumber_AsSsize_t(argument, PyExc_OverflowError);
@@ -575,6 +593,7 @@ project(PyObject *module, PyObject *args)
 
 static PyMethodDef index_methods[] = {
     METHOD("add", index_add, METH_VARARGS),
+    METHOD("refer_to", index_refer_to, METH_VARARGS),
     METHOD("remove", index_remove, METH_O),
     METHOD("search", index_search, METH_VARARGS),
     METHOD("within", index_within, METH_VARARGS),

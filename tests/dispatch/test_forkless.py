@@ -51,7 +51,7 @@ def test_delayed_writes_are_not_run_after_the_final_save() -> None:
     stepped = Stepped(server)
     client.call(b"DEL", b"bits")
     stepped.snapshot.close()
-    forkless_snapshots(server.engine).forget_delayed()
+    server.engine.give_up_postponed()
     assert server.clock.wait_s() is None and server.engine.keyspace.total_keys() == 1
 
 

@@ -35,7 +35,7 @@ class NodeTarget(Target):
         self._replies = []
         deferred = self._deferred = Deferred()
         if self.node.port in self.links.silent:
-            self.node.engine.time.call_later(timeout_s, lambda: deferred.errback(NotSent()))
+            self.node.engine.time.call_later(timeout_s, self.close)
             return deferred
         self.client.send(b"".join([encode_command(argv) for argv in commands]))
         self._read()
@@ -56,7 +56,10 @@ class NodeTarget(Target):
         raise AssertionError("search waits for the reply to each request")
 
     def close(self) -> None:
+        deferred, self._deferred = self._deferred, None
         self.client.disconnect()
+        if deferred is not None:
+            deferred.errback(NotSent())
 
 
 class NodeLinks(TargetLinks):

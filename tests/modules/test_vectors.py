@@ -190,15 +190,16 @@ def test_other_clients_are_served_during_a_long_vsim(monkeypatch: pytest.MonkeyP
         call(client, f'VADD k VALUES 2 1 {number} e{number} NOQUANT SETATTR {{"n":{number % 10}}}')
     later: list[Callable[[], None]] = []
     server.engine.time.call_later = lambda delay, go_on: later.append(go_on)
-    other = server.connect()
+    other, writer = server.connect(), server.connect()
     for options in ("FILTER .n==7", "TRUTH", "FILTER .n==8 TRUTH", "EF 250"):
         command = f"VSIM k VALUES 2 1 0 COUNT 20 {options}"
         assert call(client, command) == b""
         pauses = 0
         while later:
             assert call(other, "PING") == b"+PONG\r\n"
-            call(other, "VREM k e299")
+            call(writer, "VREM k e299")
             later.pop()()
+            server.run_woken()
             pauses += 1
         assert pauses > 2
         server.run_woken()

@@ -78,6 +78,9 @@ class FlatIndexInPython:
         self._nodes[label] = levels
         self._end = max(self._end, label + 1)
 
+    def refer_to(self, label: int, vector: bytes | memoryview) -> None:
+        """Nothing to do: the vectors are copies."""
+
     def remove(self, label: int) -> bool:
         if self._nodes.pop(label, None) is None:
             return False

@@ -56,6 +56,9 @@ class Vectors(Protocol):
     def add(self, label: int, vector: Blob, effort: int = 0, /) -> None:
         """Add or replace a vector; `effort` overrides `ef_construction`.  Takes about 0.3 ms in a large graph."""
 
+    def refer_to(self, label: int, vector: Blob, /) -> None:
+        """With `shares`: refer to these bytes from now on, if they are equal to the vector of the label."""
+
     def remove(self, label: int, /) -> bool:
         """Remove a vector; True if it existed."""
 

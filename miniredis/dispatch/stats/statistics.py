@@ -33,6 +33,11 @@ class ServerCounters:
         #: Unix time of that peak.
         self.peak_memory_ms: int = 0
         self.evicted_clients: int = 0
+        #: Queries that have reached their timeout, and when that was last logged.
+        self.query_timeouts: int = 0
+        self.timeout_logged_ns: int = 0
+        #: Those of them that have replied with their results so far.
+        self.partial_replies: int = 0
         #: Time spent on active expiry.
         self.expiry_ns: int = 0
         #: Allocations that defragmentation has moved, and the time that it took.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final, cast
 
 from mypy_extensions import i64
@@ -67,6 +67,8 @@ class Backings:
         self.misses: int = 0
         self.failures: int = 0
         self.last_failure: str = ""
+        #: The clock for `statistics.disk_ns`.
+        self.monotonic_ns: Callable[[], int] = int
 
     def begin_loans(self) -> None:
         self.has_lent = True
@@ -190,7 +192,9 @@ class TableBacking(Backing):
         shared = self.shared
         shared.lookups += 1
         if isinstance(value, ColdValue):
+            began_ns = shared.monotonic_ns()
             value = self.warm_up(table, key, value.address, None, is_use)
+            shared.keyspace.statistics.disk_ns += shared.monotonic_ns() - began_ns
         if not isinstance(value, bytes):
             if not shared.has_lent:
                 shared.begin_loans()

@@ -6,10 +6,8 @@ from array import array
 from math import inf, nan
 from typing import Final
 
-from twisted.internet.defer import Deferred
-
 from miniredis.commands.key_specs import CHANGE_KEY
-from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.dispatch.postponing.key_reads import KeyRead
 from miniredis.modules.api import CommandGroup, Context, read_value
 from miniredis.modules.vectors.arguments import MAX_EF, VectorArgument, dimension_mismatch, positive, projected
 from miniredis.modules.vectors.filter import Filter, FilterError
@@ -129,6 +127,14 @@ def vsim(ctx: Context, argv: list[bytes]) -> object:
     value = read_value(ctx, argv[1], VectorSet)
     if value is None:
         return []
+    search, options = _open_search(value, argv)
+    found = search.advance()
+    if found is None:
+        return _LongSearch(ctx, argv, (value, search, options)).finish()
+    return _reply(ctx, value, found, options)
+
+
+def _open_search(value: VectorSet, argv: list[bytes]) -> tuple[Search, _Options]:
     query, end = _query(value, argv)
     options = _Options()
     options.read(argv[end:])
@@ -140,35 +146,33 @@ def vsim(ctx: Context, argv: list[bytes]) -> object:
         search = Search(value, query, found_at_least, max(options.ef, wanted), options.is_exact, text, effort)
     except FilterError as problem:
         raise _filter_error(problem, text or b"") from problem
-    found = search.advance()
-    if found is None and ctx.may_block:
-        return _answer_later(ctx, value, search, options)
-    while found is None:
-        found = search.advance()
-    return _reply(ctx, value, found, options)
+    return search, options
 
 
-def _answer_later(ctx: Context, value: VectorSet, search: Search, options: _Options) -> Deferred[object]:
-    """Continue the search in later turns of the event loop, between the commands of other clients."""
-    engine = engine_of(ctx)
-    session = session_of(ctx)
-    reply: Deferred[object] = Deferred()
+class _LongSearch(KeyRead):
+    """A VSIM that goes on between the commands of other clients."""
 
-    def continue_search(end_ns: int) -> float | None:
-        if session.closed:
-            reply.callback(None)
-            return None
-        try:
+    def __init__(self, ctx: Context, argv: list[bytes], opened: tuple[VectorSet, Search, _Options]) -> None:
+        super().__init__(ctx, argv)
+        #: None if the key does not exist any more.
+        self._opened: tuple[VectorSet, Search, _Options] | None = opened
+        self._reply: object = []
+
+    def begin(self) -> None:
+        value = read_value(self.ctx, self.argv[1], VectorSet)
+        self._opened = None if value is None else (value, *_open_search(value, self.argv))
+
+    def advance(self, end_ns: int) -> bool:
+        if self._opened is not None:
+            value, search, options = self._opened
             found = search.advance()
             if found is None:
-                return 0.0
-            reply.callback(_reply(ctx, value, found, options))
-        except Exception:
-            reply.errback()
-        return None
+                return False
+            self._reply = _reply(self.ctx, value, found, options)
+        return True
 
-    engine.scheduler.job("a vector search").start(continue_search)
-    return reply
+    def result(self) -> object:
+        return self._reply
 
 
 def _reply(ctx: Context, value: VectorSet, found: list[tuple[float, int]], options: _Options) -> object:

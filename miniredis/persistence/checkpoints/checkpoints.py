@@ -102,6 +102,7 @@ class Checkpoints:
         self._files = files
         self._advance = advance
         self.store = SegmentStore(engine.keyspace)
+        self.store.monotonic_ns = engine.time.monotonic_ns
         self.segments = SegmentFiles(engine, files, self.store)
         self.gate = DiskGate(engine, self.store, self.wake, lambda: self.spill(engine.keyspace))
         self.reserve = Reserve(engine, files, lambda work, done: snapshots.writers.in_thread(work, done))

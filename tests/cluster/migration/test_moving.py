@@ -278,6 +278,7 @@ def test_timers_that_wait_for_migrate_keep_their_order_can_be_cancelled_and_do_n
     timers[1].cancel()
     pair.links.answer()
     assert calls == [b"a", b"c"]
+    pair.server.run_woken()
     assert len(pair.links.asked) == 1
 
 
@@ -382,6 +383,7 @@ def test_migrate_of_a_locked_key_waits_for_the_migration_before_it(pair: Pair) -
     pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000", b"COPY", b"REPLACE")
     second.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000", b"COPY", b"REPLACE")
     pair.links.answer()
+    pair.server.run_woken()
     pair.links.answer()
     pair.server.run_woken()
     assert second.received() == OK

@@ -10,15 +10,18 @@ says how many rows are wanted.
 
 from __future__ import annotations
 
+from collections import deque
 from typing import Final
 
 from mypy_extensions import mypyc_attr
 
 from miniredis.modules.search.aggregation.counting import Count
+from miniredis.modules.search.aggregation.cursor_progress import CursorProgress
 from miniredis.modules.search.aggregation.sort_step import Sort
 from miniredis.modules.search.aggregation.steps import GroupBy, Limit, Step
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.long_work import Steps, advance
+from miniredis.modules.search.base.object_sizes import row_bytes
 from miniredis.modules.search.execution.combined_iterators import matched_terms
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.index.doc_table import Document
@@ -68,15 +71,23 @@ class MatchedRows(RowSource):
         self.matches = matches
         self.has_documents = True
         self._preparing: Steps = matches.prepare()
+        #: Set for a cursor.
+        self.progress: CursorProgress | None = None
 
     def prepare(self) -> bool:
         return not self.matches.is_ready and advance(self._preparing)
 
     def is_over(self) -> bool:
+        if self.matches.is_over and self.progress is not None and self.progress.begin_pass():
+            self.matches = self.matches.newer()
+            self._preparing = self.matches.prepare()
         return self.matches.is_over
 
     def documents(self, most: int) -> list[Document]:
         found = self.matches.several(most)
+        progress = self.progress
+        if progress is not None:
+            found = [document for document in found if progress.takes(document)]
         self.counted += len(found)
         self.taken += len(found)
         return found
@@ -91,10 +102,12 @@ class MatchedRows(RowSource):
             return self._sort_rows(documents)
         width = len(columns.names)
         found: list[Row] = []
-        while len(found) < most:
+        for _ in range(most):
             document = matches.next_in_step()
             if document is None:
                 break
+            if self.progress is not None and not self.progress.takes(document):
+                continue
             row: Row = [None] * width
             for place, number in columns.sortable:
                 row[place] = document.sort_value(number)
@@ -153,6 +166,9 @@ class Pipeline:
         self._is_over = False
         #: The error that ended the rows after some were finished.
         self.failure: ReplyError | None = None
+        #: After `read_ahead`: the finished rows that no caller has got yet, and the error that follows them.
+        self._ahead: deque[Row] | None = None
+        self._failure_ahead: ReplyError | None = None
         self._counts_only = len([step for step in steps if isinstance(step, Limit) and step.counts_only]) > 0
         #: The steps whose values the first GROUPBY reads from documents; None: it needs rows.
         self._loads: list[Step] | None = None
@@ -165,7 +181,43 @@ class Pipeline:
 
     def is_done(self) -> bool:
         """Whether there will be no more rows."""
-        return self._is_done
+        return self._is_done and self._ahead is None
+
+    # -- for cursors: documents may change between their replies
+
+    def prepare_for_cursor(self) -> None:
+        source = self._source
+        if not isinstance(source, MatchedRows):
+            return
+        source.progress = CursorProgress(source.matches.documents.last_shown, not source.matches.is_nearest)
+        if any(step.reads_documents for step in self._steps[self._next_keeping() :]):
+            self.read_ahead()  # or a row that was chosen by one version of its document could show another
+
+    def follow_changes(self, follows: bool) -> None:
+        """Begin or end to hear of the documents that are indexed again."""
+        source = self._source
+        if isinstance(source, MatchedRows) and source.progress is not None:
+            documents = source.matches.documents
+            documents.listeners = [each for each in documents.listeners if each is not source.progress]
+            if follows:
+                documents.listeners.append(source.progress)
+
+    def read_ahead(self) -> None:
+        """Finish all rows before the first is returned; call it before `advance`."""
+        self._ahead = deque()
+
+    def is_reading_ahead(self) -> bool:
+        return self._ahead is not None and not self._is_done
+
+    def rows_ahead(self) -> int:
+        return 0 if self._ahead is None else len(self._ahead)
+
+    def reads_index(self) -> bool:
+        """Whether further rows depend on the index or its documents."""
+        is_matching = isinstance(self._source, MatchedRows) and self._stage < 0 and not self._is_done
+        return is_matching or self.is_reading_ahead()
+
+    # -- results
 
     def given(self) -> list[tuple[bytes, int]]:
         """The number of rows from the source and from each step, for FT.PROFILE."""
@@ -178,7 +230,8 @@ class Pipeline:
 
     def memory(self) -> int:
         """The estimated bytes of the rows that the steps have stored."""
-        return sum([step.memory() for step in self._steps])
+        ahead = len(self._ahead) * row_bytes(self._ahead[0]) if self._ahead else 0
+        return ahead + sum([step.memory() for step in self._steps])
 
     def begin_reply(self) -> None:
         """Start counting the total again, for the next reply of an iterator."""
@@ -189,6 +242,29 @@ class Pipeline:
     def advance(self, wanted: int) -> None:
         """Run one batch.  Raises the error of a row that cannot be computed if no row was finished before it."""
         most = min(BATCH, max(wanted - len(self.rows), 1))
+        ahead = self._ahead
+        if ahead is None:
+            self._advance(most)
+        elif not self._is_done:
+            self._advance(BATCH)
+            ahead.extend(self.rows)
+            self.rows = []
+            if self._is_done:
+                self._failure_ahead, self.failure = self.failure, None
+        else:
+            self._return_ahead(ahead, most)
+
+    def _return_ahead(self, ahead: deque[Row], most: int) -> None:
+        if not self._has_total:
+            self._source.counted = 1 if ahead and self._stage < 0 else 0  # as if the first row were read now
+            self._note_total()
+        if ahead:
+            self.rows += [ahead.popleft() for _ in range(min(most, len(ahead)))]
+        else:
+            self._ahead = None
+            self.failure = self._failure_ahead
+
+    def _advance(self, most: int) -> None:
         if self._is_over:
             self._end()
             return

@@ -40,6 +40,7 @@ class Step:
     def __init__(self, columns: Columns) -> None:
         self.columns = columns
         self.keeps_rows = False
+        self.reads_documents = False
         #: Whether the step needs no more input.
         self.is_full = False
         #: The error of a row that could not be computed; the step returns no rows after it.

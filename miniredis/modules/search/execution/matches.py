@@ -31,7 +31,7 @@ from miniredis.modules.search.execution.profile import CountedPlanner, ProfileNo
 from miniredis.modules.search.execution.score_explanation import ScoreTexts
 from miniredis.modules.search.execution.scoring import ScaledBm25, Scorer, similarity_for
 from miniredis.modules.search.execution.term_scans import scans_of
-from miniredis.modules.search.index.doc_table import Document
+from miniredis.modules.search.index.doc_table import DocTable, Document
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.vector import VectorSearch
 
@@ -103,6 +103,17 @@ class Matches:
         #: Whether the query returns distances.
         self.has_distances = len(self._distance_names) > 0
 
+    @property
+    def documents(self) -> DocTable:
+        return self._documents
+
+    def newer(self) -> Matches:
+        """The same query on the documents that were indexed after this one began; a KNN query on all."""
+        matches = Matches(self._index, self._tree, self.options)
+        if not self.is_nearest:
+            matches._next_number = self._last + 1
+        return matches
+
     def prepare(self) -> Steps:
         """The work before the first match.  If it was not begun, the first request for a match does it all."""
         planner = self._planner
@@ -126,6 +137,8 @@ class Matches:
             self._allowing = planner.find(tree.children[0]) or DocIterator(0.0)
         if self.nodes <= MAX_NODES and (self._allowing is not None or not self.is_nearest):
             self._matcher = matcher_of(self._allowing or self._iterator, self._similarity, self._documents, self._last)
+        if self._matcher is not None:
+            self._matcher.next_number = self._next_number
         if planner.to_collect:
             yield from planner.collect()
         elif self.nodes > MAX_NODES:

@@ -8,6 +8,7 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Context
+from miniredis.dispatch.postponing.read_locks import ReadLock
 from miniredis.modules.search.aggregation.pipeline import MatchedRows, Pipeline
 from miniredis.modules.search.base.ast import VectorQuery
 from miniredis.modules.search.base.columns import Columns, Row
@@ -19,11 +20,18 @@ from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import readable_cursor
 from miniredis.modules.search.ft.indexing.indexer import Entry
-from miniredis.modules.search.ft.query_parsing import open_query, query_tree
+from miniredis.modules.search.ft.query_parsing import query_tree, run_query
 from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor, RemoteRows, ResultCursors, SearchCursor
 from miniredis.modules.search.ft.row_writing import RowWriter
-from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, in_pieces, reply_in_slices
+from miniredis.modules.search.ft.scheduler import (
+    QuerySteps,
+    RunningQuery,
+    SlicedQuery,
+    StepKind,
+    in_pieces,
+    reply_in_slices,
+)
 from miniredis.modules.search.ft.search_replies import (
     ATTRIBUTES,
     EXPAND,
@@ -79,12 +87,13 @@ class Aggregation(SlicedQuery):
         pipeline = self._pipeline
         while not self.is_late and not pipeline.is_done() and len(self.rows) < self._wanted:
             arrival = None if self._remote_rows is None else self._remote_rows.wait()
+            ahead = pipeline.rows_ahead()
             if arrival is None:
                 pipeline.advance(self._wanted - len(self.rows))
                 if pipeline.rows:
                     self._take(pipeline.rows)
                     pipeline.rows = []
-            yield arrival
+            yield StepKind.UNTIMED if pipeline.rows_ahead() > ahead else arrival
             while self._writer.is_busy():
                 self._writer.write(self.rows)
                 yield None
@@ -163,7 +172,17 @@ class CursorRead(Aggregation):
             expands=cursor.expands,
         )
         self._cursors = cursors
-        self._cursor = cursor
+        self.cursor = cursor
+
+    def take_no_more_rows(self) -> None:
+        """End the reply with the rows that it has, if it has any."""
+        if self.rows or self._writer.is_busy():
+            self._wanted = 0
+
+    def close_unless_kept(self) -> None:
+        """After an error, nothing else ends the cursor."""
+        if self._cursors.find(self.cursor.number) is not self.cursor:
+            self.cursor.stop_following()
 
     def reply(self) -> object:
         return [super().reply(), self._keep_or_free()]
@@ -171,8 +190,8 @@ class CursorRead(Aggregation):
     def _keep_or_free(self) -> int:
         """The number of the cursor; 0 if all its rows are read."""
         if not self._pipeline.is_done():
-            return self._cursors.keep(self._cursor)
-        self._cursors.free(self._cursor)
+            return self._cursors.keep(self.cursor)
+        self._cursors.free(self.cursor)
         return 0
 
 
@@ -213,16 +232,57 @@ def aggregate_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[byt
     catalog.admit_query(entry, request.dialect)
     resp = ctx.resp
 
-    def open_() -> SlicedQuery:
-        pipeline, columns, _ = open_pipeline(catalog, entry, request, argv[2], ctx.server.random)
+    def open_(found: Entry) -> SlicedQuery:
+        pipeline, columns, _ = open_pipeline(catalog, found, request, argv[2], ctx.server.random)
         if not request.has_cursor:
             return make_aggregation(pipeline, columns, request, resp)
-        catalog.cursors.demand_room(entry.definition)
-        cursor = OpenCursor(pipeline, columns, entry.definition, request)
+        catalog.cursors.demand_room(found.definition)
+        cursor = OpenCursor(pipeline, columns, found.definition, request)
         return CursorRead(catalog.cursors, cursor, request.cursor_rows, resp)
 
-    query = open_query(entry, request, [argv[2]], open_)
-    return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
+    return run_query(catalog, entry, ctx, argv, request, [argv[2]], open_)
+
+
+class _NextPage(RunningQuery):
+    """A later reply of a cursor.  It cannot begin again, so it ends early after a change that could not wait."""
+
+    def __init__(self, catalog: Catalog, entry: Entry, ctx: Context, page: CursorRead) -> None:
+        super().__init__(catalog.engine, ctx, page.cursor.timeout_ms)
+        self.is_repeatable = False
+        self.index_name = entry.definition.name
+        self._catalog = catalog
+        self._entry = entry
+        self._index = entry.current_index
+        self.start(page)
+
+    def find_lock(self) -> ReadLock:
+        entry = self._entry
+        if self._catalog.entries.get(self.index_name) is not entry or entry.current_index is not self._index:
+            raise ReplyError(b"Cursor not found")
+        return entry.lock
+
+    def begin(self) -> None:
+        assert isinstance(self.query, CursorRead)
+        self.query.take_no_more_rows()
+
+    def end(self) -> None:
+        assert isinstance(self.query, CursorRead)
+        self.query.close_unless_kept()
+        super().end()
+
+
+def next_page(catalog: Catalog, ctx: Context, page: CursorRead) -> object:
+    """Run a later reply of a cursor.  Returns it, or a Deferred if it takes long and the client can be blocked."""
+    cursor = page.cursor
+    entry = catalog.entries.get(cursor.definition.name)
+    if entry is None or not cursor.pipeline.reads_index():
+        cursor.stop_following()
+        return reply_in_slices(catalog.engine, page, cursor.timeout_ms, ctx, cursor.definition.name)
+    try:
+        return catalog.engine.reads.run(_NextPage(catalog, entry, ctx, page), entry.lock)
+    except Exception:
+        page.close_unless_kept()
+        raise
 
 
 def read_cursor(catalog: Catalog, ctx: Context, argv: list[bytes]) -> object:
@@ -239,5 +299,4 @@ def read_cursor(catalog: Catalog, ctx: Context, argv: list[bytes]) -> object:
         page = found.next_page(catalog.cursors, rows or found.rows)
         return in_pieces(page, ctx.resp) if ctx.may_block else page
     cursor = catalog.cursors.take(number)
-    query = CursorRead(catalog.cursors, cursor, rows or cursor.rows, ctx.resp)
-    return reply_in_slices(catalog.engine, query, cursor.timeout_ms, ctx)
+    return next_page(catalog, ctx, CursorRead(catalog.cursors, cursor, rows or cursor.rows, ctx.resp))

@@ -130,7 +130,8 @@ class Catalog(IndexedKeys):
         self.indexer.remove_prefixes(entry)
         for alias in entry.aliases:
             del self.aliases[alias]
-        entry.awaits_scan = entry.is_incomplete()  # queries that wait for it fail
+        entry.lock.changes += 1
+        entry.lock.entry = None
         entry.scan = None
         entry.restoring = None
         entry.forget_changes()
@@ -141,6 +142,7 @@ class Catalog(IndexedKeys):
     def altered(self, entry: Entry, rescans: bool) -> None:
         """Update an index after its definition changed; `rescans`: index all documents again."""
         entry.finish()
+        entry.lock.changes += 1
         entry.current_index.open_fields()
         self._note_new_fields(entry)
         self.memory.recount(entry.current_index)
@@ -224,6 +226,7 @@ class Catalog(IndexedKeys):
     def replaced(self) -> None:
         for entry in self.entries.values():
             entry.forget_changes()
+            self.cursors.drop_index(entry.definition)
             self.memory.forget(entry.current_index)
             entry.current_index = SearchIndex(entry.definition)
             self._note_new_fields(entry)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from functools import partial
+from typing import Final, TypeAlias
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.analysis.chinese import segmenter_for
@@ -11,10 +12,11 @@ from miniredis.modules.search.analysis.tokenizer import stemmer_for
 from miniredis.modules.search.base.ast import Intersection, MatchNone, Node, VectorQuery
 from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import Definition
-from miniredis.modules.search.ft.index_access import catalog_of
+from miniredis.modules.search.ft.catalog import Catalog
+from miniredis.modules.search.ft.index_reads import read_index
 from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.request import SearchRequest
-from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, Wait, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery
 from miniredis.modules.search.query.expansion import EVERY_KIND, expand
 from miniredis.modules.search.query.parser import QueryParser
 
@@ -23,6 +25,8 @@ SHORT_TEXT: Final = 1000
 #: The trees of texts up to this number of bytes are kept for equal queries.
 MAX_CACHED_TEXT: Final = 200
 NO_STOPWORDS: Final[frozenset[bytes]] = frozenset()
+
+Opener: TypeAlias = Callable[[Entry], SlicedQuery]
 
 
 def parser_for(text: bytes, definition: Definition, stopwords: frozenset[bytes], request: SearchRequest) -> QueryParser:
@@ -78,17 +82,10 @@ def query_tree(text: bytes, definition: Definition, stopwords: frozenset[bytes],
     return tree
 
 
-def wait_for_index(entry: Entry, change: int) -> QuerySteps:
-    """Help an index to catch up with a change, see `Entry.awaited`.  Raises an error reply if it is dropped."""
-    while entry.lacks(change):
-        entry.catch_up()
-        yield Wait.FOR_INDEX
-
-
 class PendingQuery(SlicedQuery):
     """Parses the texts of a query, then opens and runs it."""
 
-    def __init__(self, entry: Entry, request: SearchRequest, texts: list[bytes], open_: Callable[[], SlicedQuery]):
+    def __init__(self, entry: Entry, request: SearchRequest, texts: list[bytes], open_: Opener):
         self._entry = entry
         self._request = request
         self._texts = texts
@@ -96,14 +93,10 @@ class PendingQuery(SlicedQuery):
         self._query: SlicedQuery | None = None
 
     def run(self) -> QuerySteps:
-        entry = self._entry
-        change = entry.awaited()
-        yield from wait_for_index(entry, change)
         for text in reversed(self._texts):
             yield from self._parse(text)
             yield None
-        yield from wait_for_index(entry, change)  # it may have been dropped or loaded again meanwhile
-        query = self._open()
+        query = self._open(self._entry)
         self._query = query
         if self.is_late:
             query.time_is_over()
@@ -128,32 +121,20 @@ class PendingQuery(SlicedQuery):
         return self._query is not None and self._query.is_long()
 
 
-def open_query(
-    entry: Entry, request: SearchRequest, texts: list[bytes], open_: Callable[[], SlicedQuery]
-) -> SlicedQuery:
-    """Open a query: at once, or in the first steps if a text is long or the index is incomplete."""
-    entry.begin_query()
-    if all(len(text) <= SHORT_TEXT for text in texts) and not entry.is_incomplete():
-        return open_()
-    return PendingQuery(entry, request, texts, open_)
+def open_query(entry: Entry, request: SearchRequest, texts: list[bytes], open_: Opener) -> SlicedQuery:
+    """Open a query: at once, or in the first steps if a text is long."""
+    request.trees.clear()  # those of an earlier attempt may be outdated
+    return open_(entry) if _are_short(texts) else PendingQuery(entry, request, texts, open_)
 
 
-class _Delayed(SlicedQuery):
-    """Waits until an index has the changes so far, then runs a short command."""
-
-    def __init__(self, entry: Entry, code: Callable[[], object]) -> None:
-        self._entry = entry
-        self._code = code
-
-    def run(self) -> QuerySteps:
-        return wait_for_index(self._entry, self._entry.awaited())
-
-    def reply(self) -> object:
-        return self._code()
+def _are_short(texts: list[bytes]) -> bool:
+    return all(len(text) <= SHORT_TEXT for text in texts)
 
 
-def after_changes(ctx: Context, entry: Entry, code: Callable[[], object]) -> object:
-    """Run a short command on an index: at once, or as soon as the index has the changes so far."""
-    if not entry.is_incomplete():
-        return code()
-    return reply_in_slices(catalog_of(ctx).engine, _Delayed(entry, code), 0, ctx)
+def run_query(
+    catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes], request: SearchRequest, texts: list[bytes],
+    open_: Opener,
+) -> object:  # fmt: skip
+    """`read_index` for a query with these texts."""
+    opener = open_ if _are_short(texts) else partial(open_query, request=request, texts=texts, open_=open_)
+    return read_index(catalog, entry, ctx, argv, opener, request.timeout_ms)

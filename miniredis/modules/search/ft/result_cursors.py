@@ -64,6 +64,12 @@ class Cursor:
         """The estimated bytes of the stored results."""
         raise NotImplementedError
 
+    def follow(self) -> None:
+        """Hear of changed documents from now on."""
+
+    def stop_following(self) -> None:
+        """Let the index forget the cursor."""
+
 
 class OpenCursor(Cursor):
     """A cursor of an aggregation, which computes its rows when they are read."""
@@ -71,6 +77,7 @@ class OpenCursor(Cursor):
     def __init__(self, pipeline: Pipeline, columns: Columns, definition: Definition, request: AggregateRequest) -> None:
         super().__init__(definition, request)
         self.pipeline = pipeline
+        pipeline.prepare_for_cursor()
         self.columns = columns
         self.timeout_ms = request.timeout_ms
         self.fails_on_timeout = request.fails_on_timeout
@@ -78,6 +85,12 @@ class OpenCursor(Cursor):
 
     def memory(self) -> int:
         return self.pipeline.memory()
+
+    def follow(self) -> None:
+        self.pipeline.follow_changes(follows=self.pipeline.reads_index())
+
+    def stop_following(self) -> None:
+        self.pipeline.follow_changes(follows=False)
 
 
 class SearchCursor(Cursor):
@@ -173,6 +186,7 @@ class ResultCursors:
             cursor.number = self._engine.random.randint(1, MAX_NUMBER)
         cursor.due_ns = self._engine.time.monotonic_ns() + cursor.idle_ms * 1_000_000
         self._waiting[cursor.number] = cursor
+        cursor.follow()
         if cursor.size <= CURSOR_BYTES:  # rows that are stored are measured only once
             cursor.size = CURSOR_BYTES + cursor.memory()
         self._memory.cursors += cursor.size
@@ -218,6 +232,7 @@ class ResultCursors:
 
     def free(self, cursor: Cursor) -> None:
         """Free a cursor that is not read any more."""
+        cursor.stop_following()
         free_in_slices(self._engine, cursor)
 
     def drop_index(self, definition: Definition) -> None:

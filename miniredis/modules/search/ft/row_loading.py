@@ -8,14 +8,13 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
-from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.modules.search.aggregation.steps import Step
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.display_values import with_display
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import parsed_number
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.sources import Source, without_fields
+from miniredis.modules.search.ft.sources import Source, settle_for_query, without_fields
 from miniredis.modules.search.index.doc_table import Document
 
 KEY: Final = b"__key"
@@ -49,6 +48,7 @@ class Load(Step):
         dialect: int,
     ) -> None:
         super().__init__(columns)
+        self.reads_documents = True
         self._catalog = catalog
         self._definition = definition
         self._dialect = dialect
@@ -86,7 +86,7 @@ class Load(Step):
             value = database.peek(document.key)
             if not isinstance(value, HashValue):
                 continue
-            if value.has_expiries() and not settle_fields(database, document.key, value):
+            if value.has_expiries() and not settle_for_query(database, document.key, value):
                 continue
             for at, field in enumerate(fields):
                 if field.is_key:
@@ -128,7 +128,7 @@ class Load(Step):
             value = database.peek(document.key)
             if not isinstance(value, HashValue):
                 continue
-            if value.has_expiries() and not settle_fields(database, document.key, value):
+            if value.has_expiries() and not settle_for_query(database, document.key, value):
                 continue
             if not has_fields:
                 self._set_all(row, without_fields(value.items(), self._hidden))

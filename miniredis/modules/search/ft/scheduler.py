@@ -12,26 +12,27 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import Context
 from miniredis.datatypes.discarded import DISCARDED, LARGE
+from miniredis.dispatch.contexts import session_of
 from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.postponing.read_locks import SlicedRead
 from miniredis.modules.search.base.incremental_free import free_in_steps
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.resp.drawn import PIECE_BYTES, PIECE_ITEMS, ListedReply
 from miniredis.resp.encoder import encode_reply
-from miniredis.resp.errors import ReplyError, internal_error
 from miniredis.resp.replies import EncodedItems, MapReply, Preencoded
 
-#: The command itself runs for so many times the scheduler's budget: most queries end within that, and need no job.
-FIRST_SLICE: Final = 2
+#: The shortest time between two warnings of timeouts.
+WARNING_NS: Final = 10_000_000_000
 
 
-class Wait(Enum):
-    #: The index still follows earlier changes: this time does not count for the timeout.
-    FOR_INDEX = auto()
+class StepKind(Enum):
+    #: The step was work for later replies of a cursor, and does not count for the timeout of this one.
+    UNTIMED = auto()
 
 
-#: What a query yields after a step: None, a `Wait`, or a Deferred that must fire before the next step.
-QuerySteps: TypeAlias = Iterator["Deferred[None] | Wait | None"]
+#: What a query yields after a step: None, a `StepKind`, or a Deferred that must fire before the next step.
+QuerySteps: TypeAlias = Iterator["Deferred[None] | StepKind | None"]
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -65,68 +66,107 @@ class SlicedQuery:
         return []
 
 
-class RunningQuery:
-    """Runs a query until it is finished or reaches its timeout."""
+_NO_QUERY: Final = SlicedQuery()
+_NO_STEPS: Final[QuerySteps] = iter(())
 
-    def __init__(self, engine: Engine, query: SlicedQuery, timeout_ms: int, resp: int) -> None:
+
+class RunningQuery(SlicedRead):
+    """Runs a query until it is finished.
+
+    The timeout counts only its own computing: not the time between its slices, the time that its lookups take to load
+    values from the disk, or the time in which other programs have the processor.
+    """
+
+    def __init__(self, engine: Engine, ctx: Context, timeout_ms: int) -> None:
+        super().__init__(session_of(ctx))
         self.engine = engine
-        self.query = query
-        self.steps: QuerySteps = query.run()
+        self.query = _NO_QUERY
+        self.steps: QuerySteps = _NO_STEPS
         #: Fires when data from another server has arrived; the next step must wait for it.
         self.pending: Deferred[None] | None = None
-        self._timeout_ns = timeout_ms * 1_000_000
-        #: 0: there is no timeout, or it was reached already.
-        self.deadline_ns = 0
-        self.begin_timeout()
-        #: Whether the last step waited for the index; others may have worked for it since.
-        self.waits_for_index = False
-        self._resp = resp
-        self._deferred: Deferred[object]
+        #: For the log.
+        self.index_name = b""
+        self.timeout_ns = timeout_ms * 1_000_000
+        #: False if there is no timeout, or if it was reached already.
+        self.is_timed = False
+        #: The time of its slices, the part of it that counts, and the CPU time of the slices.
+        self.elapsed_ns: int = 0
+        self.counted_ns: int = 0
+        self.cpu_ns: int = 0
+        self._resp = ctx.resp
+        self._may_block = ctx.may_block
 
-    def begin_timeout(self) -> None:
-        if self._timeout_ns:
-            self.deadline_ns = self.engine.time.monotonic_ns() + self._timeout_ns
+    def start(self, query: SlicedQuery) -> None:
+        """Run this query from now on."""
+        self._free()
+        self.query = query
+        self.steps = query.run()
+        self.is_timed = self.timeout_ns > 0
+        self.elapsed_ns = self.counted_ns = self.cpu_ns = 0
 
-    def run_in_background(self) -> Deferred[object]:
+    def advance(self, end_ns: int) -> bool:
+        if self.deferred is None:
+            return run_slice(self, end_ns)
+        platform = self.engine.platform
+        platform.map_growing_memory(True)  # noqa: FBT003 (in C, without keywords)
+        try:
+            if run_slice(self, end_ns):
+                return True
+            # Left alone, the collector would examine the objects of many slices at once, for tens of milliseconds.
+            platform.collect_new_objects()
+            return False
+        finally:
+            platform.map_growing_memory(False)  # noqa: FBT003
+
+    def result(self) -> object:
+        """The reply; a long one is encoded while the client reads it."""
+        is_long = self._may_block and self.query.is_long()
+        reply = self.query.reply()
+        return in_pieces(reply, self._resp) if is_long else reply
+
+    def end(self) -> None:
+        self._free()
+
+    def _free(self) -> None:
+        if self.query is not _NO_QUERY:
+            free_in_slices(self.engine, [self.steps, self.query])
+            self.steps = _NO_STEPS
+            self.query = _NO_QUERY
+
+    def time_out(self) -> None:
+        """Raises an error reply if the configuration wants that."""
+        self.is_timed = False
+        engine = self.engine
+        counters, now_ns = engine.stats.counters, engine.time.monotonic_ns()
+        counters.query_timeouts += 1
+        if counters.query_timeouts == 1 or now_ns - counters.timeout_logged_ns >= WARNING_NS:
+            counters.timeout_logged_ns = now_ns
+            name = self.index_name.decode("utf-8", "replace")
+            warning = (
+                f"A query of the index {name!r} has reached its timeout of {self.timeout_ns // 1_000_000} ms; "
+                f"search-timeout or the option TIMEOUT allows more. Timeouts so far: {counters.query_timeouts}"
+            )
+            engine.log.about_client("warning", warning, self.session.id)
+        self.query.time_is_over()
+        counters.partial_replies += 1
+
+    def run_without_lock(self) -> None:
         """Run the rest of the query between the commands of other clients."""
-        self._deferred = Deferred()
-        self._schedule_next()
-        return self._deferred
-
-    def _schedule_next(self) -> None:
         pending, self.pending = self.pending, None
         if pending is None:
             self.engine.scheduler.job("a search").start(self._next)
         else:
-            pending.addCallback(lambda _: self._schedule_next())
+            pending.addCallback(lambda _: self.run_without_lock())
 
     def _next(self, end_ns: int) -> None:
-        platform = self.engine.platform
-        platform.map_growing_memory(True)  # noqa: FBT003 (in C, without keywords)
         try:
-            if not run_slice(self, end_ns):
-                # Left alone, the collector would examine the objects of many slices at once, for tens of milliseconds.
-                platform.collect_new_objects()
-                self._schedule_next()
+            if not self.advance(end_ns):
+                self.run_without_lock()
                 return
-            reply = self.reply_in_pieces()
-        except ReplyError as refusal:
-            reply = refusal.with_traceback(None)  # its frames refer to the query
-        except Exception as defect:
-            self.engine.log.defect("a search failed", defect)
-            reply = internal_error()
-        finally:
-            platform.map_growing_memory(False)  # noqa: FBT003
-        free_in_slices(self.engine, [self.steps, self.query])
-        self.steps = iter(())
-        self.query = SlicedQuery()
-        self._deferred.callback(reply)
-
-    def reply_in_pieces(self) -> object:
-        """The reply; a long one is encoded while the client reads it."""
-        is_long = self.query.is_long()
-        reply = self.query.reply()
-        return in_pieces(reply, self._resp) if is_long else reply
+            reply = self.result()
+        except Exception as problem:
+            reply = self.engine.reads.reply_for(self, problem)
+        self.answer(reply)
 
 
 def free_in_slices(engine: Engine, unused: object) -> None:
@@ -143,34 +183,42 @@ def _free_for_a_slice(time: TimeSource, steps: Steps, end_ns: int) -> float | No
 
 def run_slice(running: RunningQuery, end_ns: int) -> bool:
     """Run the query for one time slice; returns whether it is finished."""
-    monotonic_ns = running.engine.time.monotonic_ns
-    if running.waits_for_index:
-        running.begin_timeout()
+    time, statistics = running.engine.time, running.engine.keyspace.statistics
+    before_ns, disk_ns = time.monotonic_ns(), statistics.disk_ns
+    cpu_origin_ns = time.cpu_ns() - running.cpu_ns if running.is_timed else 0
     for pause in running.steps:
-        now_ns = monotonic_ns()
-        if running.waits_for_index and pause is not Wait.FOR_INDEX:
-            end_ns = now_ns + FIRST_SLICE * running.engine.scheduler.budget_ns  # as if it had arrived now
-        running.waits_for_index = pause is Wait.FOR_INDEX
-        if running.waits_for_index:
-            running.begin_timeout()
-        if running.deadline_ns and now_ns >= running.deadline_ns:
-            running.deadline_ns = 0
-            running.query.time_is_over()
-        if pause is not None and not isinstance(pause, Wait):
+        now_ns = time.monotonic_ns()
+        if pause is not None and not isinstance(pause, StepKind):
             running.pending = pause
-            return False
-        if now_ns >= end_ns:
+        is_last = now_ns >= end_ns or running.pending is not None
+        if running.is_timed:
+            running.elapsed_ns += now_ns - before_ns
+            if pause is None:
+                running.counted_ns += now_ns - before_ns - (statistics.disk_ns - disk_ns)
+            before_ns, disk_ns = now_ns, statistics.disk_ns
+            may_be_late = running.counted_ns >= running.timeout_ns
+            if is_last or may_be_late:
+                running.cpu_ns = time.cpu_ns() - cpu_origin_ns
+            if may_be_late and running.counted_ns * running.cpu_ns >= running.timeout_ns * running.elapsed_ns:
+                running.time_out()
+        if is_last:
             return False
     return True
 
 
-def reply_in_slices(engine: Engine, query: SlicedQuery, timeout_ms: int, ctx: Context) -> object:
-    """Run a query.  Returns the reply, or a Deferred if it takes long and the client can be blocked."""
-    running = RunningQuery(engine, query, timeout_ms, ctx.resp)
-    while not run_slice(running, engine.time.monotonic_ns() + FIRST_SLICE * engine.scheduler.budget_ns):
+def reply_in_slices(engine: Engine, query: SlicedQuery, timeout_ms: int, ctx: Context, index: bytes = b"") -> object:
+    """Run a query that reads no documents of this server; index_reads.py runs the others.
+
+    Returns the reply, or a Deferred if it takes long and the client can be blocked.
+    """
+    running = RunningQuery(engine, ctx, timeout_ms)
+    running.index_name = index
+    running.start(query)
+    while not running.advance(engine.reads.budget.first_slice_end_ns()):
         if ctx.may_block:
-            return running.run_in_background()
-    return running.reply_in_pieces() if ctx.may_block else query.reply()
+            running.run_without_lock()
+            return running.defer()
+    return running.result()
 
 
 class _LongReply(ListedReply):

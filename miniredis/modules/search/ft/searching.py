@@ -18,12 +18,12 @@ from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.top_k import Hit, Order, TopK
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.indexing.indexer import Entry
-from miniredis.modules.search.ft.query_parsing import open_query, query_tree
+from miniredis.modules.search.ft.query_parsing import query_tree, run_query
 from miniredis.modules.search.ft.request import ReturnField, SearchRequest, demand_expandable, parse_request
 from miniredis.modules.search.ft.result_cursors import PagedSearch
 from miniredis.modules.search.ft.row_loading import KEY
 from miniredis.modules.search.ft.row_writing import expanded_reply, value_reply
-from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery
 from miniredis.modules.search.ft.search_replies import ReplyHit, SearchReply
 from miniredis.modules.search.ft.sources import Source
 from miniredis.modules.search.index.doc_table import Document
@@ -394,7 +394,9 @@ def search_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes]
     request = parse_request(argv, catalog.defaults)
     catalog.admit_query(entry, request.dialect)
     resp = ctx.resp
-    query = open_query(entry, request, [argv[2]], lambda: Search(catalog, entry, request, argv[2], resp))
-    if request.has_cursor:
-        query = PagedSearch(catalog.cursors, entry.definition, request, query)
-    return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
+
+    def open_(found: Entry) -> SlicedQuery:
+        search = Search(catalog, found, request, argv[2], resp)
+        return PagedSearch(catalog.cursors, found.definition, request, search) if request.has_cursor else search
+
+    return run_query(catalog, entry, ctx, argv, request, [argv[2]], open_)

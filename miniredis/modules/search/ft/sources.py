@@ -364,9 +364,16 @@ def source_to_return(database: Database, definition: Definition, key: bytes, dia
         return _json_source(database, key, value, dialect)
     if not isinstance(value, HashValue):
         return None
-    if value.has_expiries() and not settle_fields(database, key, value):
+    if value.has_expiries() and not settle_for_query(database, key, value):
         return None
     return Source(value)
+
+
+def settle_for_query(database: Database, key: bytes, value: HashValue) -> bool:
+    """`settle_fields` at the moment of a query: on a replica, later commands may have hidden more fields."""
+    if value.size() < value.stored_size():
+        value.show_hidden()
+    return settle_fields(database, key, value)
 
 
 def _json_source(database: Database, key: bytes, value: object, dialect: int) -> Source | None:

@@ -144,6 +144,11 @@ def living_mark(length: int) -> int:
     return 2 * min(8 * shift + (length >> shift), 127) + 1
 
 
+class RemovalListener:
+    def removed(self, document: Document) -> None:
+        """A document has left the table; its key may come back with a new number."""
+
+
 class DocTable:
     """All documents of an index, by key and by number."""
 
@@ -177,6 +182,7 @@ class DocTable:
         self.total_records: int = 0
         #: How often a document was added, removed or renamed.
         self.changes: int = 0
+        self.listeners: list[RemovalListener] = []
 
     def size(self) -> int:
         return self._by_key.size()
@@ -400,6 +406,8 @@ class DocTable:
         self.total_records -= document.page.records[number % PAGE]
         if document.page.payloads:
             document.page.payloads.pop(number, None)
+        for listener in self.listeners:
+            listener.removed(document)
         return document
 
     def _close_page(self, page: int) -> None:

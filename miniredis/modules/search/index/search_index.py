@@ -173,6 +173,16 @@ class SearchIndex:
                 self._release_terms(old)
         return draft.document
 
+    def keep(self, document: Document, values: list[Value]) -> None:
+        """Keep a document whose indexed values are unchanged.  Its hash may have new bytes, which vectors refer to."""
+        for field in self.definition.shared_fields:
+            vector = values[field.number]
+            if not self.definition.on_json and isinstance(vector, (bytes, memoryview)):
+                vectors = self.vectors[field.number]
+                before = vectors.memory()
+                vectors.refer_to(document.number, vector)
+                self.vector_bytes += vectors.memory() - before
+
     def begin(
         self, key: bytes, values: list[Value], prepared: list[Value], score: float, payload: bytes | None
     ) -> Draft:

@@ -200,6 +200,15 @@ class VectorField:
         self.changes += 1
         return label
 
+    def refer_to(self, number: int, vector: Blob) -> None:
+        """Use another copy of a document's vector, so that the old bytes of its hash are freed."""
+        borrowed = 0 if isinstance(vector, bytes) else 1
+        for label in self.labels_of(number):
+            if self.waiting.get(label) is None:
+                self.index.refer_to(label, vector)
+                self._borrowed += borrowed - self._is_borrowed[label]
+                self._is_borrowed[label] = borrowed
+
     def remove(self, number: int) -> int:
         """Remove the vectors of a document; returns how many there were."""
         labels = self._labels.pop(number, []) if self.has_several else self._pop_label(number)

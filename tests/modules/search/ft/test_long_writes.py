@@ -6,13 +6,12 @@ from collections.abc import Callable
 
 import pytest
 
-from miniredis.dispatch.gates import GATE_INDEXING
+from miniredis.dispatch.gates import GATE_INDEXING, GATE_LOADING
 from miniredis.modules.loading import LoadedModules
 from miniredis.modules.search.base.ast import MatchAll
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
-from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.index.cleaning import start_cleaning
@@ -172,16 +171,16 @@ def test_a_command_waits_for_the_index_in_slices(
     call(served.client, "CONFIG SET search-on-timeout fail")
     served.write_long()
     behind: list[bool] = []
-    run_slice = scheduler.run_slice
 
-    def run(running: scheduler.RunningQuery, end_ns: int) -> bool:
+    def between_slices(_end_ns: int) -> float | None:
         behind.append(served.entry().is_behind())
-        if behind[-1]:
-            served.server.clock.moved_s += 1
-        return run_slice(running, end_ns)
+        served.server.clock.moved_s += 1
+        return 0.0 if behind[-1] else None
 
+    served.catalog.indexer._job.cancel()
+    monkeypatch.setattr(served.catalog.indexer, "_fill_later", lambda: None)  # so that only the query works for it
     monkeypatch.setattr(served.server.engine.scheduler, "budget_ns", -1)
-    monkeypatch.setattr(scheduler, "run_slice", run)
+    served.server.engine.scheduler.job("watching").start(between_slices)
     assert reply in call(served.client, command)
     assert behind.count(True) > 5
 
@@ -362,23 +361,32 @@ def test_a_search_that_waits_fails_if_its_index_is_dropped(served: Served, comma
 
 def test_a_search_that_waits_is_told_of_a_reload(served: Served) -> None:
     begin_to_wait(served)
+    served.server.engine.admission.gates |= GATE_LOADING
     served.catalog.restore([(served.entry().definition, [])])
     served.server.end_turn()
     assert served.client.received().startswith(b"-LOADING")
 
 
-def test_a_query_that_has_waited_gets_a_whole_first_slice() -> None:
-    """A short query that is interrupted could miss the documents that are indexed again meanwhile."""
+def test_a_search_that_waits_uses_the_index_of_a_finished_reload(served: Served) -> None:
+    begin_to_wait(served)
+    served.catalog.restore([(served.entry().definition, [])])
+    served.server.end_turn()
+    assert served.client.received() == FOUND
 
-    class Waited(scheduler.SlicedQuery):
-        def run(self) -> scheduler.QuerySteps:
-            yield from (scheduler.Wait.FOR_INDEX, None, None)
 
-    server, _ = serving()
-    server.engine.scheduler.budget_ns = 60_000_000_000
-    running = scheduler.RunningQuery(server.engine, Waited(), 0, 2)
-    assert not scheduler.run_slice(running, 0)
-    assert scheduler.run_slice(running, 0)
+def test_a_query_that_has_waited_misses_no_document_that_is_indexed_again(served: Served) -> None:
+    writer = served.server.connect()
+    writer.session.context.may_block = False
+
+    def write_one(_end_ns: int) -> float | None:
+        if not served.entry().is_behind():
+            send_now(writer, [b"HSET", b"d:1", b"t", b"word7 n%d" % writer.session.commands_run])
+        return None if served.client.session.waiting is None else 0.0
+
+    begin_to_wait(served)
+    served.server.engine.scheduler.job("writing").start(write_one)
+    served.server.end_turn()
+    assert served.client.received() == FOUND and writer.session.commands_run > 1
 
 
 def stays_behind_until(served: Served, is_done: Callable[[], bool]) -> bool:
@@ -387,7 +395,8 @@ def stays_behind_until(served: Served, is_done: Callable[[], bool]) -> bool:
     writer.session.context.may_block = False
     for number in range(600):
         while len(entry.changed_keys) < 3:
-            send_now(writer, [b"HSET", b"d:long%d" % (entry.last_change % 10), b"t", b"word7".ljust(100) * 300])
+            count = writer.session.commands_run
+            send_now(writer, [b"HSET", b"d:long%d" % (count % 10), b"t", b"word7".ljust(100) * 300 + b"%d" % count])
         served.catalog.indexer._fill_on(0)
         assert entry.is_behind()
         if number and is_done():

@@ -13,6 +13,7 @@ import pytest
 from miniredis.modules.search.ft.coordinator.convergence import convergence_of
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.resp.reply_parser import ReplyParser
+from miniredis.testing.faults import DELAY, FaultRule
 from modules.search.ft.test_search import Recorded
 from modules.searching_cluster import SearchingCluster
 from modules.servers import call
@@ -330,6 +331,13 @@ def test_results_of_other_shards_are_returned_if_one_times_out(searching: Search
     finally:
         searching.links.silent.clear()
         searching.nodes[0].call("CONFIG", "SET", "search-on-timeout", "return")
+
+
+def test_a_shard_that_is_only_busy_is_waited_for(searching: SearchingCluster) -> None:
+    FaultRule(searching.nodes[1].engine).add(DELAY, 3.0, "_FT.SHARD", None, 1, 1)
+    began_s = searching.nodes[1].server.clock.seconds()
+    assert searching.ask(*b"FT.SEARCH i * LIMIT 0 0 TIMEOUT 100".split(), node=0) == b"*1\r\n:60\r\n"
+    assert searching.nodes[1].server.clock.seconds() - began_s > 2.9
 
 
 def test_an_error_of_one_shard_is_the_reply(searching: SearchingCluster) -> None:

@@ -30,12 +30,12 @@ from miniredis.modules.search.ft.coordinator.shards import Shard, demand_waiting
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.indexing.indexer import Entry
-from miniredis.modules.search.ft.query_parsing import open_query
+from miniredis.modules.search.ft.query_parsing import run_query
 from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor
 from miniredis.modules.search.ft.row_loading import KEY
 from miniredis.modules.search.ft.row_writing import Explained
-from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, StepKind, reply_in_slices
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Double, MapReply, Status
 
@@ -126,6 +126,7 @@ class Hybrid(SlicedQuery):
             expands=request.expands,
         )
         self._is_merged = False
+        self._cursors: list[OpenCursor] = []
         #: Why the steps ended early.
         self._step_warning = b""
 
@@ -135,6 +136,11 @@ class Hybrid(SlicedQuery):
             yield branches.pending
         yield from branches.search()
         if request.has_cursor:
+            self._cursors = [self._open_cursor(half) for half in (branches.texts, branches.vectors)]
+            for cursor in self._cursors:
+                while cursor.pipeline.is_reading_ahead():
+                    cursor.pipeline.advance(ALL)
+                    yield StepKind.UNTIMED
             return
         yield from request.fusion.fuse(branches.texts, branches.vectors, self._plan.is_ranked, self._source.found)
         self._is_merged = True
@@ -168,7 +174,7 @@ class Hybrid(SlicedQuery):
         texts = [*branches.warnings, self._step_warning + IN_STEPS] if self._step_warning else branches.warnings
         warnings = [Status(text.replace(b"\r", b" ").replace(b"\n", b" ")) for text in texts]
         if self._request.has_cursor:
-            cursors = [self._open_cursor(half) for half in (branches.texts, branches.vectors)]
+            cursors = [self._catalog.cursors.keep(cursor) for cursor in self._cursors]
             names = (Status(b"SEARCH"), Status(b"VSIM"))
             return MapReply([names[0], cursors[0], names[1], cursors[1], Status(b"warnings"), warnings])
         total = self._plan.total(len(self._source.found), self._source.taken)
@@ -180,7 +186,7 @@ class Hybrid(SlicedQuery):
             ]
         )
 
-    def _open_cursor(self, half: list[BranchHit]) -> int:
+    def _open_cursor(self, half: list[BranchHit]) -> OpenCursor:
         """Open a cursor for the results of one search."""
         source = FusedRows(self._plan.columns, self._request, self._branches)
         for found in half[: self._request.fusion.window]:
@@ -191,8 +197,8 @@ class Hybrid(SlicedQuery):
                 fused.vector = found
             source.found.append(fused)
         pipeline = Pipeline(source, self._plan.steps)
-        cursor = OpenCursor(pipeline, self._plan.last_columns, self._definition, self._request)
-        return self._catalog.cursors.keep(cursor)
+        pipeline.read_ahead()
+        return OpenCursor(pipeline, self._plan.last_columns, self._definition, self._request)
 
 
 class ShardHybrid(SlicedQuery):
@@ -233,8 +239,9 @@ def shard_hybrid(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv)
     request = parse_hybrid(argv, catalog.defaults, is_for_node=True)
     catalog.admit_query(entry, request.dialect)
-    query = open_query(entry, request, request.texts(), lambda: ShardHybrid(catalog, entry, ctx, request))
-    return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
+    return run_query(
+        catalog, entry, ctx, argv, request, request.texts(), lambda found: ShardHybrid(catalog, found, ctx, request)
+    )
 
 
 def merged_hybrid(ctx: Context, shards: list[Shard], argv: list[bytes], request: HybridRequest) -> Hybrid:
@@ -270,7 +277,7 @@ def ft_hybrid(ctx: Context, argv: list[bytes]) -> object:
     catalog.admit_query(entry, request.dialect)
     random, resp = ctx.server.random, ctx.resp
 
-    def open_() -> Hybrid:
+    def open_(entry: Entry) -> Hybrid:
         return Hybrid(catalog, entry, request, LocalBranches(entry, request), random, resp)
 
-    return reply_in_slices(catalog.engine, open_query(entry, request, request.texts(), open_), request.timeout_ms, ctx)
+    return run_query(catalog, entry, ctx, argv, request, request.texts(), open_)

@@ -72,6 +72,7 @@ class HybridPlan:
         only_pages = len(others) == 1 and isinstance(first, OrderClause) and first.keys is None
         #: How many of the merged rows the steps need.
         self.rows_wanted = first.offset + first.count if isinstance(first, OrderClause) and only_pages else ANY
+        given = request.steps
         request.steps = [*others, *loads] if only_pages else [*loads, *others]
         request.counts_all = not request.has_cursor and not only_pages
 
@@ -83,6 +84,7 @@ class HybridPlan:
         if not request.has_cursor:
             names.append(request.score_name or SCORE)
         plan = Plan(catalog, definition, request, names, random)
+        request.steps = given  # a query that begins again is planned again
         self.columns = plan.columns
         self.steps = plan.steps
         self.last_columns = plan.last_columns

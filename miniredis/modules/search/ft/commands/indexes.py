@@ -38,8 +38,8 @@ from miniredis.modules.search.ft.formatting import short_text
 from miniredis.modules.search.ft.index_access import catalog_of, demand_access, find_alias, find_index, readable_index
 from miniredis.modules.search.ft.index_files.graph_file import GraphFile
 from miniredis.modules.search.ft.index_files.term_file import TermFile
+from miniredis.modules.search.ft.index_reads import ShortQuery, read_index
 from miniredis.modules.search.ft.indexing.indexer import Entry
-from miniredis.modules.search.ft.query_parsing import after_changes
 from miniredis.modules.search.ft.rdb import SavedDictionaries, SavedIndexes
 from miniredis.modules.search.index.definition import ArgumentReader, add_new_field, parse_definition, parse_field
 from miniredis.modules.search.index.libraries import missing_libraries
@@ -393,7 +393,7 @@ def ft_info(ctx: Context, argv: list[bytes]) -> object:
     if shards_of(ctx, argv):
         entry.finish()  # the merge of all shards needs the reply now
         return info_reply(entry, catalog.cursors, resp)
-    return after_changes(ctx, entry, lambda: info_reply(entry, catalog.cursors, resp))
+    return read_index(catalog, entry, ctx, argv, lambda found: ShortQuery(info_reply(found, catalog.cursors, resp)), 0)
 
 
 @indexes.command(

@@ -25,7 +25,8 @@ from miniredis.modules.search.ft.coordinator.search_merging import merged_search
 from miniredis.modules.search.ft.coordinator.shards import Shard, demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import format_score, short_text
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
-from miniredis.modules.search.ft.query_parsing import open_query
+from miniredis.modules.search.ft.indexing.indexer import Entry
+from miniredis.modules.search.ft.query_parsing import run_query
 from miniredis.modules.search.ft.request import demand_expandable, parse_request
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.searching import Search
@@ -309,31 +310,30 @@ def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
         hybrid_request.clock_ns = clock_ns
         hybrid_request.has_cursor = False
 
-        def open_hybrid() -> SlicedQuery:
+        def open_hybrid(entry: Entry) -> SlicedQuery:
             branches = LocalBranches(entry, hybrid_request)
             hybrid = Hybrid(catalog, entry, hybrid_request, branches, random, resp)
             return ProfiledHybrid(hybrid, branches, resp, times, is_limited)
 
-        query = open_query(entry, hybrid_request, hybrid_request.texts(), open_hybrid)
-        return reply_in_slices(catalog.engine, query, hybrid_request.timeout_ms, ctx)
+        return run_query(catalog, entry, ctx, command, hybrid_request, hybrid_request.texts(), open_hybrid)
     if command[0] == b"FT.SEARCH":
         request = parse_request(command, defaults)
         request.clock_ns = clock_ns
 
-        def open_search() -> SlicedQuery:
+        def open_search(entry: Entry) -> SlicedQuery:
             search = Search(catalog, entry, request, command[2], resp)
             return ProfiledMatches(search, [search.matches], resp, times, is_limited)
 
-        query = open_query(entry, request, [command[2]], open_search)
-        return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
+        return run_query(catalog, entry, ctx, command, request, [command[2]], open_search)
     rows_request = parse_aggregation(command, defaults)
     demand_expandable(rows_request, entry.definition, resp)
     rows_request.clock_ns = clock_ns
+    rows_request.timeout_ms = 0
 
-    def open_rows() -> SlicedQuery:
+    def open_rows(entry: Entry) -> SlicedQuery:
         pipeline, columns, matches = open_pipeline(catalog, entry, rows_request, command[2], random)
         return ProfiledMatches(
             make_aggregation(pipeline, columns, rows_request, resp), [matches], resp, times, is_limited
         )
 
-    return reply_in_slices(catalog.engine, open_query(entry, rows_request, [command[2]], open_rows), 0, ctx)
+    return run_query(catalog, entry, ctx, command, rows_request, [command[2]], open_rows)

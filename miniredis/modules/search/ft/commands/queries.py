@@ -16,11 +16,12 @@ from miniredis.modules.search.ft.coordinator.search_merging import merged_search
 from miniredis.modules.search.ft.coordinator.shards import demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import short_text
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
-from miniredis.modules.search.ft.query_parsing import after_changes, build_tree, parser_for
+from miniredis.modules.search.ft.index_reads import ShortQuery, read_index
+from miniredis.modules.search.ft.indexing.indexer import Entry
+from miniredis.modules.search.ft.query_parsing import build_tree, parser_for
 from miniredis.modules.search.ft.request import QueryDefaults, SearchRequest, parse_request
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.searching import search_reply
-from miniredis.modules.search.index.terms import Terms
 from miniredis.modules.search.query.explain import Explanation
 from miniredis.resp.drawn import PIECE_ITEMS, ListedReply
 from miniredis.resp.errors import ReplyError
@@ -153,13 +154,14 @@ def _all_tags(ctx: Context, argv: list[bytes], own: object, replies: list[object
 @of_all_shards(_all_tags)
 def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv, b"Unknown Index name")
-    field = entry.definition.field(argv[2])
+    return read_index(catalog_of(ctx), entry, ctx, argv, lambda found: ShortQuery(_tags_of(found, argv[2])), 0)
+
+
+def _tags_of(entry: Entry, name: bytes) -> SetReply:
+    field = entry.definition.field(name)
     if field is None:
         raise search_error(Code.ATTR_BAD, b"No such field")
     if field.kind is not FieldType.TAG:
         raise search_error(Code.ATTR_BAD, b"Not a tag field")
-    return after_changes(ctx, entry, lambda: _tags_of(entry.current_index.tags[field.number]))
-
-
-def _tags_of(tags: Terms) -> SetReply:
+    tags = entry.current_index.tags[field.number]
     return SetReply([tag for tag in tags.vocabulary.terms() if tags.present(tag) is not None])

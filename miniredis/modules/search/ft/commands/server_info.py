@@ -122,6 +122,7 @@ def _errors(catalog: Catalog) -> Fields:
             (f"shard_total_query_errors_{kind}", sum(counts.get(code, 0) for code in codes))
             for kind, codes in ERRORS.items()
         ],
+        ("shard_total_query_warnings_timeout", catalog.engine.stats.counters.partial_replies),
     ]
 
 

@@ -16,10 +16,10 @@ from miniredis.modules.search.execution.suggestions import is_close
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
+from miniredis.modules.search.ft.index_reads import read_index
 from miniredis.modules.search.ft.indexing.indexer import Entry
-from miniredis.modules.search.ft.query_parsing import wait_for_index
 from miniredis.modules.search.ft.request import SearchRequest, parse_request
-from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery
 from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.modules.search.index.fuzzy import FuzzySearch
 from miniredis.modules.search.index.postings import matching_numbers
@@ -41,8 +41,8 @@ class SpellCheckOptions:
     """The options of FT.SPELLCHECK."""
 
     distance: int = 1
-    included: list[set[bytes]] = field(default_factory=list)
-    excluded: list[set[bytes]] = field(default_factory=list)
+    included: list[list[bytes]] = field(default_factory=list)
+    excluded: list[list[bytes]] = field(default_factory=list)
     shows_counts: bool = False
 
 
@@ -67,7 +67,7 @@ def _parse_options(ctx: Context, argv: list[bytes]) -> tuple[SpellCheckOptions, 
             terms = catalog_of(ctx).dictionaries.get(name)
             if terms is None:
                 raise ReplyError(b"Dict does not exist: " + name)
-            (found.included if kind == b"INCLUDE" else found.excluded).append(terms)
+            (found.included if kind == b"INCLUDE" else found.excluded).append(list(terms))  # they may change later
         elif reader.take(b"FULLSCOREINFO"):
             found.shows_counts = True
         elif reader.take(b"DIALECT"):
@@ -86,7 +86,7 @@ class SpellCheck(SlicedQuery):
     def __init__(
         self, entry: Entry, options: SpellCheckOptions, text: bytes, request: SearchRequest, resp: int
     ) -> None:
-        self._entry = entry
+        self._index = entry.current_index
         self._options = options
         self._parser = QueryParser(text, entry.definition, frozenset(), request.dialect, request.parameters)
         self._parser.segmenter = segmenter_for(entry.definition.language)
@@ -98,13 +98,10 @@ class SpellCheck(SlicedQuery):
         return self._report.whole()
 
     def run(self) -> QuerySteps:
-        for dictionary in self._options.excluded:
-            terms = list(dictionary)
+        for terms in self._options.excluded:
             for at in range(0, len(terms), NODES_AT_ONCE):
                 self._excluded.update(map(lower_case, terms[at : at + NODES_AT_ONCE]))
                 yield None
-        yield from wait_for_index(self._entry, self._entry.awaited())
-        self._index = self._entry.current_index
         yield from self._parser.parse()
         self._report.documents = self._index.documents.size()
         # The nodes to examine, the next one last.
@@ -144,7 +141,7 @@ class SpellCheck(SlicedQuery):
             found[term] = float(postings.living)
         for included in options.included:
             close: list[bytes] = []
-            for at, term in enumerate(list(included)):
+            for at, term in enumerate(included):
                 if at % TERMS_AT_ONCE == 0:
                     yield
                 if is_close(term, word, options.distance):
@@ -227,6 +224,10 @@ def _merged_corrections(ctx: Context, argv: list[bytes], own: object, replies: l
 @of_all_shards(_merged_corrections, (b"FULLSCOREINFO",))
 def ft_spellcheck(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv, b"Unknown Index name")
-    options, rest = _parse_options(ctx, argv)
-    request = parse_request(rest, catalog_of(ctx).defaults)
-    return reply_in_slices(catalog_of(ctx).engine, SpellCheck(entry, options, argv[2], request, ctx.resp), 0, ctx)
+    catalog, resp = catalog_of(ctx), ctx.resp
+
+    def open_(entry: Entry) -> SlicedQuery:
+        options, rest = _parse_options(ctx, argv)
+        return SpellCheck(entry, options, argv[2], parse_request(rest, catalog.defaults), resp)
+
+    return read_index(catalog, entry, ctx, argv, open_, 0)

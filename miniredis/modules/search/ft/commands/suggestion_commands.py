@@ -11,13 +11,14 @@ from mypy_extensions import mypyc_attr
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
+from miniredis.dispatch.contexts import engine_of
+from miniredis.dispatch.postponing.key_reads import KeyRead
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.items import STEP_ELEMENTS, ItemReader, ItemWriter
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.execution.suggestions import Suggestions, best_suggestions
 from miniredis.modules.search.ft.formatting import format_score
-from miniredis.modules.search.ft.index_access import catalog_of
-from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import in_pieces
 from miniredis.modules.values import SteppedValue, read_value, write_value
 from miniredis.resp.drawn import PIECE_ITEMS
 from miniredis.resp.errors import ReplyError
@@ -181,30 +182,45 @@ def _most(argv: list[bytes], at: int) -> int:
     return most
 
 
-class _SuggestionQuery(SlicedQuery):
+class _SuggestionRead(KeyRead):
     """One FT.SUGGET."""
 
-    def __init__(
-        self, suggestions: Suggestions, search: Iterator[list[tuple[float, bytes]]], options: set[bytes]
-    ) -> None:
-        self._entries = suggestions.entries
-        self._search = search
+    def __init__(self, ctx: Context, argv: list[bytes], options: set[bytes], most: int) -> None:
+        super().__init__(ctx, argv)
+        self._most = most
+        self._is_fuzzy = b"FUZZY" in options
         self._has_scores = b"WITHSCORES" in options
         self._has_payloads = b"WITHPAYLOADS" in options
         self._trims = b"TRIM" in options
+        self._suggestions: Suggestions | None = None
+        self._search: Iterator[list[tuple[float, bytes]]] = iter(())
         self._best = 0.0
         self._flat: list[object] = []
 
-    def run(self) -> QuerySteps:
+    def begin(self) -> None:
+        self._best, self._flat = 0.0, []
+        value = read_value(self.ctx, self.argv[1], SuggestionValue)
+        if value is None:
+            self._search = iter(())
+            return
+        if len(self.argv[2].decode("utf-8", "surrogateescape")) >= TOO_MANY_CHARACTERS:
+            raise ReplyError(b"Invalid query")
+        self._suggestions = value.suggestions
+        self._search = best_suggestions(value.suggestions, self.argv[2], self._is_fuzzy, self._most)
+
+    def advance(self, end_ns: int) -> bool:
+        monotonic_ns = engine_of(self.ctx).time.monotonic_ns
         for found in self._search:
             self._add(found)
-            yield None
+            if monotonic_ns() >= end_ns:
+                return False
+        return True
 
     def _add(self, found: list[tuple[float, bytes]]) -> None:
+        assert self._suggestions is not None
         for score, text in found:
-            entry = self._entries.get(text)
-            if entry is None:
-                continue  # deleted after an earlier step
+            entry = self._suggestions.entries.get(text)
+            assert entry is not None
             self._best = max(self._best, score)
             if self._trims and self._best and score < self._best / TRIM_FACTOR:
                 return
@@ -214,11 +230,9 @@ class _SuggestionQuery(SlicedQuery):
             if self._has_payloads:
                 self._flat.append(entry.payload or None)
 
-    def is_long(self) -> bool:
-        return len(self._flat) > PIECE_ITEMS
-
-    def reply(self) -> object:
-        return self._flat
+    def result(self) -> object:
+        is_long = len(self._flat) > PIECE_ITEMS and self.ctx.may_block
+        return in_pieces(self._flat, self.ctx.resp) if is_long else self._flat
 
 
 @suggestions.command(
@@ -247,11 +261,6 @@ def ft_sugget(ctx: Context, argv: list[bytes]) -> object:
         else:
             raise search_error(Code.PARSE_ARGS, b"Unrecognized argument: " + argv[at])
         at += 1
-    value = read_value(ctx, argv[1], SuggestionValue)
-    if value is None:
-        return []
-    if len(argv[2].decode("utf-8", "surrogateescape")) >= TOO_MANY_CHARACTERS:
-        raise ReplyError(b"Invalid query")
-    search = best_suggestions(value.suggestions, argv[2], b"FUZZY" in options, most)
-    query = _SuggestionQuery(value.suggestions, search, options)
-    return reply_in_slices(catalog_of(ctx).engine, query, 0, ctx)
+    read = _SuggestionRead(ctx, argv, options, most)
+    read.begin()
+    return read.result() if read.advance(engine_of(ctx).reads.budget.first_slice_end_ns()) else read.finish()

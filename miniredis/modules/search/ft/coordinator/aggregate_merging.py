@@ -18,17 +18,17 @@ from miniredis.modules.search.aggregation.wire_values import rows_to_wire
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
-from miniredis.modules.search.ft.aggregating import CursorRead, make_aggregation, open_plan
+from miniredis.modules.search.ft.aggregating import CursorRead, make_aggregation, next_page, open_plan
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, cut_mark, patience_s, shared_options
 from miniredis.modules.search.ft.coordinator.shard_rows import ROWS_A_REQUEST, ClusterReader, ShardReader, ShardRows
 from miniredis.modules.search.ft.coordinator.shards import Shard
 from miniredis.modules.search.ft.index_access import catalog_of, cursor_number, readable_cursor, readable_index
 from miniredis.modules.search.ft.indexing.indexer import Entry
-from miniredis.modules.search.ft.query_parsing import open_query
+from miniredis.modules.search.ft.query_parsing import open_query, run_query
 from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor
 from miniredis.modules.search.ft.row_loading import Load
-from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import SlicedQuery
 
 #: The merging node normally deletes these cursors.  The limit is long: a client may read other shards' rows first.
 SHARD_CURSOR_IDLE_MS: Final = 3_600_000
@@ -61,22 +61,23 @@ def shard_aggregation(ctx: Context, argv: list[bytes]) -> object:
         if argv[1].upper() == b"DEL":
             return catalog.cursors.drop(number)
         known = catalog.cursors.take(number)
-        return reply_in_slices(
-            catalog.engine, ShardAggregation(catalog.cursors, known, ROWS_A_REQUEST, resp), known.timeout_ms, ctx
-        )
+        return next_page(catalog, ctx, ShardAggregation(catalog.cursors, known, ROWS_A_REQUEST, resp))
     entry = readable_index(ctx, argv)
     request = parse_aggregation(argv, catalog_of(ctx).defaults)
     catalog.admit_query(entry, request.dialect)
 
-    def open_() -> SlicedQuery:
+    def open_(entry: Entry) -> SlicedQuery:
         plan, matches, nearest = open_plan(catalog, entry, request, argv[2], ctx.server.random)
         division = PlanSplit(plan, nearest)
-        pipeline = Pipeline(MatchedRows(matches, plan.columns), division.steps_of_shard())
+        steps = division.steps_of_shard()
+        pipeline = Pipeline(MatchedRows(matches, plan.columns), steps)
         cursor = OpenCursor(pipeline, division.columns, entry.definition, request)
+        if not request.has_cursor and not any(step.keeps_rows for step in steps):
+            pipeline.read_ahead()  # the client gets one reply, so all rows of this shard must be of one moment
         cursor.idle_ms = SHARD_CURSOR_IDLE_MS
         return ShardAggregation(catalog.cursors, cursor, ROWS_A_REQUEST, resp)
 
-    return reply_in_slices(catalog.engine, open_query(entry, request, [argv[2]], open_), request.timeout_ms, ctx)
+    return run_query(catalog, entry, ctx, argv, request, [argv[2]], open_)
 
 
 def merged_aggregation(ctx: Context, shards: list[Shard], argv: list[bytes]) -> SlicedQuery:
@@ -84,7 +85,7 @@ def merged_aggregation(ctx: Context, shards: list[Shard], argv: list[bytes]) -> 
     entry = readable_index(ctx, argv)
     request = parse_aggregation(argv, catalog_of(ctx).defaults)
     demand_expandable(request, entry.definition, ctx.resp)
-    return open_query(entry, request, [argv[2]], lambda: _open_merging(ctx, shards, argv, entry, request))
+    return open_query(entry, request, [argv[2]], lambda _: _open_merging(ctx, shards, argv, entry, request))
 
 
 def _open_merging(

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
+
+from twisted.internet.defer import Deferred
+from twisted.python.failure import Failure
 
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Target, TargetLinks
 from miniredis.cluster.migration.node_login import authentication
@@ -20,6 +24,12 @@ PATTERNS: Final = b"KEYPATTERNS"
 #: Timeouts for connecting, and for requests that need little time.
 CONNECT_S: Final = 2.0
 ANSWER_S: Final = 10.0
+#: The longest wait for a node that is alive.
+MAX_WAIT_S: Final = 3600.0
+
+
+class TimedOut(NotSent):
+    """The node has not replied in time."""
 
 
 def client_rights(ctx: Context, argv: list[bytes]) -> list[bytes]:
@@ -61,13 +71,65 @@ async def ask_node(engine: Engine, node: ClusterNode, argv: list[bytes], timeout
                     target.close()
                     return answer
                 target.credentials = credentials
-            [reply] = await target.ask([argv], timeout_s)
+            if argv[0] == READ:
+                [reply] = await _ask_while_alive(engine, node, target, argv, timeout_s)
+            else:
+                [reply] = await target.ask([argv], timeout_s)
         except NotSent:
+            if target.has_timed_out:
+                raise TimedOut from None  # it may have run, and so must not be sent again
             if target.is_reused:
                 continue
             raise
         links.give_back(target)
         return reply
+
+
+async def _ask_while_alive(
+    engine: Engine, node: ClusterNode, target: Target, argv: list[bytes], timeout_s: float
+) -> list[object]:
+    """A query may wait behind many others on a busy node.  So give up only if the node does not answer PING either."""
+    asked = target.ask([argv], MAX_WAIT_S)
+
+    def probe() -> None:
+        if engine.parts.find(_Probes) is None:
+            engine.parts.add(_Probes())
+        engine.parts.get(_Probes).ping(engine, node, timeout_s / 2, probed)
+
+    timer = engine.time.call_later(timeout_s / 2, probe)
+
+    def probed(is_alive: bool) -> None:
+        nonlocal timer
+        if asked.called:
+            return
+        if is_alive:
+            timer = engine.time.call_later(timeout_s / 2, probe)
+        else:
+            target.has_timed_out = True
+            target.close()
+
+    try:
+        return await asked
+    finally:
+        if timer.active():
+            timer.cancel()
+
+
+class _Probes:
+    """The PINGs that are under way.  All queries that wait for a node share one."""
+
+    def __init__(self) -> None:
+        self._listeners: dict[bytes, list[Callable[[bool], None]]] = {}
+
+    def ping(self, engine: Engine, node: ClusterNode, timeout_s: float, listener: Callable[[bool], None]) -> None:
+        listeners = self._listeners.setdefault(node.id, [])
+        listeners.append(listener)
+        if len(listeners) == 1:
+            Deferred.fromCoroutine(ask_node(engine, node, [b"PING"], timeout_s)).addBoth(self._answered, node.id)
+
+    def _answered(self, result: object, node_id: bytes) -> None:
+        for listener in self._listeners.pop(node_id):
+            listener(not isinstance(result, Failure))
 
 
 def answers(node: ClusterNode) -> bool:

@@ -17,13 +17,14 @@ from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS,
 from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
 from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.execution.top_k import place_of
-from miniredis.modules.search.ft.coordinator.requests import READ
+from miniredis.modules.search.ft.coordinator.requests import MAX_WAIT_S, READ
 from miniredis.modules.search.ft.coordinator.shards import NoAnswer, Shard
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
-from miniredis.modules.search.ft.query_parsing import open_query, query_tree
+from miniredis.modules.search.ft.indexing.indexer import Entry
+from miniredis.modules.search.ft.query_parsing import open_query, query_tree, run_query
 from miniredis.modules.search.ft.request import SearchRequest, demand_expandable, parse_request
 from miniredis.modules.search.ft.result_cursors import PagedSearch
-from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery
 from miniredis.modules.search.ft.search_replies import ReplyHit, SearchReply, hit_from_wire
 from miniredis.modules.search.ft.searching import Search
 from miniredis.resp.errors import ReplyError
@@ -33,8 +34,6 @@ from miniredis.resp.replies import Status
 MERGED_AT_ONCE: Final = 64
 #: How much longer than the timeout to wait: a shard then still sends what it has found.
 LATE_S: Final = 0.5
-#: How long to wait for a shard if the query has no timeout.
-MAX_WAIT_S: Final = 3600.0
 
 MISSING: Final = b"A shard does not answer"
 
@@ -70,8 +69,9 @@ def shard_search(ctx: Context, argv: list[bytes]) -> object:
     request = parse_request(argv, catalog_of(ctx).defaults, is_for_node=True)
     catalog.admit_query(entry, request.dialect)
     resp = ctx.resp
-    query = open_query(entry, request, [argv[2]], lambda: ShardSearch(catalog, entry, request, argv[2], resp))
-    return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
+    return run_query(
+        catalog, entry, ctx, argv, request, [argv[2]], lambda found: ShardSearch(catalog, found, request, argv[2], resp)
+    )
 
 
 def shared_options(request: SearchRequest) -> list[bytes]:
@@ -82,7 +82,7 @@ def shared_options(request: SearchRequest) -> list[bytes]:
 
 
 def patience_s(timeout_ms: int) -> float:
-    """How long to wait for a shard, in seconds."""
+    """How long to wait for a shard that shows no sign of life, in seconds."""
     return timeout_ms / 1000 + LATE_S if 0 < timeout_ms < MAX_WAIT_S * 1000 else MAX_WAIT_S
 
 
@@ -220,7 +220,7 @@ def merged_search(ctx: Context, shards: list[Shard], argv: list[bytes]) -> Slice
     request = parse_request(argv, catalog_of(ctx).defaults)
     demand_expandable(request, entry.definition, ctx.resp)
 
-    def open_() -> SlicedQuery:
+    def open_(entry: Entry) -> SlicedQuery:
         tree = query_tree(argv[2], entry.definition, entry.current_index.stopwords, request)
         return MergedSearch(ctx, shards, request, argv, tree.count if isinstance(tree, VectorQuery) else -1)
 

@@ -19,7 +19,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.modules.search.base.errors import index_not_found
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.coordinator.convergence import NO_DEFINITIONS, convergence_of
-from miniredis.modules.search.ft.coordinator.requests import answers, ask_for_client, client_rights
+from miniredis.modules.search.ft.coordinator.requests import TimedOut, answers, ask_for_client, client_rights
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.resp.errors import ReplyError
 
@@ -66,6 +66,8 @@ class Shard:
                 break
             try:
                 reply = await ask_with_definitions(self.engine, self._catalog, node, argv, left_s, self._rights)
+            except TimedOut:
+                raise NoAnswer(is_late=True) from None
             except (NotConnected, NotSent):
                 continue
             if not isinstance(reply, ReplyError) or reply.code() not in TEMPORARY_ERRORS:

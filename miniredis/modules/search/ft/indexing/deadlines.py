@@ -50,6 +50,10 @@ class Deadlines:
         at_ms = self._keys.score(key)
         return at_ms is not None and (at_ms == math.inf or at_ms <= database.clock.now_ms)
 
+    def has_passed(self, now_ms: int) -> bool:
+        """Whether a key or a field that is still in the index has expired."""
+        return self._keys.count_below(float(now_ms), inclusive=True) > 0
+
     def begin_query(self, now_ms: int) -> None:
         if self._keys.size() > 0:
             self._query_ms = float(now_ms)

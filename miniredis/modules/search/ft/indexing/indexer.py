@@ -3,6 +3,8 @@
 A write is indexed before the next command runs.  Three kinds of work take longer and run in time slices between
 commands: indexing a long document, scanning the existing keys for a new index, and cleaning postings.  The last two
 are the *upkeep*.  It cannot run during a long document, and so gets as many slices afterwards as that one took.
+
+While a long query holds the lock of an index, only cleaning goes on, which changes no result.
 """
 
 from __future__ import annotations
@@ -12,9 +14,10 @@ from struct import Struct
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.postponing.footprint import Call
+from miniredis.dispatch.postponing.read_locks import Phase, ReadLock
 from miniredis.formats.crc64 import crc64
 from miniredis.keyspace.key_prefixes import KeyPrefixes
-from miniredis.modules.search.base.errors import index_not_found
 from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import NULL, parsed_number
@@ -31,7 +34,6 @@ from miniredis.modules.search.index.long_documents import LONG, LongDocument, is
 from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.shared_values import trim_caches
-from miniredis.resp.errors import loading
 
 _NUMBER: Final = Struct("<cd")
 #: The pause between two slices of filling or cleaning an index.
@@ -43,6 +45,8 @@ COMPARED_AT_ONCE: Final = 64
 #: Backpressure: writers wait while the long documents in the queue of an index have this size.  A query waits for the
 #: whole queue, so it is short.
 MAX_INDEXING_BACKLOG: Final = 200_000
+#: Commands that can put a value of any type at a key.
+PLACING: Final = (b"rename", b"renamenx", b"copy", b"restore", b"restore-asking")
 
 
 class Entry:
@@ -54,12 +58,9 @@ class Entry:
         self.current_index = SearchIndex(definition)
         #: A document that is being indexed in steps, and the keys that have changed since: they wait for it.
         self.long_document: LongDocument | None = None
-        self.changed_keys: OrderedDict[bytes, int] = OrderedDict()
-        #: Such changes have ascending numbers, which are the values of `changed_keys`; 0 is older than any query.
-        #: These are the latest, that of the long document, and the latest that a query has waited for.
-        self.last_change: int = 0
-        self.long_change: int = 0
-        self.awaited_change: int = 0
+        self.changed_keys: OrderedDict[bytes, None] = OrderedDict()
+        #: Whether the scan has found that document, and no write.
+        self.is_long_from_scan = False
         #: The sizes of the long documents that writes have left in `changed_keys`, and their sum.
         self.long_sizes: dict[bytes, int] = {}
         self.backlog: int = 0
@@ -91,6 +92,7 @@ class Entry:
         self.stale_number: int = 0
         #: While the server starts: reads the saved index.  Until that is done, no key is indexed.
         self.restoring: Steps | None = None
+        self.lock: IndexLock = IndexLock(self, indexer)
 
     @property
     def index(self) -> SearchIndex:
@@ -111,10 +113,6 @@ class Entry:
         """Whether some changes of documents are not in the index yet."""
         return self.long_document is not None or len(self.changed_keys) > 0 or self.deadlines.has_due
 
-    def begin_query(self) -> None:
-        """Count what has expired by now among the changes."""
-        self.deadlines.begin_query(self._indexer.engine.keyspace.databases[0].clock.now_ms)
-
     def is_scanning(self) -> bool:
         return self.scan is not None and not self.scan.is_done()
 
@@ -123,34 +121,17 @@ class Entry:
 
     def is_incomplete(self) -> bool:
         """Whether new queries must wait."""
-        return self._is_rebuilding() or self.is_behind()
+        return self.is_rebuilding() or self.is_behind()
 
-    def _is_rebuilding(self) -> bool:
-        """An index that was dropped while queries waited has no scan."""
-        return self.restoring is not None or (self.awaits_scan and (self.scan is None or not self.scan.is_done()))
-
-    def awaited(self) -> int:
-        """The latest change, for a query that will wait while the index `lacks` it."""
-        self.awaited_change = self.last_change
-        return self.last_change
-
-    def lacks(self, change: int) -> bool:
-        """Like `is_incomplete`, but without the writes after this change."""
-        if self._is_rebuilding():
-            return True
-        if not self.is_behind():
-            return False
-        if self.deadlines.has_due or self.changed_slots:
-            return True
-        oldest = self.long_change if self.long_document is not None else next(iter(self.changed_keys.values()))
-        return oldest <= change
+    def is_rebuilding(self) -> bool:
+        return self.restoring is not None or (self.awaits_scan and self.is_scanning())
 
     def is_crowded(self) -> bool:
         """Whether writers of further long documents should wait."""
         return self.backlog >= MAX_INDEXING_BACKLOG
 
     def catch_up(self) -> None:
-        """Index changes or existing keys for a slice of time.  Raises an error reply if the index was dropped."""
+        """Index changes or existing keys for a slice of time."""
         self.catch_up_until(self._indexer.slice_end_ns())
 
     def catch_up_until(self, end_ns: int) -> None:
@@ -160,9 +141,6 @@ class Entry:
             self._indexer.catch_up(self, end_ns)
         elif self.scan is not None:
             self._indexer.fill_slice(self, self.scan, end_ns)
-        elif self.awaits_scan:
-            name = self.definition.name
-            raise loading() if name in self._indexer.entries else index_not_found(name)  # a reload replaces it
 
     def forget_changes(self) -> None:
         self.long_document = None
@@ -175,6 +153,57 @@ class Entry:
     def share_indexed(self) -> float:
         """The share of the existing keys that was scanned."""
         return 1.0 if self.scan is None else self.scan.share()
+
+
+class IndexLock(ReadLock):
+    """The lock of an index and of its documents, with all their fields."""
+
+    def __init__(self, entry: Entry, indexer: Indexer) -> None:
+        super().__init__(indexer.engine.reads)
+        #: None after the index was dropped, so that no reference cycle keeps it.
+        self.entry: Entry | None = entry
+        self._indexer: Indexer = indexer
+        self._keyspace = indexer.engine.keyspace
+        self.changes: int = 0
+
+    def version(self) -> int:
+        return self.changes + self._keyspace.databases[0].generation
+
+    def is_changed_by(self, call: Call) -> bool:
+        entry = self.entry
+        if entry is None or call.db.index != 0:
+            return False
+        command, definition = call.command, entry.definition
+        # Keys of other types may have the prefix too, above all the empty one.
+        has_type = command.name.startswith(b"json.") if definition.on_json else command.group == "hash"
+        may_add = has_type or command.name in PLACING or (call.is_script() and not definition.covers(b""))
+        for key in call.named_keys():
+            if definition.covers(key) and (may_add or entry.current_index.documents.find(key) is not None):
+                return True
+        return False
+
+    def is_ready(self) -> bool:
+        entry = self.entry
+        if entry is None:
+            return True
+        entry.deadlines.begin_query(self._keyspace.clock.now_ms)
+        return not entry.is_incomplete()
+
+    def prepare(self, end_ns: int) -> None:
+        if self.entry is not None:
+            self.entry.catch_up_until(min(end_ns, self._indexer.slice_end_ns()))
+
+    def is_loading(self) -> bool:
+        return self.entry is not None and self.entry.is_rebuilding()
+
+    def keep_up(self, end_ns: int) -> bool:
+        if self.entry is None or not self.entry.is_scanning():
+            return False
+        self.prepare(end_ns)
+        return True
+
+    def has_expired_parts(self) -> bool:
+        return self.entry is not None and self.entry.deadlines.has_passed(self._keyspace.clock.now_ms)
 
 
 class Indexer:
@@ -229,7 +258,9 @@ class Indexer:
         for entry in self.covering(key):
             if entry.restoring is not None:
                 continue
-            if entry.is_behind():
+            if entry.lock.phase is not Phase.IDLE and self._is_no_document(entry, key):
+                entry.deadlines.note(self.engine.keyspace.databases[0], key)  # this disturbs no query
+            elif entry.is_behind():
                 self._index_later(entry, key)
             else:
                 began_ns = self.engine.time.monotonic_ns()
@@ -237,11 +268,18 @@ class Indexer:
                 entry.indexing_ns += self.engine.time.monotonic_ns() - began_ns
             self.note_use(entry)
 
+    def _is_no_document(self, entry: Entry, key: bytes) -> bool:
+        """Whether a key is neither in the index nor fit for it, as one that had expired before its deletion."""
+        if entry.long_document is not None or entry.current_index.documents.find(key) is not None:
+            return False
+        return source_to_index(self.engine.keyspace.databases[0], entry.definition, key) is None
+
     def expiry_changed(self, key: bytes) -> None:
         database = self.engine.keyspace.databases[0]
         for entry in self.covering(key):
             if entry.restoring is not None:
                 continue
+            entry.lock.changes += 1
             if not entry.deadlines.has_expired(database, key):
                 entry.deadlines.note(database, key)
                 self._note_change(entry)
@@ -251,6 +289,7 @@ class Indexer:
     def key_renamed(self, old: bytes, new: bytes) -> None:
         for entry in dict.fromkeys(self.covering(old) + self.covering(new)):
             self.note_use(entry)
+            entry.lock.changes += 1
             if entry.restoring is not None:
                 continue
             if entry.is_behind():
@@ -260,6 +299,9 @@ class Indexer:
                 continue
             index = entry.current_index
             is_same = old != new and not entry.deadlines.has_expired(self.engine.keyspace.databases[0], old)
+            is_same = is_same and (entry.filter is None or b"__key" not in entry.filter.names)
+            if entry.is_scanning():  # the scan may have passed the new key, and must not miss an outdated document
+                is_same = False
             entry.deadlines.note(self.engine.keyspace.databases[0], old)
             if is_same and index.documents.find(old) is not None and entry.definition.covers(new):
                 index.remove(new)
@@ -274,6 +316,7 @@ class Indexer:
     def slots_changed(self, slots: set[int]) -> None:
         """Index the keys of slots that have become this shard's, and remove those of others; queries wait for that."""
         for entry in self.entries.values():
+            entry.lock.changes += 1
             entry.changed_slots.update(slots)
             self._queue_slot(entry)
             if entry.is_behind():
@@ -284,19 +327,19 @@ class Indexer:
         while by_slot is not None and entry.changed_slots and not entry.changed_keys and entry.restoring is None:
             slot = entry.changed_slots.pop()
             for key in by_slot.some(slot, by_slot.count(slot)):
-                entry.changed_keys[key] = 0
+                entry.changed_keys[key] = None
 
     def _index_or_log(self, entry: Entry, key: bytes) -> None:
         """Index a key; a long document only in part."""
         self._begin_to_index(entry, key)
         if entry.long_document is not None:
-            entry.last_change += 1
-            entry.long_change = entry.last_change
+            entry.is_long_from_scan = False
             entry.upkeep_slices = 0
             self.catch_up(entry, self.slice_end_ns())
 
     def _begin_to_index(self, entry: Entry, key: bytes) -> None:
         """Index a key.  Log any exception: the write has already happened, and its command must not fail."""
+        entry.lock.changes += 1
         try:
             entry.long_document = self._index_key(entry, key)
         except Exception as defect:
@@ -311,10 +354,9 @@ class Indexer:
 
     def _index_later(self, entry: Entry, key: bytes) -> None:
         """Index a key after a long document, and go on with that one, so that the number of waiting keys is limited."""
-        entry.last_change += 1
-        if entry.changed_keys.get(key, entry.last_change) > entry.awaited_change:  # or else a query relies on its place
-            entry.changed_keys[key] = entry.last_change
-            entry.changed_keys.move_to_end(key)
+        entry.lock.changes += 1
+        entry.changed_keys[key] = None
+        entry.changed_keys.move_to_end(key)
         before, size = entry.long_sizes.pop(key, 0), self._size(entry.definition, key)
         entry.backlog -= before
         if size > LONG:
@@ -339,7 +381,7 @@ class Indexer:
 
     def _relieve(self, end_ns: int) -> None:
         for entry in self.entries.values():
-            if entry.is_crowded():
+            if entry.is_crowded() and entry.lock.phase is not Phase.READING:
                 self.catch_up(entry, end_ns)
 
     def catch_up(self, entry: Entry, end_ns: int) -> None:
@@ -347,8 +389,7 @@ class Indexer:
         if not entry.needs_upkeep():
             self.index_changes(entry, end_ns)
         elif entry.long_document is not None:
-            # A document without a change is one of the scan.
-            entry.upkeep_slices += 1 if entry.long_change else -1
+            entry.upkeep_slices += -1 if entry.is_long_from_scan else 1
             self.index_changes(entry, end_ns, is_one=True)
         elif entry.upkeep_slices > 0:
             entry.upkeep_slices -= 1
@@ -379,10 +420,11 @@ class Indexer:
     def _begin_next(self, entry: Entry) -> None:
         """Index the key that has expired, or has waited longest."""
         if entry.deadlines.has_due:
-            key, entry.long_change = entry.deadlines.take_due(), 0
+            key = entry.deadlines.take_due()
         else:
-            key, entry.long_change = entry.changed_keys.popitem(last=False)
+            key, _ = entry.changed_keys.popitem(last=False)
             entry.backlog -= entry.long_sizes.pop(key, 0)
+        entry.is_long_from_scan = False
         entry.upkeep_slices = 0
         self._queue_slot(entry)
         if entry.definition.covers(key):
@@ -407,7 +449,11 @@ class Indexer:
             index.remove(key)
             index.note_failure(problem, key)
             return None
-        digest = _digest(definition, values, score, language, payload) if definition.has_terms() else 0
+        digest = _digest(definition, values, score, language, payload)
+        known = index.documents.find(key)
+        if known is not None and known.digest == digest and known.number > entry.stale_number:
+            index.keep(known, values)
+            return None
         if is_long(values):
             return LongDocument(key, put_in_steps(index, key, values, score, language, payload, digest))
         index.put(key, values, score, language, payload, digest)
@@ -520,7 +566,10 @@ class Indexer:
         self._slices += 1
         entry = busy[self._slices % len(busy)]
         was_behind = entry.is_behind()
-        if was_behind:
+        if entry.lock.phase is Phase.READING:
+            if entry.long_document is None and not entry.is_scanning():
+                self._keep_up(entry, end_ns)
+        elif was_behind:
             self.catch_up(entry, end_ns)
         else:
             self._keep_up(entry, end_ns)
@@ -580,12 +629,12 @@ class Indexer:
     def _index_existing(self, entry: Entry, key: bytes) -> None:
         """Index a key of a scan.  It comes before all changes: a query that waits for the scan must find it."""
         if entry.long_document is None:
-            entry.long_change = 0
+            entry.is_long_from_scan = True
             self._begin_to_index(entry, key)
             if entry.is_behind():
                 self._fill_later()
         else:
-            entry.changed_keys[key] = 0
+            entry.changed_keys[key] = None
             entry.changed_keys.move_to_end(key, last=False)
             self.index_changes(entry, self.slice_end_ns())
 

@@ -1,0 +1,96 @@
+"""Sliced reads of one key, such as a long VSIM."""
+
+from __future__ import annotations
+
+from mypy_extensions import mypyc_attr
+
+from miniredis.commands.context import Context
+from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.dispatch.gates import GATE_CLUSTER, GATE_TRACKING
+from miniredis.dispatch.postponing.footprint import Call
+from miniredis.dispatch.postponing.read_locks import ReadLock, SlicedRead, SlicedReads
+from miniredis.dispatch.sinks import EventSink
+from miniredis.keyspace.database import Database
+from miniredis.keyspace.effects import Effects
+
+
+class _KeyChanges(EventSink):
+    """Counts the changes of a key."""
+
+    def __init__(self, db_index: int, key: bytes) -> None:
+        self._db_index = db_index
+        self._key = key
+        self.count: int = 0
+
+    def on_effects(self, effects: Effects, client_id: int) -> None:
+        for event in effects.events:
+            if event.modified and event.key == self._key and event.db_index == self._db_index:
+                self.count += 1
+
+    def unwanted_classes(self) -> int:
+        return -1
+
+
+class KeyLock(ReadLock):
+    """The lock of one key.  It exists only while it is in use."""
+
+    def __init__(self, reads: SlicedReads, db: Database, key: bytes) -> None:
+        super().__init__(reads)
+        self.db = db
+        self.key = key
+        self._changes = _KeyChanges(db.index, key)
+
+    def version(self) -> int:
+        return self._changes.count + self.db.generation
+
+    def is_changed_by(self, call: Call) -> bool:
+        return call.db is self.db and self.key in call.named_keys()
+
+    def set_in_use(self, is_in_use: bool) -> None:
+        delivery = self._reads.delivery
+        if is_in_use:
+            delivery.event_sinks.append(self._changes)
+        else:
+            delivery.event_sinks.remove(self._changes)
+        delivery.refresh_listening()
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class KeyRead(SlicedRead):
+    """A read of the key in the first argument.  `begin` must look the key up."""
+
+    def __init__(self, ctx: Context, argv: list[bytes]) -> None:
+        super().__init__(session_of(ctx))
+        self.ctx = ctx
+        self.argv = argv
+
+    def finish(self) -> object:
+        """Go on after the command has run the first slice itself.  Returns the reply or a Deferred."""
+        if not self.ctx.may_block:
+            while not self.advance(0):
+                pass
+            return self.result()
+        engine = engine_of(self.ctx)
+        engine.reads.budget.count(self.session, engine.timer.mark_ns)
+        lock = self._lock()
+        self.version = lock.version()
+        self.moment_ms = self.ctx.now_ms
+        lock.add(self)
+        return self.defer()
+
+    def _lock(self) -> KeyLock:
+        reads = engine_of(self.ctx).reads
+        for lock in reads.locks:
+            if isinstance(lock, KeyLock) and lock.db is self.ctx.db and lock.key == self.argv[1]:
+                return lock
+        return KeyLock(reads, self.ctx.db, self.argv[1])
+
+    def find_lock(self) -> ReadLock:
+        engine, session = engine_of(self.ctx), self.session
+        command = session.last_command
+        assert command is not None
+        if engine.admission.gates & GATE_CLUSTER and not self.ctx.db.table.contains(self.argv[1]):
+            engine.admission.slot_rule.apply(session, command, self.argv)  # the key may have moved to another node
+        if session.gates & GATE_TRACKING:
+            engine.tracking.remember(session, command, self.argv)  # the change has ended its tracking
+        return self._lock()

@@ -1,0 +1,70 @@
+"""Run a query so that it sees one moment of its index and of the documents; see dispatch/postponing/read_locks.py."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from miniredis.commands.context import Context
+from miniredis.dispatch.postponing.read_locks import ReadLock
+from miniredis.modules.search.base.errors import index_not_found
+from miniredis.modules.search.ft.catalog import Catalog
+from miniredis.modules.search.ft.index_access import demand_access
+from miniredis.modules.search.ft.indexing.indexer import Entry
+from miniredis.modules.search.ft.scheduler import QuerySteps, RunningQuery, SlicedQuery
+
+
+class _IndexRead(RunningQuery):
+    """A query that is opened anew whenever it begins."""
+
+    def __init__(
+        self, catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes], open_: Callable[[Entry], SlicedQuery],
+        timeout_ms: int,
+    ) -> None:  # fmt: skip
+        super().__init__(catalog.engine, ctx, timeout_ms)
+        self._catalog = catalog
+        self._entry = entry
+        self._argv = argv
+        self._open = open_
+        self._client_patterns = catalog.client_patterns
+
+    def find_lock(self) -> ReadLock:
+        catalog = self._catalog
+        entry = catalog.find(self._argv[1])
+        if entry is None:
+            raise index_not_found(self._argv[1])
+        if entry is not self._entry:
+            catalog.client_patterns = self._client_patterns
+            try:
+                demand_access(self.session.context, self._argv, entry.definition)
+            finally:
+                catalog.client_patterns = None
+            self._entry = entry
+        return entry.lock
+
+    def begin(self) -> None:
+        self.index_name = self._entry.definition.name
+        self.start(self._open(self._entry))
+
+
+def read_index(
+    catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes], open_: Callable[[Entry], SlicedQuery],
+    timeout_ms: int,
+) -> object:  # fmt: skip
+    """Run a query on the index that the first argument names.  Returns the reply, or a Deferred if it takes long.
+
+    `open_` is called when the index has all changes, and again if the query must begin again.
+    """
+    return catalog.engine.reads.run(_IndexRead(catalog, entry, ctx, argv, open_, timeout_ms), entry.lock)
+
+
+class ShortQuery(SlicedQuery):
+    """A reply that needs no steps."""
+
+    def __init__(self, reply: object) -> None:
+        self._reply = reply
+
+    def run(self) -> QuerySteps:
+        return iter(())
+
+    def reply(self) -> object:
+        return self._reply
