@@ -37,7 +37,7 @@ COMPILED = """
     modules.search.query.* modules.search.execution.* modules.search.aggregation.*
     modules.search.ft.catalog modules.search.ft.commands.queries modules.search.ft.formatting
     modules.search.ft.indexing.deadlines modules.search.ft.indexing.key_listener modules.search.ft.indexing.key_scan
-    modules.search.ft.index_access
+    modules.search.ft.index_access modules.search.ft.index_reads
     modules.search.ft.query_parsing modules.search.ft.request modules.search.ft.row_loading
     modules.search.ft.indexing.indexer modules.search.ft.row_writing modules.search.ft.scheduler
     modules.search.ft.search_replies modules.search.ft.searching modules.search.ft.sources
@@ -60,7 +60,7 @@ INTERPRETED = """
 #: All functions of these modules are hot: the profile lacks the replica, cluster, restart or slow reader they need.
 ALL_HOT = """
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
-    modules.search.index.waiting_vectors replication.* server.*
+    dispatch.postponing.* modules.search.index.waiting_vectors replication.* server.*
     keyspace.segments.* keyspace.snapshot_forms keyspace.view persistence.checkpoints.gate
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 

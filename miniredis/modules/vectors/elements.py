@@ -102,9 +102,6 @@ class VectorElements(ModuleValue):
         assert label is None or isinstance(label, int)
         return label
 
-    def has_label(self, label: int) -> bool:
-        return self._elements[label] is not None
-
     def label_limit(self) -> int:
         """All labels are below this number."""
         return len(self._elements)

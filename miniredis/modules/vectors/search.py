@@ -38,7 +38,7 @@ def _filtered_per_slice(decisions: Decisions) -> int:
 class Search:
     """One search: call `advance` until it returns a result.
 
-    The set may change between the calls.  Raises `FilterError` if the filter is invalid.
+    The set must not change between the calls.  Raises `FilterError` if the filter is invalid.
     """
 
     def __init__(
@@ -94,7 +94,7 @@ class Search:
             self._graph_search = self._value.index.begin(self._query, width, inf, 0.0, None)
         if self._graph_search.step(self._nodes):
             return None
-        return [near for near in self._graph_search.found(self._wanted) if self._value.has_label(near[1])]
+        return self._graph_search.found(self._wanted)
 
     def _matches(self, decisions: Decisions, label: int) -> bool:
         attributes = self._value.attributes.get(label)
@@ -120,4 +120,4 @@ class Search:
         del self._found[self._wanted :]
         if self._next < self._value.label_limit():
             return None
-        return [near for near in self._found if self._value.has_label(near[1])]
+        return self._found

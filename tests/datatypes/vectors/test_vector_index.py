@@ -426,6 +426,11 @@ def test_an_index_that_shares_keeps_the_very_bytes_and_finds_the_same(native: An
     assert list(map(sys.getrefcount, vectors)) == [count + 1 for count in counts]
     sharing.add(170, memoryview(b"x" + vectors[170] + b"y")[1:-1])
     assert sharing.vector(170) == vectors[170]
+    sharing.refer_to(171, memoryview(b"xy" + vectors[171])[2:])
+    for index, label in ((sharing, 172), (sharing, 999), (copying, 171)):
+        index.refer_to(label, vectors[171])  # another vector, no vector, a copy
+    assert list(map(sys.getrefcount, vectors))[171] == counts[171]
+    assert [sharing.vector(171), sharing.vector(172)] == vectors[171:173]
     for unfit in (bytearray(vectors[0]), memoryview(bytes(70000) + vectors[0])[70000:]):
         with pytest.raises(TypeError):
             sharing.add(0, unfit)
