@@ -1,4 +1,4 @@
-"""Made-up documents and queries for bench/search.py."""
+"""Made-up documents and queries for bench/search.py and bench/search_clients.py."""
 
 from __future__ import annotations
 

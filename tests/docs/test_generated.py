@@ -62,6 +62,7 @@ def test_a_part_of_the_bench_replaces_only_its_own_figures(figures: ModuleType) 
     ("page", "script"),
     [
         ("search.rst", "search.py"),
+        ("search.rst", "search_clients.py"),
         ("search.rst", "vectors.py"),
         ("persistence.rst", "persistence.py"),
         ("import.rst", "transfer.py"),
