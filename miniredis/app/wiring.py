@@ -22,7 +22,7 @@ def follow_config(engine: Engine) -> None:
     def apply_limits() -> None:
         engine.clients.max_bulk = config.int("proto-max-bulk-len")
         for session in engine.clients.sessions.values():
-            session.decoder.max_bulk = engine.clients.max_bulk
+            engine.clients.limit_arguments(session)
 
     def apply_access_policy() -> None:
         policy = config.text("maxmemory-policy")

@@ -311,7 +311,7 @@ class EngineEnvironment(Environment):
             keys = index.some(slot, most)
             if keys:
                 session.context.db = self.engine.keyspace.databases[number]
-                self.engine.call(session, self.engine.commands.commands[verb.lower()], [verb, *keys])
+                self.engine.call(session, self.engine.commands.declared(verb.lower()), [verb, *keys])
                 removed += len(keys)
         return removed
 

@@ -41,12 +41,20 @@ class Client:
         self.id = client_id
         self.name = b""
         self.user_name = b"default"
+        #: The server itself runs its commands; see dispatch/acl/own_commands.py.  Clients have IDs from 1 on.
+        self.is_own = client_id == 0
         #: Its commands are replayed, from the primary or the AOF: they do not repeat checks that were made there.
         self.is_replaying = False
         #: The commands that it replays were logged by miniredis 0.1; see formats/first_release.py.
         self.replays_first_release = False
         #: It is another node of the cluster, which sends the keys of slots and their changes.
         self.takes_slots = False
+        #: It is another node of the cluster, which receives the keys of slots on this connection.
+        self.gives_slots = False
+
+    def has_limits(self) -> bool:
+        """Whether the limits for clients apply; not to data that this server or another one has already accepted."""
+        return not (self.is_own or self.takes_slots or self.gives_slots)
 
     def sends_log(self) -> bool:
         """Whether its commands are those that a server has logged, which may encode what Redis has no command for."""

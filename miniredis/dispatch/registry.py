@@ -31,6 +31,8 @@ class CommandTable:
         self.next_id = 0
         #: The commands still shared with the original table, by their names after rename-command.
         self._uncalled: dict[bytes, Command] = {}
+        #: The commands that were renamed or disabled, by their original names.
+        self.hidden: dict[bytes, Command] = {}
         self._shared = 0  # number of commands marked as shared
         subcommands: list[Command] = []
         for group in groups:
@@ -71,6 +73,7 @@ class CommandTable:
 
     def take_rest(self, whole: CommandTable) -> None:
         """Add the commands of another table, in its order; commands that were already called keep their statistics."""
+        self.hidden.clear()  # disabled commands come back, with other IDs
         own = self.commands
         self.commands = {}
         for name, command in whole.commands.items():
@@ -137,6 +140,7 @@ class CommandTable:
         if old.lower() not in self.commands:
             return False
         command = self.commands[old.lower()]
+        self.hidden[command.name] = command
         if self._uncalled.pop(old.lower(), None) is not None and new:
             self._uncalled[new.lower()] = command
             return True
@@ -183,6 +187,19 @@ class CommandTable:
             if command is None:
                 raise unknown_command(argv)
         return find_within(command, argv)
+
+    def find_hidden(self, name: bytes) -> Command | None:
+        """The renamed or disabled command that had this lower-case name, unless the name is in use again."""
+        return self.declared(name) if name in self.hidden and self.named(name) is None else None
+
+    def declared(self, name: bytes) -> Command:
+        """The command that the server's own code means by this lower-case name, even if it is renamed or disabled."""
+        command = self.hidden.get(name)
+        if command is None:
+            return self.commands[name]
+        if command.is_shared:
+            command = self.hidden[name] = own_copy(command)
+        return command
 
     def find_original(self, name: bytes) -> Command | None:
         """A command by its original name in lower case, even if it was renamed: `get`, `config|get`."""

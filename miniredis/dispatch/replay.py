@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.datatypes.table import UnreadableValue
+from miniredis.dispatch.acl.own_commands import begin_replay, look_up_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.formats.aof import COMMAND, AofReader
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE, with_default_arguments
@@ -30,9 +30,7 @@ class LogReplay:
         self.first_release_end: int = 0
         self._engine: Engine = engine
         self._session: Session = engine.own_session(ClientConnection())
-        self._session.gates |= GATE_PRIMARY_LINK
-        self._session.context.may_block = False
-        self._session.is_replaying = True
+        begin_replay(self._session)
         self._block: list[list[bytes]] | None = None
 
     def begin(self) -> None:
@@ -88,7 +86,7 @@ class LogReplay:
     def _check_failure(self, argv: list[bytes], reply: ReplyError) -> None:
         """Raise FormatError if the rest cannot be replayed; else log the error, so that the other data is loaded."""
         name = argv[0].decode("latin-1")
-        command = self._engine.commands.look_up(argv)
+        command = look_up_for(self._session, self._engine.commands, argv)
         if command is None:
             raise FormatError(f"Unknown command '{name}' reading the append only file")
         if not command.min_arguments <= len(argv) <= command.max_arguments:

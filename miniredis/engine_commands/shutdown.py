@@ -44,7 +44,7 @@ def shutdown(ctx: Context, argv: list[bytes]) -> object:
             raise error(b"No shutdown in progress.")
         return OK
     if engine.admission.gates & GATE_BUSY and save is not False:
-        engine.admission.rules[GATE_BUSY].apply(session_of(ctx), engine.commands.find([b"shutdown"]), argv)
+        engine.admission.rules[GATE_BUSY].apply(session_of(ctx), engine.commands.declared(b"shutdown"), argv)
     if engine.process.shutdown is None:
         raise error(b"Errors trying to SHUTDOWN. Check logs.")
     client_id = session_of(ctx).id

@@ -20,6 +20,7 @@ from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import NOSCRIPT, CommandGroup
 from miniredis.commands.key_specs import READ
 from miniredis.config.directive import Directive
+from miniredis.dispatch.acl.own_commands import find_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import QueuedCommand, Session
 from miniredis.dispatch.contexts import engine_of, session_of
@@ -278,7 +279,7 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
 
 def _call_command(engine: Engine, session: Session, argv: list[bytes]) -> object:
     try:
-        command = engine.commands.find(argv)
+        command = find_for(session, engine.commands, argv)
         if not command.min_arguments <= len(argv) <= command.max_arguments:
             raise wrong_number_of_arguments(command.name_in_errors)
         if command.flags & NOSCRIPT or command.code is None:

@@ -292,7 +292,7 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
 
 def _check_may_fetch(ctx: Context) -> None:
     user, argv = session_of(ctx).user, [b"PSYNC", b"?", b"-1"]
-    command = engine_of(ctx).commands.find(argv)
+    command = engine_of(ctx).commands.declared(b"psync")
     if user is not None and user.check(command, argv, ctx.db.index, len(ctx.keyspace.databases)) != ALLOWED:
         raise ReplyError(b"NOPERM A takeover needs the permission to run PSYNC.")
 

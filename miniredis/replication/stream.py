@@ -11,10 +11,11 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.commands.declaration import WRITE
+from miniredis.dispatch.acl.own_commands import begin_replay, look_up_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import REPLY_OFF, QueuedCommand, Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.gates import GATE_PRIMARY_LINK, GATE_READ_LOCKS, GATE_WRITES_REFUSED
+from miniredis.dispatch.gates import GATE_READ_LOCKS, GATE_WRITES_REFUSED
 from miniredis.dispatch.postponing.footprint import calls_of_block
 from miniredis.dispatch.postponing.queues import PostponedRequest
 from miniredis.dispatch.write_refusals import disk_refuses_writes
@@ -78,6 +79,7 @@ class PrimaryStream:
         self._pending: list[bytes] = []  # received, but not sent to our replicas yet
         self._block: list[list[bytes]] | None = None
         take_over(session)
+        engine.clients.limit_arguments(session)
 
     def feed(self, data: bytes) -> None:
         """Add data from the connection; `proceed` runs its commands."""
@@ -160,7 +162,7 @@ class PrimaryStream:
         engine, session = self.engine, self.session
         block: list[QueuedCommand] = []
         for words in self._block or [argv]:
-            command = engine.commands.look_up(words)
+            command = look_up_for(session, engine.commands, words)
             if command is not None and command.min_arguments <= len(words) <= command.max_arguments:
                 block.append(QueuedCommand(command, words))
         queue = engine.reads.queue_for(session, calls_of_block(session, block)) if self.waits_for_reads else None
@@ -216,7 +218,7 @@ class PrimaryStream:
         return True
 
     def _writes(self, argv: list[bytes]) -> bool:
-        command = self.engine.commands.look_up(argv)
+        command = look_up_for(self.session, self.engine.commands, argv)
         return command is not None and bool(command.flags & WRITE)
 
     def _run(self, argv: list[bytes]) -> None:
@@ -265,7 +267,7 @@ class PrimaryStream:
         if self.engine.config.flag("replica-ignore-command-errors") or argv[0].upper() in MAY_FAIL:
             return True
         # The writes of clients explain a wrong type or a missing key, but not an unknown command.
-        return self.may_differ() and self.engine.commands.look_up(argv) is not None
+        return self.may_differ() and look_up_for(self.session, self.engine.commands, argv) is not None
 
     def _forward(self) -> None:
         """Send the newly applied bytes to our replicas, in one piece."""
@@ -298,10 +300,7 @@ def _never() -> bool:
 
 def take_over(session: Session) -> None:
     """Configure a session to apply the stream of a primary."""
-    session.gates = GATE_PRIMARY_LINK
+    begin_replay(session)
     session.is_primary = True
-    session.is_replaying = True
     session.set_reply_mode(REPLY_OFF)
-    session.context.may_block = False
-    session.decoder.authenticated = True
     session.decoder.may_split = False  # offsets are counted request by request

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, MAY_REPLICATE, NOSCRIPT, STALE, WRITE, Command
+from miniredis.dispatch.acl.own_commands import find_for
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import (
@@ -77,7 +78,9 @@ class Run:
             if read_only:
                 raise error(b"Can not execute a script with write flag using *_ro command.")
             if gates & GATE_WRITES_REFUSED:
-                engine.admission.rules[GATE_WRITES_REFUSED].apply(self.caller, engine.commands.find([b"set"]), [b"set"])
+                engine.admission.rules[GATE_WRITES_REFUSED].apply(
+                    self.caller, engine.commands.declared(b"set"), [b"set"]
+                )
         if self.is_out_of_memory and not flags & (ALLOW_OOM | NO_WRITES):
             raise ReplyError(
                 b"OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
@@ -96,7 +99,7 @@ class Run:
             raise error(b"This Redis command is not allowed from script")
         gates = engine.admission.gates | self.caller.gates
         if gates & (GATE_STALE | GATE_ACL | GATE_DISK):
-            if gates & GATE_STALE and not flags & STALE:
+            if gates & GATE_STALE and not flags & STALE and not gates & GATE_PRIMARY_LINK:
                 raise error(b"Can not execute the command on a stale replica")
             if gates & GATE_ACL:
                 engine.acl.demand(self.caller, command, argv, session.context.db.index)
@@ -131,11 +134,11 @@ class Run:
             self.slot = rule.same_slot(self.slot, command, argv)
 
 
-def find_command(engine: Engine, argv: list[bytes]) -> Command | None:
+def find_command(engine: Engine, session: Session, argv: list[bytes]) -> Command | None:
     command = engine.commands.by_name.get(argv[0])
     if command is None or command.subcommands is not None:
         try:
-            return engine.commands.find(argv)
+            return find_for(session, engine.commands, argv)
         except ReplyError:
             return command if command is not None and len(argv) == 1 else None
     return command

@@ -194,6 +194,7 @@ class ScriptRunner(ScriptHost):
         session = self.session
         caller = run.caller
         session.act_for(caller)
+        session.is_own, session.is_primary = caller.is_own, caller.is_primary
         run.outer_context = caller.access_context
         caller.access_context = b"lua"
         context = session.context
@@ -369,8 +370,9 @@ class ScriptRunner(ScriptHost):
         name = argv[0]
         if name is self._found_name:  # the bridge passes the same object for the same name
             return self._found
-        command = find_command(self.engine, argv)
-        if command is not None and command.subcommands is None and not command.container:
+        command = find_command(self.engine, self.session, argv)
+        # The next script may be a client's, which must not find a disabled command here.
+        if command is not None and command.subcommands is None and not command.container and not self.session.is_own:
             self._found_name, self._found = name, command
         return command
 
@@ -391,7 +393,7 @@ class ScriptRunner(ScriptHost):
             return BAD_ARGUMENTS if argv is None else NO_ARGUMENTS, FAILURE
         if run is None:
             return b"ERR redis.acl_check_cmd can only be called inside a script invocation", FAILURE
-        command = find_command(self.engine, argv)
+        command = find_command(self.engine, self.session, argv)
         if command is None:
             return b"ERR Invalid command passed to redis.acl_check_cmd()", FAILURE
         if not command.min_arguments <= len(argv) <= command.max_arguments:

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping
 from typing import Any
 
+from miniredis.dispatch.acl.own_commands import find_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
 from miniredis.resp.drawn import DrawnReply
@@ -45,7 +46,7 @@ class Direct:
         session = self.session
         session.context.db = engine.keyspace.databases[db_index]
         try:
-            reply = engine.call(session, engine.commands.find(argv), argv)
+            reply = engine.call(session, find_for(session, engine.commands, argv), argv)
         except ReplyError as refusal:  # the command does not exist
             reply = refusal
         out: list[bytes] = []

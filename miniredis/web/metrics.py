@@ -14,6 +14,7 @@ from prometheus_client.registry import Collector, CollectorRegistry
 
 from miniredis import __version__
 from miniredis.config.structured import CLIENT_CLASSES
+from miniredis.dispatch.acl.own_commands import look_up_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.stats.command_log import SLOW
@@ -42,7 +43,7 @@ class ServerCollector(Collector):
     def __init__(self, engine: Engine, edge: ProcessFigures) -> None:
         self.engine = engine
         self.edge = edge
-        self._context = engine.own_session(ClientConnection()).context
+        self._session = engine.own_session(ClientConnection())
         self._scrapes = 0
 
     def collect(self) -> Iterator[Metric]:
@@ -101,15 +102,14 @@ class ServerCollector(Collector):
     def _more_fields(self, fields: dict[str, str]) -> dict[str, str]:
         """Fields that only a command returns: CLUSTER INFO for a cluster node, INFO for a sentinel."""
         if fields.get("cluster_enabled") == "1":
-            return self._fields_of_reply(b"cluster|info", [b"CLUSTER", b"INFO"])
+            return self._fields_of_reply([b"CLUSTER", b"INFO"])
         if self.engine.role.mode == b"sentinel":
-            return self._fields_of_reply(b"info", [b"INFO", b"sentinel"])
+            return self._fields_of_reply([b"INFO", b"sentinel"])
         return {}
 
-    def _fields_of_reply(self, name: bytes, argv: list[bytes]) -> dict[str, str]:
+    def _fields_of_reply(self, argv: list[bytes]) -> dict[str, str]:
         """The lines name:value of a command's reply; empty if there is no such command."""
-        command = self.engine.commands.find_by_full_name(name)
-        reply = command.run(self._context, argv) if command is not None else None
+        reply = self._run(argv)
         text = reply.text if isinstance(reply, Verbatim) else reply if isinstance(reply, bytes) else b""
         lines = [line.partition(":") for line in text.decode("utf-8", "replace").splitlines()]
         return {name: value for name, _, value in lines}
@@ -252,9 +252,9 @@ class ServerCollector(Collector):
             yield from watched_families(watched, self._run)
 
     def _run(self, words: list[bytes]) -> object:
-        """The reply of a subcommand; None if it does not exist.  Raises `ReplyError`."""
-        command = self.engine.commands.find_by_full_name(b"|".join(words[:2]).lower())
-        return command.run(self._context, words) if command is not None else None
+        """The reply of a command; None if it does not exist.  Raises `ReplyError`."""
+        command = look_up_for(self._session, self.engine.commands, words)
+        return command.run(self._session.context, words) if command is not None else None
 
     # -- metrics of miniredis only
 

@@ -306,7 +306,8 @@ def test_cluster_metrics_show_the_state_of_the_cluster() -> None:
         def run(self, ctx: Context, argv: list[bytes]) -> object:
             return b"cluster_state:ok\r\ncluster_known_nodes:6\r\n"
 
-    table.find_by_full_name = lambda name: Found()  # type: ignore[method-assign,assignment,return-value]
+    table.find([b"CLUSTER", b"INFO"]).run = Found().run
+    table.rename(b"cluster", b"secret")  # that is for clients only
     assert scraped.value("redis_cluster_state") == 1
     assert scraped.value("redis_cluster_known_nodes") == 6
 

@@ -347,7 +347,7 @@ class Move:
         engine.begin_turn()
         session = engine.own_session(ClientConnection())
         session.context.db = engine.keyspace.databases[self.db_index]
-        engine.call(session, engine.commands.commands[b"del"], [b"DEL", *keys])
+        engine.call(session, engine.commands.declared(b"del"), [b"DEL", *keys])
 
     def _end(self, reply: object) -> None:
         self.engine.begin_turn()

@@ -60,6 +60,7 @@ class Import(Migration):
         self._tick_ms = cluster.world.now_ms()
         self._has_stalled = False
         session.takes_slots = True
+        cluster.engine.clients.limit_arguments(session)
         self.enter(MigrationState.RECEIVE_SNAPSHOT)
 
     def _present_generations(self) -> list[int]:
@@ -127,6 +128,7 @@ class Import(Migration):
         self.cluster.world.importing -= self.slots
         self.cluster.world.routes_changed()
         self.session.takes_slots = False
+        self.cluster.engine.clients.limit_arguments(self.session)
         if self.on_valkey is not None or state != MigrationState.SUCCESS:
             # Keys that are still on their way must not replace those of a later import.
             self.session.close_after_output()

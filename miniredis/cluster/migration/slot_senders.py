@@ -207,11 +207,15 @@ class RedisSender(SlotSender):
         self.main = main
         self.session = main  # the connection that receives commands now
         self._sent_bytes = 0  # on `main`
+        self._sessions = [main]
+        main.gives_slots = True
         main.on_closed.append(self._lost)
 
     def send_keys_to(self, session: Session) -> None:
         """The target has opened the second connection."""
         self.session = session
+        self._sessions.append(session)
+        session.gives_slots = True
         session.on_closed.append(self._lost)
         # After the reply, which is not yet written.
         self.engine.time.call_later(0, self.export.choose_format)
@@ -249,6 +253,8 @@ class RedisSender(SlotSender):
 
     def close(self) -> None:
         super().close()
+        for session in self._sessions:
+            session.gives_slots = False
         for session in {self.main, self.session}:
             if not session.closed:
                 session.close_after_output()

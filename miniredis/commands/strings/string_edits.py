@@ -24,7 +24,7 @@ _LONGEST_REPLAYED: Final = 1 << 34
 def length_limit(ctx: Context) -> int:
     """`proto-max-bulk-len`; a replayed command may come from a time or a server with a higher one."""
     limit = ctx.server.config.int("proto-max-bulk-len")
-    return max(limit, _LONGEST_REPLAYED) if ctx.client.is_replaying else limit
+    return limit if ctx.client.has_limits() else max(limit, _LONGEST_REPLAYED)
 
 
 def check_length(ctx: Context, length: int) -> None:
@@ -195,7 +195,7 @@ def lcs(ctx: Context, argv: list[bytes]) -> object:
     b = _string_for_lcs(ctx, argv[2])
     options = _LcsOptions(argv)
     # The size of Redis's table; ours needs a thirty-second of it, but the limit should be the same.
-    if (len(a) + 1) * (len(b) + 1) * 4 > ctx.server.config.int("proto-max-bulk-len"):
+    if (len(a) + 1) * (len(b) + 1) * 4 > length_limit(ctx):
         raise error(b"Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
     common = CommonSubsequence(a, b)
     if options.length_only:

@@ -15,7 +15,7 @@ from typing import Final
 from miniredis.commands.declaration import NO_AUTH, PUBSUB, Command
 from miniredis.commands.key_specs import READ, WRITE, access_of
 from miniredis.dispatch.acl.acl_databases import denied_database
-from miniredis.dispatch.registry import CommandTable
+from miniredis.dispatch.registry import CommandTable, with_subcommands
 from miniredis.resp.glob import Glob
 
 # Why a command is denied.  If selectors deny it for different reasons, the largest number is reported.
@@ -127,7 +127,7 @@ class Selector:
     def _put(self, allow: bool, name: bytes) -> None:
         if name.startswith(b"@"):
             category = name[1:].decode("latin-1")
-            for command in self.table:
+            for command in [*self.table, *with_subcommands(self.table.hidden.values())]:
                 if command.is_allowed_with(category) if allow else command.is_denied_with(category):
                     self._put_command(allow, command)
             return

@@ -27,6 +27,8 @@ def is_local(connection: ClientConnection) -> bool:
 
 def allows(session: Session, directive: str) -> bool:
     """Whether the directive, whose value is `yes`, `no` or `local`, allows its commands to this client."""
+    if session.is_own and not session.is_primary:  # see own_commands.py
+        return True
     setting = session.context.server.config.text(directive)
     return setting == b"yes" or (setting == b"local" and is_local(session.connection))
 

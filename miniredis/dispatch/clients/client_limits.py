@@ -74,6 +74,8 @@ class ClientLimits:
 
     def output_exceeded(self, session: Session, unsent: int) -> bool:
         """Whether a client with `unsent` bytes of output exceeds its limit; if so, log it."""
+        if session.gives_slots:  # the migration sends no more until this is read
+            return False
         kind = REPLICA if session.is_replica else PUBSUB if session.subscriptions() > 0 else NORMAL
         hard, soft, soft_s = self.output[kind]
         if kind == REPLICA and hard > 0:
@@ -101,7 +103,7 @@ class ClientLimits:
 
         `complete` is the size of a request that has left the decoder and is about to run.
         """
-        if session.is_primary:
+        if not session.has_limits():
             return False
         # Counting visits all unsent replies, so not each line of an inline pipeline is a reason for it.
         if not (0 < complete < BIG_ARGUMENT and session.out) or session.decoder.is_idle():
@@ -159,7 +161,8 @@ class ClientLimits:
                 self.admit(session, 0)
             elif (
                 0 < self.timeout_s * 1000 < now_ms - session.active_ms
-                and not (session.is_replica or session.is_primary or session.waiting is not None)
+                and session.has_limits()
+                and not (session.is_replica or session.waiting is not None)
                 and session.subscriptions() == 0
             ):
                 self._log("verbose", "Closing idle client")
@@ -182,7 +185,7 @@ class ClientLimits:
         costs: list[tuple[int, Session]] = []
         total = 0
         for session in self._clients.sessions.values():
-            if session.all_memory is not None and not (session.is_replica or session.is_primary):
+            if session.all_memory is not None and session.has_limits() and not session.is_replica:
                 cost = memory_of(session, self._clients) + (request_bytes if session is sender else 0)
                 total += cost
                 if not session.no_evict:

@@ -11,6 +11,7 @@ from miniredis.dispatch.clients.client_memory import REGISTRATION_BYTES, ClientM
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import WaitingClients
 from miniredis.dispatch.gates import GATE_IMPORT, GATE_MULTI
+from miniredis.formats.aof import MAX_LENGTH
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.errors import ReplyError, error, syntax_error
 from miniredis.resp.numbers import parse_int64
@@ -50,6 +51,10 @@ class ClientTable:
         client_id = self._next_id
         self._next_id += 1
         return client_id
+
+    def limit_arguments(self, session: Session) -> None:
+        """Apply `max_bulk` to a session, after a change of that limit or of `Session.has_limits`."""
+        session.decoder.max_bulk = self.max_bulk if session.has_limits() else MAX_LENGTH
 
     def renew(self) -> None:
         """Begin the ids anew, for a server that restarts without connections."""

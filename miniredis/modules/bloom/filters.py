@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.dispatch.contexts import session_of
-from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.formats.errors import FormatError
 from miniredis.modules.api import Context
 from miniredis.modules.bloom_directives import MAX_BYTES
@@ -20,9 +18,9 @@ WITHOUT_LIMIT: Final = 1 << 40
 def most_bytes(ctx: Context) -> int:
     """The size limit of a filter.
 
-    Commands from the primary or the log have no limit, because they were accepted before.
+    Commands from the primary, the log or a slot migration have no limit, because they were accepted before.
     """
-    if session_of(ctx).gates & GATE_PRIMARY_LINK:
+    if not ctx.client.has_limits():
         return WITHOUT_LIMIT
     return ctx.server.config.int(MAX_BYTES.name)
 

@@ -75,7 +75,7 @@ def wrong_node(wanted: bytes, found: bytes) -> ReplyError:
 def demand_room(ctx: Context, places: int, size: int) -> None:
     """Raise an error if `places` copies of `size` bytes exceed proto-max-bulk-len."""
     size *= places
-    if size > MIN_BULK_LIMIT and size > ctx.server.config.int("proto-max-bulk-len") and not ctx.client.is_replaying:
+    if size > MIN_BULK_LIMIT and size > ctx.server.config.int("proto-max-bulk-len") and ctx.client.has_limits():
         raise error(b"the document would become too large")
 
 

@@ -242,6 +242,18 @@ def test_the_internal_user_needs_the_secret_of_the_nodes() -> None:
     assert alone.call(b"AUTH", b"internal connection", b"").startswith(b"-WRONGPASS")
 
 
+def test_a_redis_that_fetches_slots_is_no_idle_or_slow_client() -> None:
+    pair = Pair(REDIS, 0)
+    pair.source.call("CONFIG", "SET", "timeout", "1", "client-output-buffer-limit", "normal 1mb 0 0")
+    client = pair.source.server.connect()
+    client.call(b"CLUSTER", b"SYNCSLOTS", b"CONF", b"NODE-ID", pair.target.id)
+    client.call(b"CLUSTER", b"SYNCSLOTS", b"SYNC", b"t" * 40, b"0", b"10")
+    client.session.active_ms -= 5000
+    limits = pair.source.engine.client_limits
+    limits.check_clients()
+    assert not client.session.closing and not limits.output_exceeded(client.session, 2 << 20)
+
+
 def test_invalid_syncslots_commands_are_refused() -> None:
     pair = Pair(REDIS, 0)
     client = pair.source.server.connect()
