@@ -8,6 +8,7 @@ mismatch is reported with the commands that led to it, and accepted only by `ora
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 
 from oracle.differences import known
 from oracle.normalise import UNORDERED, Normaliser, elements, without_search_codes
@@ -15,9 +16,6 @@ from oracle.wire import Command, Connection, encode, words
 
 #: Commands that a report shows before the one that differs.
 SHOWN_BEFORE = 30
-#: Redis 8 frees the memory in a thread and replies afterwards; other clients are served meanwhile.
-FLUSHES = (b"FLUSHALL", b"FLUSHDB")
-FLUSH_TRIES = 30
 
 
 class Backend:
@@ -119,13 +117,14 @@ class Peer:
     ) -> None:
         """Compare what every client received after each step; a step is a client's number and its command.
 
-        Normalisers are chosen by the command of the step.
+        Normalisers are chosen by the command of the step.  miniredis goes first: it answers at once unless a command
+        blocks, so it shows which replies to wait for.  Redis may serve others before it replies, as after FLUSHALL.
         """
         prepared = [(client, words(command)) for client, command in steps]
         numbers = sorted({client for client, _ in prepared})
         normalisers = {**UNORDERED, **(normalise or {})}
         received: list[list[dict[int, list[bytes]]]] = []
-        for backend in (self.theirs, self.ours):
+        for backend in (self.ours, self.theirs):
             connections = {number: backend.connect() for number in numbers}
             try:
                 if flush:
@@ -134,15 +133,12 @@ class Peer:
                     if (resp if isinstance(resp, int) else resp.get(number, 2)) == 3:
                         connections[number](b"HELLO", b"3")
                 after_each = []
+                is_in_step = True  # after a difference, each further step might wait in vain
                 for client, command in prepared:
                     connections[client].send(encode(command))
-                    backend.settle()
-                    seen = {number: connections[number].drain() for number in numbers}
-                    for _ in range(FLUSH_TRIES if command[:1] and command[0].upper() in FLUSHES else 0):
-                        if seen[client]:
-                            break
-                        backend.settle()
-                        seen = {number: [*seen[number], *connections[number].drain()] for number in numbers}
+                    expected = received[0][len(after_each)] if received and is_in_step else {}
+                    seen = _receive(backend, connections, expected)
+                    is_in_step &= all(len(seen[number]) == len(frames) for number, frames in expected.items())
                     after_each.append(seen)
                 received.append(after_each)
             finally:
@@ -152,7 +148,7 @@ class Peer:
         self._counted(len(prepared))
         for index, (_, command) in enumerate(prepared):
             for number in numbers:
-                theirs, ours = received[0][index][number], received[1][index][number]
+                ours, theirs = received[0][index][number], received[1][index][number]
                 agree = len(theirs) == len(ours) and all(
                     self._agree(command, *pair, normalisers) for pair in zip(theirs, ours, strict=True)
                 )
@@ -198,6 +194,18 @@ class Peer:
             lines.append(f"      {self.theirs.name:>8}: {_cut(theirs[index], 1200)}")
             lines.append(f"      {self.ours.name:>8}: {_cut(ours[index], 1200)}")
         return "\n".join(lines)
+
+
+def _receive(
+    backend: Backend, connections: Mapping[int, Connection], expected: Mapping[int, list[bytes]]
+) -> dict[int, list[bytes]]:
+    """What each client has received, after waiting for as many frames as `expected` has for it."""
+    seen: dict[int, list[bytes]] = {number: [] for number in connections}
+    with suppress(AssertionError):  # the comparison reports a missing reply, with the steps before it
+        for number, frames in expected.items():
+            seen[number] = connections[number].frames(len(frames))
+    backend.settle()
+    return {number: seen[number] + connection.drain() for number, connection in connections.items()}
 
 
 def transactions(commands: Sequence[list[bytes]], replies: Sequence[bytes]) -> dict[int, list[list[bytes]]]:

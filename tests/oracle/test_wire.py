@@ -8,7 +8,8 @@ from hypothesis import strategies as st
 
 from oracle.comparison import Backend, Peer
 from oracle.normalise import error_code, shape, unordered, unordered_pairs, within
-from oracle.wire import Splitter, frame_end
+from oracle.ours import our_backend
+from oracle.wire import Connection, Splitter, encode, frame_end
 
 FRAMES = [
     b"+OK\r\n",
@@ -74,3 +75,16 @@ def test_large_pipelines_do_not_block_each_other(valkey_backend: Backend) -> Non
     value = b"x" * 100_000
     assert connection.pipeline([[b"ECHO", value]] * 300) == [b"$100000\r\n" + value + b"\r\n"] * 300
     connection.close()
+
+
+def test_a_comparison_of_clients_waits_for_a_late_reply(redis_backend: Backend) -> None:
+    """WAIT stands for a command that the real server answers after it has served other clients."""
+
+    def connect_late() -> Connection:
+        connection = redis_backend.connect()
+        send = connection.send
+        connection.send = lambda data: send(data.replace(encode([b"DBSIZE"]), encode([b"WAIT", b"1", b"50"])))
+        return connection
+
+    late = Backend("redis", connect_late, redis_backend.settle)
+    Peer("redis", late, our_backend(), lambda commands: None).compare_clients([(1, "DBSIZE"), (2, "BLPOP list 0")])
