@@ -442,3 +442,12 @@ def test_random_aggregations_equal_those_of_a_single_server(searching: Searching
         assert reply == expected
     else:
         assert rows_of(reply)[1] == rows_of(expected)[1]
+
+
+def test_versions_name_indexes_only_to_a_user_who_may_list_them() -> None:
+    made = SearchingCluster()
+    made.ask(*b"FT.CREATE salaries SCHEMA t TEXT".split())
+    node = made.nodes[0]
+    assert b"salaries" in node.call("_FT.SHARD", "VERSIONS")
+    node.call("ACL", "SETUSER", "default", "-@admin")
+    assert node.call("_FT.SHARD", "VERSIONS") == b"*0\r\n"

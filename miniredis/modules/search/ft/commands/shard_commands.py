@@ -91,6 +91,9 @@ def ft_shard(ctx: Context, argv: list[bytes]) -> object:
     patterns, argv = _split_rights(argv)
     catalog = catalog_of(ctx)
     if argv == [SUMMARY] and (convergence := convergence_of(catalog)) is not None:
+        engine, listing = engine_of(ctx), [b"FT._LIST"]
+        if not engine.acl.allows(session_of(ctx), engine.commands.find(listing), listing, ctx.db.index):
+            return []  # no error: a node whose masteruser lacks that right then sends all its definitions
         return [word for pair in convergence.versions.summary().items() for word in pair]
     command = _parse_request(ctx, argv, writes=False)
     if not catalog.had_any and not catalog.dictionaries:
