@@ -105,10 +105,15 @@ def config_set(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 2:
         raise syntax_error()
     pairs = [(argv[at], argv[at + 1]) for at in range(2, len(argv), 2)]
+    engine = engine_of(ctx)
+    clients_limit = engine.clients.memory.limit
     try:
         ctx.server.config.set_many(pairs, is_local(session_of(ctx).connection))
     except SetFailed as failed:
         raise error(failed.message) from failed
+    # Only now, since a refused value restores all others.
+    if engine.clients.memory.limit not in (0, clients_limit):
+        engine.client_limits.evict_now(session_of(ctx))
     return OK
 
 

@@ -169,6 +169,10 @@ class ClientLimits:
                 self._disconnect(session)
         self._evict_if_exceeded()
 
+    def evict_now(self, caller: Session) -> None:
+        """Meet a lowered `maxmemory-clients` within the caller's command; the caller gets its reply in any case."""
+        self._evict(None, 0, caller)
+
     def _evict_soon(self) -> None:
         """Evict clients after the running command, which may be using them."""
         if not self._is_eviction_due:
@@ -180,7 +184,7 @@ class ClientLimits:
         if self._clients.memory.is_exceeded():
             self._evict(None, 0)
 
-    def _evict(self, sender: Session | None, request_bytes: int) -> None:
+    def _evict(self, sender: Session | None, request_bytes: int, caller: Session | None = None) -> None:
         """Disconnect the largest clients until the rest is below `maxmemory-clients`; `sender` has a request more."""
         costs: list[tuple[int, Session]] = []
         total = 0
@@ -198,7 +202,10 @@ class ClientLimits:
             self._stats.counters.evicted_clients += 1
             text = describe(session, self._clients).decode("utf-8", "replace")
             self._log("notice", f"Evicting client: {text}")
-            self._disconnect(session)
+            if session is caller:
+                session.close_after_output()
+            else:
+                self._disconnect(session)
 
     def _disconnect(self, session: Session) -> None:
         session.closing = True

@@ -8,6 +8,7 @@ from miniredis.app.upkeep import Upkeep
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.gates import GATE_BUSY
+from miniredis.replication.stream import take_over
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
@@ -159,5 +160,25 @@ def test_the_primary_is_never_disconnected_for_the_size_of_its_requests() -> Non
     server = MemoryServer()
     session = server.connect().session
     assert server.engine.client_limits.query_exceeded(session, 1 << 40)
-    session.is_primary = True
+    take_over(session)
     assert not server.engine.client_limits.query_exceeded(session, 1 << 40)
+
+
+@pytest.mark.parametrize(("limit", "lowered"), [(b"0", b"maxmemory-clients 200kb"), (b"1%", b"maxmemory 20mb")])
+def test_clients_are_below_a_lowered_limit_when_config_set_replies(limit: bytes, lowered: bytes) -> None:
+    server = server_with(limit)
+    admin, small, large = (server.connect() for _ in range(3))
+    hold(small, 90_000)
+    large.call(b"MULTI")
+    for _ in range(15):
+        large.call(b"ECHO", bytes(10_000))
+    admin.send(b"CONFIG SET " + lowered + b"\r\nINFO stats\r\n")
+    assert b"evicted_clients:1\r\n" in admin.received()
+    assert [client.is_closed for client in (admin, small, large)] == [False, False, True]
+
+
+def test_a_client_that_lowers_the_limit_below_its_own_size_gets_its_reply() -> None:
+    client = server_with(b"0").connect()
+    client.call(b"WATCH", bytes(300_000))
+    assert client.call(b"CONFIG", b"SET", b"maxmemory-clients", b"200kb") == b"+OK\r\n"
+    assert client.is_closed
