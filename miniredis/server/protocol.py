@@ -19,6 +19,8 @@ from twisted.python.failure import Failure
 from zope.interface import classImplements, implementer
 
 from miniredis import operating_system
+from miniredis.dispatch.acl.protected_commands import is_local, is_loopback
+from miniredis.dispatch.acl.protected_mode import refusal_by_address
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.private_names import unsent_bytes
@@ -49,6 +51,11 @@ def address_text(address: IAddress | None) -> bytes:
     return b"?:0"
 
 
+def _set_addresses(connection: SessionConnection, peer: IAddress, host: IAddress) -> None:
+    connection.local = address_text(host)
+    connection.peer = connection.local if isinstance(host, UNIXAddress) else address_text(peer)  # that end has no name
+
+
 @implementer(IHalfCloseableProtocol, IPushProducer)
 class SessionProtocol(Protocol):
     """One client.  A subclass that overrides a method calls that of this class too."""
@@ -57,6 +64,8 @@ class SessionProtocol(Protocol):
     transport: Any
     #: None if the client was refused, and after the end of its session.
     connection: SessionConnection | None = None
+    #: The peer of a wrapped transport until the first data: with the PROXY protocol, that is only the proxy.
+    _first_peer: IAddress | None = None
 
     @property
     def session(self) -> Session | None:
@@ -83,8 +92,8 @@ class SessionProtocol(Protocol):
         connection = self.connection = SessionConnection(factory.engine, turns, self)
         connection.is_unix = isinstance(host, UNIXAddress)
         connection.is_tls = getattr(transport, "is_tls", False)
-        connection.local = address_text(host)
-        connection.peer = connection.local if connection.is_unix else address_text(peer)  # that end has no name
+        _set_addresses(connection, peer, host)
+        self._first_peer = None if below is transport else peer
         factory.protocols[self] = None
         if isinstance(below, HubTransport):
             connection.fd = below.fd
@@ -97,7 +106,22 @@ class SessionProtocol(Protocol):
 
     def dataReceived(self, data: bytes) -> None:
         if self.connection is not None:
+            if self._first_peer is not None:
+                self._follow_proxy(self.connection)
             self.connection.receive(data)
+
+    def _follow_proxy(self, connection: SessionConnection) -> None:
+        """Take the client's addresses, if the transport has read them from a proxy's header."""
+        first_peer, self._first_peer = self._first_peer, None
+        peer = self.transport.getPeer()
+        if peer == first_peer:
+            return
+        host = getattr(peer, "host", "")
+        connection.is_remote = not is_local(connection) or (host != "" and not is_loopback(host))
+        _set_addresses(connection, peer, self.transport.getHost())
+        if refusal := refusal_by_address(self.factory.engine, host):
+            connection.session.push(refusal)
+            connection.session.close_after_output()
 
     def readConnectionLost(self) -> None:
         below = self._lowest_transport()

@@ -22,6 +22,8 @@ def is_loopback(host: str) -> bool:
 
 def is_local(connection: ClientConnection) -> bool:
     """Whether a connection comes from this machine."""
+    if connection.is_remote:
+        return False
     return connection.is_unix or is_loopback(connection.peer.decode("latin-1").rpartition(":")[0].strip("[]"))
 
 

@@ -21,12 +21,17 @@ PROTECTED: Final = (
 
 def refusal(engine: Engine, host: str) -> bytes:
     """The error for a new connection, or an empty string to accept it.  `host`: its IP address, empty without one."""
-    config = engine.config
-    if len(engine.clients.sessions) >= config.int("maxclients"):
-        error = TOO_MANY_CLIENTS
-    elif host and not is_loopback(host) and config.flag("protected-mode") and not engine.acl.needs_authentication():
-        error = PROTECTED
-    else:
-        return b""
+    if len(engine.clients.sessions) >= engine.config.int("maxclients"):
+        return _rejected(engine, TOO_MANY_CLIENTS)
+    return refusal_by_address(engine, host)
+
+
+def refusal_by_address(engine: Engine, host: str) -> bytes:
+    """As `refusal`, for a connection that is counted already."""
+    is_protected = engine.config.flag("protected-mode") and not engine.acl.needs_authentication()
+    return _rejected(engine, PROTECTED) if is_protected and host and not is_loopback(host) else b""
+
+
+def _rejected(engine: Engine, error: bytes) -> bytes:
     engine.stats.counters.rejected_connections += 1
     return encode_error(error)

@@ -15,6 +15,8 @@ class ClientConnection:
         self.fd: int = -1
         self.is_unix = False
         self.is_tls = False
+        #: With the PROXY protocol: the proxy or its client is on another machine, whatever `peer` and `is_unix` say.
+        self.is_remote = False
         #: Output waits until the log is written up to `ticket`; no further requests run meanwhile.
         self.is_held = False
         self.ticket: int = 0
