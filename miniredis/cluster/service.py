@@ -77,8 +77,8 @@ class ClusterService(Service):
             raise ClusterFailed(str(refused)) from refused
         try:
             self.file.lock()
-            text = self.file.read()
-            self.cluster = Cluster(self.engine, self.world, text, port, config.int("tls-port"))
+            if self.cluster is None:  # after a stop, the engine still has its node
+                self.cluster = Cluster(self.engine, self.world, self.file.read(), port, config.int("tls-port"))
         except NodesFileInUse as problem:
             raise ClusterFailed(f"the cluster config file {problem} is already used by a different server") from problem
         except (BadNodesFile, NotText) as problem:
@@ -145,6 +145,9 @@ class ClusterService(Service):
 
     def _join(self) -> None:
         assert self.cluster is not None
+        for node in self.cluster.view.peers():
+            if node.link is not None:  # a stop has closed it
+                self.cluster.participant.link_lost(node.link)
         self.cluster.begin()
         self._ticks.start(TICK_MS / 1000, now=True).addErrback(self._failed)
 

@@ -181,3 +181,37 @@ async def test_a_handler_returns_a_deferred_over_the_shared_store(servers):
     assert await other.incr("n") == 1
     gate.callback(None)
     assert [await reply, await behind] == ["shared", 2]
+
+
+@pytest.mark.parametrize("kind", ["standalone", "cluster", "sentinel", "replica"])
+@ensureDeferred
+async def test_a_server_without_persistence_starts_any_number_of_times(servers, kind):
+    primary = await servers.start(servers.new(repl_diskless_sync_delay=0))
+    settings = {
+        "standalone": {"metrics_port": free_port(), "unixsocket": "s", "listen_endpoint": "unix:further"},
+        "cluster": {"cluster_enabled": True, "cluster_port": free_port()},
+        "sentinel": {"sentinel": [f"monitor m 127.0.0.1 {primary.tcp_port()} 1"]},
+        "replica": {"replicaof": f"127.0.0.1 {primary.tcp_port()}"},
+    }
+    service, defects = servers.new(**settings[kind]), []
+    service.engine.log.write_event = lambda level, text, client_id, defect: defects.append(defect)
+    for _ in range(4):
+        client = await servers.connect(await servers.start(service))
+        assert await client.ping() == "PONG"
+        if kind == "replica":
+            await servers.until(lambda: any(each.is_primary for each in service.engine.clients.sessions.values()))
+        await service.stopService()
+    assert not any(defects)
+
+
+@ensureDeferred
+async def test_a_node_that_starts_again_hears_its_peer(servers):
+    node, peer = [await servers.start(new_node(servers, name)) for name in ("a.conf", "b.conf")]
+    client = await servers.connect(peer)
+    await client.execute_command("CLUSTER", "MEET", "127.0.0.1", node.tcp_port(), node.config.int("cluster-port"))
+    peer_id = peer.cluster.cluster.view.myself.id
+    await servers.until(lambda: node.cluster.cluster.view.find(peer_id))
+    await node.stopService()
+    await client.execute_command("CLUSTER", "ADDSLOTS", 7)
+    await servers.start(node)
+    await servers.until(lambda: node.cluster.cluster.view.owners[7] is not None)

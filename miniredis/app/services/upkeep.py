@@ -39,6 +39,7 @@ class UpkeepService(Service):
         engine.config.on_change("hz", self._hz_changed)
         engine.timer.sample_with(engine.memory.used)
         self._worker = Worker("memory")
+        self._manages_memory = False
         self._memory = MemoryReturn(
             Allocator(),
             engine.platform.rss_bytes,
@@ -51,6 +52,10 @@ class UpkeepService(Service):
         engine.stats.info_sources.setdefault(b"stats", []).append(stalls.fields)
         self.rounds = upkeep.rounds
         self.rounds += [self._memory.return_unused, stalls.measure]
+
+    def _in_worker(self, work: Callable[[], None]) -> None:
+        if self.running:  # a thread that starts after the stop would keep the process alive
+            self._worker.run(work)
 
     def _interval_ns(self) -> int:
         return 1_000_000_000 // self.engine.config.int("hz")
@@ -66,12 +71,16 @@ class UpkeepService(Service):
     def stopService(self) -> None:
         self.running = 0
         self._worker.stop()
+        self._worker = Worker("memory")  # for the next start; it has no thread before its first work
         if self.loop.running:
             self.loop.stop()
         self.engine.scheduler.stop()
 
     def manage_memory(self, has_snapshot: Callable[[], bool]) -> None:
         """Tune the garbage collector, release arenas and defragment: only if the process is this server's alone."""
+        if self._manages_memory:  # since an earlier start
+            return
+        self._manages_memory = True
         engine = self.engine
 
         def purge() -> None:
@@ -92,4 +101,4 @@ class UpkeepService(Service):
         self.rounds.append(CycleCollection(engine, release, has_snapshot).check)
         if (new_walker := prepare_walkers()) is not None:
             self.rounds.append(Defragmentation(new_walker, engine, self._memory, has_snapshot).check)
-            self._memory.in_thread = self._worker.run
+            self._memory.in_thread = self._in_worker

@@ -32,6 +32,7 @@ from miniredis.cluster.protocol.messages import MAX_PUBLISHED, Message, Publish
 from miniredis.cluster.protocol.node import ClusterNode, Link
 from miniredis.cluster.protocol.participant import Participant
 from miniredis.private_names import unsent_bytes
+from miniredis.server.endpoint import close_ports
 from miniredis.server.outgoing import OutgoingProtocol, Wrap, without_tls
 
 #: The default limit for frames that wait for a slow peer; the configuration can change it.
@@ -298,6 +299,7 @@ class Bus:
 
     def listen(self, port: int, interface: str) -> None:
         """Listen on a port.  Raises Twisted's CannotListenError."""
+        self._is_stopped = False
         self._ports.append(self.reactor.listenTCP(port, self.wrap_answering(Answering(self)), interface=interface))
 
     def connect(self, node: ClusterNode, timeout_s: float) -> Link | None:
@@ -308,9 +310,7 @@ class Bus:
 
     def stop(self) -> None:
         self._is_stopped = True
-        for port in self._ports:
-            port.stopListening()
-        self._ports = []
+        close_ports(self._ports)
         for protocol in list(self.protocols):
             protocol.link.close()
 
