@@ -23,6 +23,9 @@
 
 enum { COSINE, L2, IP };
 
+/* What a search does with chains of copies: it skips them until it has the nearest different vectors. */
+typedef enum { CHAINS_NOT_MET, CHAINS_SKIPPED, CHAINS_FOLLOWED } ChainState;
+
 #define HIGHEST_LEVEL 16
 #define BLOCK_BYTES (128 * 1024)
 #define NOBODY UINT32_MAX
@@ -74,6 +77,7 @@ typedef struct {
     size_t visited_room;
     uint64_t *changed;          /* a bit for each label up to `visited_room`: its links changed since they were saved */
     Heap open, found, spare;
+    ChainState chains;
     Point query;
     float *numbers;             /* room for one vector */
     size_t bytes;
@@ -347,6 +351,26 @@ between(const Graph *graph, uint32_t one, uint32_t other)
     return measure(graph, &point, node_at(graph, other));
 }
 
+/* -- chains of copies, which hnsw.py explains */
+
+static int
+are_equal(const Graph *graph, uint32_t one, uint32_t other)
+{
+    const Node *first = node_at(graph, one), *second = node_at(graph, other);
+    return first->range == second->range
+           && memcmp(vector_of(graph, first), vector_of(graph, second), graph->vector_bytes) == 0;
+}
+
+/* Whether a node has only one or two links, and these lead to copies of its vector. */
+static int
+is_chained(const Graph *graph, uint32_t label)
+{
+    const Node *node = node_at(graph, label);
+    const uint32_t count = node->links[0];
+    return (count == 1 || count == 2) && node->level == 0 && are_equal(graph, label, node->links[1])
+           && are_equal(graph, label, node->links[count]);
+}
+
 /* -- searching */
 
 /* Decides which labels a search may return: those with a bit in `allowed`.  If `known` is given and has no bit for a
@@ -468,6 +492,7 @@ begin_level(Graph *graph, Near start, Filter *filter)
     Heap *open = &graph->open, *found = &graph->found;
     begin_visit(graph);
     open->count = found->count = 0;
+    graph->chains = CHAINS_NOT_MET;
     graph->visited[start.label] = graph->epoch;
     if (graph->hidden != NOBODY)
         graph->visited[graph->hidden] = graph->epoch;
@@ -516,6 +541,12 @@ continue_level(Graph *graph, const Point *point, size_t width, int level, Filter
                 Near next = measure_in_turn(graph, point, fresh, new_links, each);
                 if (found->count >= width && next.distance >= found->items[0].distance)
                     continue;
+                if (next.distance == near.distance && graph->chains != CHAINS_FOLLOWED && is_chained(graph, next.label)
+                    && accepts(filter, near.label)) {
+                    graph->chains = CHAINS_SKIPPED;
+                    graph->visited[next.label] = 0;
+                    continue;
+                }
                 push(open, next, 0);
                 if (filter == NULL || accepts(filter, next.label))
                     keep(found, next, width);
@@ -526,11 +557,34 @@ continue_level(Graph *graph, const Point *point, size_t width, int level, Filter
     return 0;
 }
 
+/* Like `continue_level` at level 0, but at the end it goes on into the chains that it has skipped. */
+static int
+continue_nearest(Graph *graph, const Point *point, size_t width, Filter *filter, size_t most)
+{
+    if (continue_level(graph, point, width, 0, filter, most))
+        return 1;
+    if (graph->chains != CHAINS_SKIPPED)
+        return 0;
+    graph->chains = CHAINS_FOLLOWED;
+    for (size_t at = 0; at < graph->found.count; at++)
+        push(&graph->open, graph->found.items[at], 0);
+    return continue_level(graph, point, width, 0, filter, most);
+}
+
+/* Find the `width` nearest nodes of a level, without their chains. */
 static void
 search_level(Graph *graph, const Point *point, Near start, size_t width, int level, Filter *filter)
 {
     begin_level(graph, start, filter);
     continue_level(graph, point, width, level, filter, SIZE_MAX);
+}
+
+/* Find the `width` nearest nodes of the graph, with copies. */
+static void
+search_graph(Graph *graph, const Point *point, size_t width, Filter *filter)
+{
+    begin_level(graph, enter(graph, point, graph->entry, 0), filter);
+    continue_nearest(graph, point, width, filter, SIZE_MAX);
 }
 
 /* Keep a node if it is within a radius and among the `width` nearest so far; only then the filter is asked. */

@@ -8,6 +8,8 @@
 
 /* At most this many neighbours of a node are compared with each other: more would be too slow if m is large. */
 #define MANY 64
+/* The candidates of the short search for a copy, before a new node gets links above level 0. */
+#define PROBE_WIDTH 32
 
 static int
 is_linked(const uint32_t *links, uint32_t label)
@@ -55,12 +57,10 @@ is_behind(Graph *graph, const Point *far, double distance, uint32_t other)
 INLINE int
 are_copies(const Graph *graph, Near one, Near other)
 {
-    return one.distance == other.distance
-           && memcmp(vector_of(graph, node_at(graph, one.label)), vector_of(graph, node_at(graph, other.label)),
-                     graph->vector_bytes) == 0;
+    return one.distance == other.distance && are_equal(graph, one.label, other.label);
 }
 
-/* Store the neighbours of a node and `fresh` in `spare`, nearest first. */
+/* Store the neighbours of a node and `fresh` in `spare`, nearest first.  A chain is left out: its link must stay. */
 static void
 sort_neighbours(Graph *graph, uint32_t owner, Near fresh, int level)
 {
@@ -70,6 +70,8 @@ sort_neighbours(Graph *graph, uint32_t owner, Near fresh, int level)
     uint32_t at;
     near->count = 0;
     for (at = 1; at <= links[0]; at++) {
+        if (is_chained(graph, links[at]))
+            continue;
         near->items[near->count].distance = measure(graph, &point, node_at(graph, links[at]));
         near->items[near->count++].label = links[at];
     }
@@ -225,7 +227,7 @@ add_node(Graph *graph, uint32_t label, const Point *point, const Given *given, i
     return 0;
 }
 
-/* The node with the highest level except this one; NOBODY if there is no other. */
+/* The node with the highest level except this one, if possible outside a chain; NOBODY if there is no other. */
 static uint32_t
 highest_but(const Graph *graph, uint32_t label)
 {
@@ -234,8 +236,9 @@ highest_but(const Graph *graph, uint32_t label)
     uint32_t best = NOBODY;
     for (each = 0; each < graph->end; each++) {
         const Node *node = find_node(graph, each);
-        if (node != NULL && each != label && node->level > highest) {
-            highest = node->level;
+        const int rank = node == NULL || each == label ? -1 : node->level + !is_chained(graph, (uint32_t)each);
+        if (rank > highest) {
+            highest = rank;
             best = (uint32_t)each;
         }
     }
@@ -266,6 +269,73 @@ link_node(Graph *graph, uint32_t label, size_t effort)
     graph->hidden = NOBODY;
 }
 
+static void
+link_both(Graph *graph, uint32_t one, uint32_t other, int level)
+{
+    add_link(graph, links_at(graph, node_at(graph, one), level), other);
+    add_link(graph, links_at(graph, node_at(graph, other), level), one);
+}
+
+static void
+unlink_both(Graph *graph, uint32_t one, uint32_t other)
+{
+    drop_link(graph, node_at(graph, one)->links, other);
+    drop_link(graph, node_at(graph, other)->links, one);
+}
+
+/* A neighbour that is in a chain, or NOBODY. */
+static uint32_t
+chained_neighbour(const Graph *graph, uint32_t label)
+{
+    const uint32_t *links = node_at(graph, label)->links;
+    for (uint32_t at = 1; at <= links[0]; at++)
+        if (is_chained(graph, links[at]))
+            return links[at];
+    return NOBODY;
+}
+
+/* Put a new node first in the chain of `head`; 0 if the head can spare no link to begin a chain. */
+static int
+chain_to(Graph *graph, Near head, uint32_t label)
+{
+    const uint32_t *links = node_at(graph, head.label)->links, next = chained_neighbour(graph, head.label);
+    if (next != NOBODY) {
+        unlink_both(graph, head.label, next);
+        link_both(graph, label, next, 0);
+    } else if (links[0] >= 2 * graph->m && !make_place(graph, head.label, (Near){head.distance, label}, 0, 0)) {
+        uint32_t best_linked = links[1];
+        for (uint32_t at = 2; at <= links[0]; at++)
+            if (node_at(graph, links[at])->links[0] > node_at(graph, best_linked)->links[0])
+                best_linked = links[at];
+        if (node_at(graph, best_linked)->links[0] <= 2)
+            return 0;
+        unlink_both(graph, head.label, best_linked);
+    }
+    link_both(graph, label, head.label, 0);
+    set_level(graph, node_at(graph, label), 0);
+    return 1;
+}
+
+/* Link a new node: into a chain if the graph has its vector already. */
+static void
+link_new_node(Graph *graph, uint32_t label, size_t effort)
+{
+    const Node *node = node_at(graph, label);
+    const Point point = point_of(graph, node);
+    const Near own = {measure(graph, &point, node), label};
+    if (reserve(&graph->spare, (size_t)graph->room + 2) < 0)
+        return;
+    search_level(graph, &point, enter(graph, &point, graph->entry, 0), node->level ? PROBE_WIDTH : effort, 0, NULL);
+    sort(&graph->found);
+    for (size_t at = 0; at < graph->found.count; at++)
+        if (are_copies(graph, own, graph->found.items[at]) && chain_to(graph, graph->found.items[at], label))
+            return;
+    if (node->level == 0)
+        choose_links(graph, label, 0);
+    else
+        link_node(graph, label, effort);
+}
+
 static int
 insert(Graph *graph, uint32_t label, const Point *point, const Given *given, size_t effort)
 {
@@ -275,8 +345,8 @@ insert(Graph *graph, uint32_t label, const Point *point, const Given *given, siz
     if (!graph->has_graph)
         return 0;
     if (graph->entry != NOBODY)
-        link_node(graph, label, effort);
-    if (graph->entry == NOBODY || level > node_at(graph, graph->entry)->level)
+        link_new_node(graph, label, effort);
+    if (graph->entry == NOBODY || node_at(graph, label)->level > node_at(graph, graph->entry)->level)
         graph->entry = label;
     return 0;
 }
@@ -338,15 +408,44 @@ join(Graph *graph, const uint32_t *labels, uint32_t count, int level)
         }
 }
 
+/* Give the levels and links of a node that is being removed to `heir`, its neighbour in a chain. */
+static void
+hand_over(Graph *graph, uint32_t label, uint32_t heir)
+{
+    Node *node = node_at(graph, label), *successor = node_at(graph, heir);
+    for (int level = 0; level <= node->level; level++) {
+        const uint32_t *links = links_at(graph, node, level);
+        for (uint32_t at = 1; at <= links[0]; at++) {
+            uint32_t *back = links_at(graph, node_at(graph, links[at]), level);
+            drop_link(graph, back, label);
+            mark_changed(graph, links[at]);
+            if (level > 0)
+                add_link(graph, back, heir);
+        }
+    }
+    for (uint32_t at = 1; at <= node->links[0]; at++)
+        if (node->links[at] != heir && !is_linked(successor->links, node->links[at]))
+            link_both(graph, heir, node->links[at], 0);
+    successor->upper = node->upper;
+    successor->level = node->level;
+    node->upper = NULL;
+    node->level = 0;
+    if (graph->entry == label)
+        graph->entry = heir;
+}
+
 /* Delete a node and repair the graph around it; `remove` in hnsw.py explains the four steps. */
 static void
 take_out(Graph *graph, uint32_t label)
 {
     Node *node = node_at(graph, label);
+    const uint32_t heir = graph->has_graph ? chained_neighbour(graph, label) : NOBODY;
     int level;
     node->is_used = 0;
     graph->count--;
-    if (graph->has_graph) {
+    if (heir != NOBODY) {
+        hand_over(graph, label, heir);
+    } else if (graph->has_graph) {
         for (level = node->level; level >= 0; level--) {
             uint32_t *links = links_at(graph, node, level), at;
             for (at = 1; at <= links[0]; at++) {

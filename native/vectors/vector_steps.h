@@ -15,6 +15,7 @@ typedef struct {
     int has_begun;
     /* The state of the search, which the functions of the graph use while a step runs. */
     Heap open, found;
+    ChainState chains;
     uint16_t *visited, epoch;
     size_t visited_room;
 } GraphSearch;
@@ -27,6 +28,7 @@ swap_states(GraphSearch *search)
     Graph *graph = &search->index->graph;
     SWAP(Heap, graph->open, search->open);
     SWAP(Heap, graph->found, search->found);
+    SWAP(ChainState, graph->chains, search->chains);
     SWAP(uint16_t *, graph->visited, search->visited);
     SWAP(uint16_t, graph->epoch, search->epoch);
     SWAP(size_t, graph->visited_room, search->visited_room);
@@ -65,7 +67,7 @@ search_step(GraphSearch *search, PyObject *argument)
             begin_within(graph, &search->query, search->radius, filter);
     }
     has_more = search->width > 0
-                   ? continue_level(graph, &search->query, search->width, 0, filter, (size_t)most)
+                   ? continue_nearest(graph, &search->query, search->width, filter, (size_t)most)
                    : continue_within(graph, &search->query, search->radius, search->border, filter, (size_t)most);
     swap_states(search);
     return PyBool_FromLong(has_more);

@@ -285,7 +285,7 @@ index_search(Index *index, PyObject *args)
         if (!graph->has_graph || ef < 0 || (known_object == Py_None && is_scan_faster(graph, used, width)))
             scan(graph, &graph->query, (size_t)count, INFINITY, used, 0, graph->end);
         else
-            search_level(graph, &graph->query, enter(graph, &graph->query, graph->entry, 0), width, 0, used);
+            search_graph(graph, &graph->query, width, used);
     }
     index->is_asking = 0;
     while (count > 0 && graph->found.count > (size_t)count) /* faster than sorting all */

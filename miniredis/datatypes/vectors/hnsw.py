@@ -11,7 +11,10 @@ Departures from the paper:
   drop one at both ends (`_make_place`), and it does so only if the other end keeps enough links.
 - Nodes are really deleted (`remove`), not just marked; the paper has no deletion.
 - Levels come from a counter through SplitMix64, so that the same commands build the same graph on every server.
-- Of several equal vectors a node links to one at first: the others lead nowhere new.
+- Copies of a vector would use up the links of their neighbours and the candidates of a search.  So only one node, the
+  head, has links to other vectors.  Its copies form a *chain* at level 0: head - copy - copy.  A search first finds the
+  nearest different vectors, and then follows their chains.  Chains are ordinary links, so files need nothing new.
+- Copies can also be outside chains, as in a loaded graph.  A node links to one of them at first.
 - A search compares all vectors if it wants many of them, or if its filter allows few.
 
 native/vectors/vector_links.h and vector_graph.h are the same in C, with the same names: the same vectors give the same
@@ -24,6 +27,7 @@ from __future__ import annotations
 import struct
 from array import array
 from collections.abc import Iterator
+from enum import Enum, auto
 from heapq import heappop, heappush, heapreplace
 from itertools import chain, islice
 from typing import Final
@@ -45,11 +49,21 @@ HIGHEST_LEVEL: Final = 16
 MANY: Final = 64
 #: So many neighbours are compared with the others in one call.
 AT_ONCE: Final = 12
+#: The candidates of the short search for a copy, before a new node gets links above level 0.
+PROBE_WIDTH: Final = 32
 LARGE_GRAPH: Final = 1000
 #: In a large graph, a search visits up to this many nodes at once.
 MAX_BEAM: Final = 64
 WORD: Final = (1 << 64) - 1
 CORRUPT: Final = "the vectors or their links are corrupt"
+
+
+class ChainState(Enum):
+    """What a search has done with chains of copies."""
+
+    NOT_MET = auto()
+    SKIPPED = auto()
+    FOLLOWED = auto()
 
 
 class VectorIndexInPython(FlatIndexInPython):
@@ -87,13 +101,15 @@ class VectorIndexInPython(FlatIndexInPython):
         self._put(label, point, [[] for _ in range(level + 1)])
         self._changed.add(label)
         if self._entry >= 0:
-            self._link_node(label, effort or self._effort)
-        if self._entry < 0 or level >= len(self._nodes[self._entry]):
+            self._link_new_node(label, effort or self._effort)
+        if self._entry < 0 or len(self._nodes[label]) > len(self._nodes[self._entry]):
             self._entry = label
 
     @quietly
     def remove(self, label: int) -> bool:
         """Delete a node and repair the graph around it; `take_out` in C.
+
+        A neighbour in a chain takes the place of the node.  Without one:
 
         1. At each level, drop the links to the node.  Links go both ways, so its own lists say where they are.
         2. Link its former neighbours with each other (`_join`), so that the paths through it still exist.
@@ -103,7 +119,11 @@ class VectorIndexInPython(FlatIndexInPython):
         gone = self._nodes.get(label)
         if gone is None:
             return False
+        heir = self._chained_neighbour(label)
         super().remove(label)
+        if heir is not None:
+            self._hand_over(label, gone, heir)
+            return True
         for level in range(len(gone) - 1, -1, -1):
             for other in gone[level]:
                 drop_link(self._nodes[other][level], label)
@@ -132,13 +152,22 @@ class VectorIndexInPython(FlatIndexInPython):
         return level
 
     def _highest_but(self, label: int) -> int:
-        best = -1
-        highest = 0
-        for each in sorted(self._nodes):
-            if each != label and len(self._nodes[each]) > highest:
-                highest = len(self._nodes[each])
-                best = each
-        return best
+        """The highest other node, if possible outside a chain: a search might not find the end of that."""
+        others = (each for each in sorted(self._nodes) if each != label)
+        return max(others, key=lambda each: len(self._nodes[each]) - self._is_chained(each), default=-1)
+
+    def _link_new_node(self, label: int, effort: int) -> None:
+        """Link a new node: into a chain if the graph has its vector already."""
+        point, is_high = self._space.point(label), len(self._nodes[label]) > 1
+        own = (self._from(label, [label])[0], label)
+        found = self._search_level(point, self._enter(point, self._entry, 0), PROBE_WIDTH if is_high else effort, 0)
+        for near in found:
+            if self._are_copies(own, near) and self._chain_to(near, label):
+                return
+        if is_high:
+            self._link_node(label, effort)
+        else:
+            self._choose_links(label, found, 0)
 
     def _link_node(self, label: int, effort: int) -> None:
         """Find neighbours for a node at each of its levels and link them; it must not be the only node."""
@@ -148,7 +177,7 @@ class VectorIndexInPython(FlatIndexInPython):
         self._hidden = label
         near = self._enter(point, entry, level)
         while level >= 0:
-            found = self._search_level(point, near, effort, level, None)
+            found = self._search_level(point, near, effort, level)
             if found:
                 near = found[0]
             self._choose_links(label, found, level)
@@ -174,9 +203,7 @@ class VectorIndexInPython(FlatIndexInPython):
                 return False
             if len(back) >= most and not self._make_place(other, (distance, label), level, is_needed):
                 return False
-            links.append(other)
-            back.append(label)
-            self._changed.update((label, other))
+            self._link_both(label, other, level)
             return True
 
         for other in links:
@@ -205,7 +232,8 @@ class VectorIndexInPython(FlatIndexInPython):
     def _make_place(self, owner: int, fresh: Neighbour, level: int, is_needed: bool) -> bool:
         """Remove a link of a full node to make room for one to `fresh`; True if that is possible."""
         links = self._nodes[owner][level]
-        near = list(zip(self._from(owner, links), links, strict=True))
+        droppable = [other for other in links if not self._is_chained(other)]
+        near = list(zip(self._from(owner, droppable), droppable, strict=True))
         near.append(fresh)
         near.sort()
         to_nearer: dict[int, list[float]] = {}
@@ -230,24 +258,28 @@ class VectorIndexInPython(FlatIndexInPython):
                 if far == fresh[1]:
                     return False
                 if to_other > 0 or by in back:
-                    drop_link(links, far)
-                    drop_link(back, owner)
-                    self._changed.update((owner, far))
+                    self._unlink_both(owner, far, level)
                     return True
         own = self._nodes[fresh[1]][level]
         if not is_needed or len(own) + 2 > (self._m if level else 2 * self._m):
             return False
         # `owner` is full, but `fresh` has room: it is put between `owner` and one of its neighbours.
-        at = len(near) - 1
-        while near[at][1] == fresh[1] or near[at][1] in own:
-            at -= 1
-        far = near[at][1]
-        drop_link(links, far)
-        drop_link(self._nodes[far][level], owner)
-        self._changed.update((owner, far, fresh[1]))
-        own.append(far)
-        self._nodes[far][level].append(fresh[1])
-        return True
+        for _, far in reversed(near):
+            if far != fresh[1] and far not in own:
+                self._unlink_both(owner, far, level)
+                self._link_both(fresh[1], far, level)
+                return True
+        return False
+
+    def _link_both(self, one: int, other: int, level: int) -> None:
+        self._nodes[one][level].append(other)
+        self._nodes[other][level].append(one)
+        self._changed.update((one, other))
+
+    def _unlink_both(self, one: int, other: int, level: int) -> None:
+        drop_link(self._nodes[one][level], other)
+        drop_link(self._nodes[other][level], one)
+        self._changed.update((one, other))
 
     def _join(self, labels: list[int], level: int) -> None:
         """Link the nodes that lost a link because a node was removed, nearest pairs first.
@@ -280,12 +312,49 @@ class VectorIndexInPython(FlatIndexInPython):
                 second_group = group_of(groups, pair % count)
                 if group == second_group if is_first else first in joined or second in joined:
                     continue
-                links.append(second)
-                back.append(first)
-                self._changed.update((first, second))
+                self._link_both(first, second, level)
                 groups[group] = second_group
                 joined.add(first)
                 joined.add(second)
+
+    # -- chains of copies
+
+    def _is_chained(self, label: int) -> bool:
+        """Whether a node has only one or two links, and these lead to copies of its vector."""
+        node = self._nodes[label]
+        return 0 < len(node[0]) <= 2 and len(node) == 1 and all(self._space.are_equal(label, each) for each in node[0])
+
+    def _chained_neighbour(self, label: int) -> int | None:
+        return next(filter(self._is_chained, self._nodes[label][0]), None)
+
+    def _chain_to(self, near: Neighbour, label: int) -> bool:
+        """Put a new node first in the chain of a head; False if the head can spare no link to begin a chain."""
+        distance, head = near
+        links, following = self._nodes[head][0], self._chained_neighbour(head)
+        if following is not None:
+            self._unlink_both(head, following, 0)
+            self._link_both(label, following, 0)
+        elif len(links) >= 2 * self._m and not self._make_place(head, (distance, label), 0, is_needed=False):
+            best_linked = max(links, key=lambda other: len(self._nodes[other][0]))
+            if len(self._nodes[best_linked][0]) <= 2:
+                return False
+            self._unlink_both(head, best_linked, 0)
+        self._link_both(label, head, 0)
+        del self._nodes[label][1:]
+        return True
+
+    def _hand_over(self, label: int, gone: list[list[int]], heir: int) -> None:
+        """Give the levels and links of a removed node to its neighbour in a chain."""
+        self._nodes[heir] += [[] for _ in gone[1:]]
+        for level, links in enumerate(gone):
+            for other in links:
+                drop_link(self._nodes[other][level], label)
+            self._changed.update(links)
+            for other in links:
+                if other != heir and other not in self._nodes[heir][level]:
+                    self._link_both(heir, other, level)
+        if self._entry == label:
+            self._entry = heir
 
     # -- saving and loading
 
@@ -368,8 +437,10 @@ class VectorIndexInPython(FlatIndexInPython):
             allowed = len(self._nodes) if chosen is None else int.from_bytes(chosen.allowed, "little").bit_count()
             if chosen is not None and allowed * allowed <= 10 * width * len(self._nodes):
                 return super()._search(point, count, ef, chosen)
-        found = self._search_level(point, self._enter(point, self._entry, 0), width, 0, chosen)
-        return self.measured(point, [label for _, label in found[:count]])
+        search = self._new_search(point, width, 0, chosen)
+        search.begin(self._enter(point, self._entry, 0), self._hidden)
+        search.step(MAX_LABELS)
+        return self.measured(point, [label for _, label in search.nearest()[:count]])
 
     def _enter(self, point: Point, entry: int, level: int) -> Neighbour:
         """The node nearest to `point` that a search through the levels above `level` finds."""
@@ -383,13 +454,11 @@ class VectorIndexInPython(FlatIndexInPython):
                 near = (float(distances[best]), links[best])
         return near
 
-    def _search_level(
-        self, point: Point, start: Neighbour, width: int, level: int, chosen: LabelFilter | None
-    ) -> list[Neighbour]:
-        """The `width` nearest nodes of a level, nearest first."""
-        search = self._new_search(point, width, level, chosen)
+    def _search_level(self, point: Point, start: Neighbour, width: int, level: int) -> list[Neighbour]:
+        """The `width` nearest nodes of a level without their chains, nearest first."""
+        search = self._new_search(point, width, level, None)
         search.begin(start, self._hidden)
-        search.step(MAX_LABELS)
+        search.visit(MAX_LABELS)
         return search.nearest()
 
     def _new_search(self, point: Point, width: int, level: int, chosen: LabelFilter | None) -> GraphSearchInPython:
@@ -421,6 +490,7 @@ class GraphSearchInPython:
         self._width: int = width
         self._level: int = level
         self._chosen = chosen
+        self._chains = ChainState.NOT_MET
         self._visited: set[int] = set()
         self._open: list[Neighbour] = []
         #: A heap of the nearest nodes so far, negated, so that the farthest is on top.
@@ -439,6 +509,30 @@ class GraphSearchInPython:
 
     @quietly
     def step(self, nodes: int) -> bool:
+        if self.visit(nodes):
+            return True
+        if self._chains is not ChainState.SKIPPED:
+            return False
+        self._chains = ChainState.FOLLOWED
+        self._reopen()
+        return self.visit(nodes)
+
+    def _reopen(self) -> None:
+        """Visit the nearest nodes again, for their chains."""
+        for distance, label in self._found:
+            heappush(self._open, (-distance, -label))
+
+    def _skips(self, label: int, previous: int) -> bool:
+        """Whether a node is left for later, because `previous` stands for its chain among the candidates."""
+        if self._chains is ChainState.FOLLOWED or not self._graph._is_chained(label):
+            return False
+        if self._chosen is not None and not self._chosen.accepts(previous):
+            return False
+        self._chains = ChainState.SKIPPED
+        return True
+
+    def visit(self, nodes: int) -> bool:
+        """Visit up to so many nodes; True if there are more."""
         open_, found, chosen = self._open, self._found, self._chosen
         looked_at = 1
         while open_:
@@ -459,6 +553,9 @@ class GraphSearchInPython:
             for distance, label in zip(self._graph._space.distances(self._point, fresh).tolist(), fresh, strict=True):
                 # An equal distance is no progress: the search would walk through all copies of a vector.
                 if len(found) >= self._width and -distance <= found[0][0]:
+                    continue
+                if distance == near[0] and self._skips(label, near[1]):
+                    self._visited.remove(label)
                     continue
                 heappush(open_, (distance, label))
                 if chosen is None or chosen.accepts(label):
@@ -483,8 +580,10 @@ class BeamSearch(GraphSearchInPython):
         self._is_fresh = numpy.ones(self._graph.end(), bool)
         self._is_fresh[[start[1], hidden if hidden >= 0 else start[1]]] = False
 
-    @quietly
-    def step(self, nodes: int) -> bool:
+    def _reopen(self) -> None:
+        self._is_open[:] = True
+
+    def visit(self, nodes: int) -> bool:
         graph, level = self._graph._nodes, self._level
         added = self._graph.end() - len(self._is_fresh)
         if added > 0:
@@ -501,9 +600,17 @@ class BeamSearch(GraphSearchInPython):
             if len(linked):
                 linked.sort()
                 fresh = linked[numpy.concatenate(([True], linked[1:] != linked[:-1]))]
+                fresh, distances = self._without_chains(fresh, self._graph._space.distances(self._point, fresh))
                 self._is_fresh[fresh] = False
-                self._merge(fresh, self._graph._space.distances(self._point, fresh))
+                self._merge(fresh, distances)
         return False
+
+    def _without_chains(self, labels: Array, distances: Array) -> tuple[Array, Array]:
+        """Only a node with the very distance of a candidate can be in its chain."""
+        places: Array = self._distances.searchsorted(distances)
+        ties = (self._distances.take(places, mode="clip") == distances).nonzero()[0].tolist()
+        skipped = [at for at in ties if self._skips(labels.item(at), self._labels.item(places[at]))]
+        return (numpy.delete(labels, skipped), numpy.delete(distances, skipped)) if skipped else (labels, distances)
 
     def _merge(self, labels: Array, distances: Array) -> None:
         """The sort is stable, so an equal distance displaces no candidate: copies of a vector are no progress."""

@@ -109,7 +109,9 @@ class VectorSpace:
         return Point(self._rows[label], self._norms.item(label), self._ranges.item(label))
 
     def are_equal(self, one: int, other: int) -> bool:
-        return bool(self._rows[one].tobytes() == self._rows[other].tobytes())
+        return bool(
+            self._ranges[one] == self._ranges[other] and self._rows[one].tobytes() == self._rows[other].tobytes()
+        )
 
     def read(self, given: bytes) -> Point:
         """Convert a vector from the format used by callers.  Raises ValueError."""

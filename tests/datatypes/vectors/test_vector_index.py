@@ -731,3 +731,59 @@ def test_the_links_of_an_impossible_range_of_labels_are_not_saved(kinds: tuple[A
     graph.add(0, f32(1))
     with pytest.raises(ValueError, match="no such part"):
         graph.save_links(first, end)
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize(("metric", "storage"), [(b"COSINE", b"q8"), (b"L2", b"f32"), (b"IP", b"f32")])
+def test_products_whose_variants_share_a_vector_are_found(kinds, metric, storage, monkeypatch) -> None:
+    monkeypatch.setattr(hnsw, "LARGE_GRAPH", 300)
+    chance, variants = random.Random(3), 24
+    products = [f32(*[chance.gauss(0, 1) for _ in range(64)]) for _ in range(30)]
+    labels = range(variants * len(products))
+    index = kinds[0](64, metric, storage, 8, 30)
+
+    def check(allowed: bytearray | None) -> None:
+        for product, vector in enumerate(products):
+            search = index.begin(vector, 16, inf, 0.0, allowed)
+            while search.step(3):
+                pass
+            for found in (search.found(5), index.search(vector, 5, 16, allowed)):
+                assert [label // variants for _, label in found] == [product] * 5
+
+    for label in labels:
+        index.add(label, products[label // variants])
+    check(None)
+    check(bytearray(b"\xaa" * (len(labels) // 8)))
+    for label in labels:
+        if label % variants not in range(6, 18):
+            index.remove(label)
+    check_graph(index, [label for label in labels if label % variants in range(6, 18)], 8)
+    check(None)
+
+
+def test_a_loaded_graph_is_not_entered_amid_copies(kinds: tuple[Any, Any]) -> None:
+    index, loaded = (kinds[0](1, b"L2", b"f32", 4096, 10) for _ in range(2))
+    for label in (*range(100, 0, -2), 0, *range(1, 100, 2), 101):
+        index.add(label, f32(label == 101))
+        loaded.load_vector(label, f32(label == 101))
+    loaded.load_links(index.save_links(0, 102), array("I", range(102)))
+    loaded.finish_loading()
+    assert loaded.highest_level() == 0
+    assert loaded.search(f32(1), 1, 4, None) == [(0.0, 101)]
+
+
+@pytest.mark.parametrize(("metric", "m"), [(b"L2", 2), (b"L2", 8), (b"IP", 3)])
+def test_copies_are_removed_and_found_alike_in_c_and_python(native: Any, metric: bytes, m: int) -> None:
+    chance = random.Random(m)
+    vectors = [f32(*[chance.randrange(-9, 10) for _ in range(12)]) for _ in range(50)]
+    pair = [kind(12, metric, b"f32", m, 20) for kind in (native.VectorIndex, VectorIndexInPython)]
+    for _ in range(600):
+        label, vector = chance.randrange(200), chance.choice(vectors)
+        for index in pair:
+            index.add(label, vector)
+        assert pair[0].save_links(200, 200) == pair[1].save_links(200, 200)
+    check_graph(pair[0], [label for label in range(200) if pair[0].vector(label)], m)
+    for vector in vectors:
+        assert pair[0].search(vector, 8, 8, None) == pair[1].search(vector, 8, 8, None)
+        odd = [index.search(vector, 8, 8, bytearray(25), bytearray(25), lambda label: label % 2, 20) for index in pair]
+        assert odd[0] == odd[1]

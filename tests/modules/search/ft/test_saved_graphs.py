@@ -239,3 +239,20 @@ def test_a_long_vector_is_stored_once_also_after_changes_and_a_start(tmp_path: P
         assert server.persistence.stop(save=True)
         server = DiskServer(tmp_path, FaultyDisk()).load()
         client = server.connect()
+
+
+def test_a_copy_takes_the_place_of_a_saved_node_that_is_gone(tmp_path: Path) -> None:
+    database = Database(tmp_path)
+    database.put(COUNT, 5)
+    database.put(COUNT + 1, 5)
+    database.delete(5)
+    neighbours = len(database.field().graph.links(COUNT + 2)[0])
+    call(database.client, "SAVE")
+    old = database.file.read_bytes()
+    database.delete(COUNT + 1)
+    database.stop()
+    database.file.write_bytes(old)
+    assert database.restart() == COUNT
+    graph = database.field().graph
+    ((_, label),) = graph.search(vector(5), 1, -1, None)
+    assert len(graph.links(label)[0]) == neighbours - 1 > 1

@@ -74,8 +74,11 @@ class Restoring:
             graph.load_links(records, labels)
             yield
         # Until it is removed, a node whose vector is gone has that of a neighbour: repairs then link near nodes.
+        # Neighbours with at most two links come first: a copy in the node's chain then takes its place.
         for label in range(self._end, self._end + gone):
-            graph.load_vector(label, self._first_vector(graph.links(label)[0], any_vector))
+            neighbours = graph.links(label)[0]
+            chained = [each for each in neighbours if self._vectors.get(each) and len(graph.links(each)[0]) <= 2]
+            graph.load_vector(label, self._first_vector(chained + neighbours, any_vector))
             yield
         graph.finish_loading()
 
