@@ -187,6 +187,8 @@ class VectorQuery(Node):
         self.count: int = -1
         self.radius: float = 0.0
         self.ef_runtime: int = 0
+        #: The policy ADHOC_BF: compare all vectors that pass the filter.
+        self.is_exact: bool = False
         self.epsilon: float = 0.0
         #: The name of the distance in results; empty: not returned.
         self.distance_name: bytes = b""

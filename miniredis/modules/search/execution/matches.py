@@ -404,7 +404,7 @@ class Matches:
                 yield
         if node.count == 0 or (allowed is not None and not self._allowed_count):
             return
-        search = vectors.search(node.vector, node.count, node.ef_runtime, allowed, self._allowed_count)
+        search = vectors.search(node.vector, node.count, node.ef_runtime, allowed, self._allowed_count, node.is_exact)
         self._search = search
         if allowed is not None:
             search.newest = self._last  # the filter knows nothing of later documents

@@ -244,14 +244,16 @@ class VectorField:
             return [page[number]]
         return [number] if number < len(self._owners) and self._owners[number] == number else []
 
-    def search(self, query: bytes, count: int, ef: int, allowed: bytearray | None, allowed_count: int) -> VectorSearch:
+    def search(
+        self, query: bytes, count: int, ef: int, allowed: bytearray | None, allowed_count: int, is_exact: bool = False
+    ) -> VectorSearch:
         """Search for the `count` nearest documents; `allowed` has a bit for each that may be returned."""
         if self.waiting.count:
             self._complete()
         ef = max(ef or self.options.ef_runtime, count, MIN_EF)
         size = self.size()
         # Compare all vectors, without the graph, if few are allowed or many are wanted.
-        scans = self.graph is None or ef * MANY_WANTED >= size
+        scans = is_exact or self.graph is None or ef * MANY_WANTED >= size
         if allowed is not None:
             scans = scans or allowed_count < max(FEW_ALLOWED, size * SMALL_SHARE)
             scans = scans or allowed_count * allowed_count <= 10 * ef * size  # the graph itself would compare all

@@ -58,7 +58,7 @@ def _truth(value: bytes) -> bool:
 
 
 def set_vector_option(node: VectorQuery, name: bytes, value: bytes) -> None:
-    """Set an option of a vector query.  Those that only choose a search strategy are checked but have no effect."""
+    """Set an option of a vector query.  Those that only tune the speed are checked but have no effect."""
     upper = name.upper()
     try:
         if upper in (b"EF_RUNTIME", b"SEARCH_WINDOW_SIZE"):
@@ -77,6 +77,7 @@ def set_vector_option(node: VectorQuery, name: bytes, value: bytes) -> None:
                     Code.HYBRID_POLICY_BAD,
                     b"Error parsing vector similarity parameters: invalid hybrid policy was given",
                 )
+            node.is_exact = value.upper() == b"ADHOC_BF"
         elif upper not in (b"BATCH_SIZE", b"USE_SEARCH_HISTORY", b"SEARCH_BUFFER_CAPACITY"):
             raise search_error(Code.OPTION_INVALID, b"Error parsing vector similarity parameters: Invalid option")
     except ValueError:

@@ -74,6 +74,7 @@ def _vector_query(request: HybridRequest, spec: VectorOptions) -> VectorQuery:
     node = VectorQuery(request.field, name, vector)
     node.distance_name = b"__" + request.field + b"_score"
     node.ef_runtime = request.ef_runtime
+    node.is_exact = request.is_exact
     node.epsilon = request.epsilon
     node.radius = request.radius
     if not request.is_range:

@@ -49,6 +49,7 @@ class HybridRequest(AggregateRequest):
         self.nearest: int = 10
         self.radius: float = 0.0
         self.ef_runtime: int = 0
+        self.is_exact = False
         self.epsilon: float = 0.0
         self.filter: bytes = b"*"
         self.fusion = Fusion()
@@ -246,7 +247,7 @@ def _filters_rows(words: ArgumentReader) -> bool:
 
 
 def _parse_filter(request: HybridRequest, words: ArgumentReader) -> None:
-    """`FILTER query`, or `FILTER count query options`.  The options choose a strategy, and have no effect here."""
+    """`FILTER query`, or `FILTER count query options`.  BATCH_SIZE is checked but has no effect."""
     words.next()
     if not words.left():
         raise search_error(Code.PARSE_ARGS, b"Missing argument count for FILTER")
@@ -261,6 +262,7 @@ def _parse_filter(request: HybridRequest, words: ArgumentReader) -> None:
     policy = options.get(b"POLICY", b"BATCHES").upper()
     if policy not in (b"ADHOC", b"ADHOC_BF", b"BATCHES"):
         raise _bad(b"POLICY", BAD_VALUE)
+    request.is_exact = policy != b"BATCHES"
     if b"BATCH_SIZE" in options:
         context = b" (Error parsing vector similarity parameters)"
         if (parse_int64(options[b"BATCH_SIZE"]) or 0) < 1:
