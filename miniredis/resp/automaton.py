@@ -23,6 +23,7 @@ MAX_SETS: Final = 1_000
 EDGE: Final = 0
 WORD: Final = 1
 OTHER: Final = 2
+LINE_FEED: Final = 3
 _END_OF_TEXT: Final = -1
 
 
@@ -83,7 +84,7 @@ def repeat(part: Fragment, least: int, most: int) -> Fragment:
     return sequence(required, *optional)
 
 
-#: The next set (None if the pattern has matched), WORD or OTHER for the symbol, and the number of states visited.
+#: The next set (None if the pattern has matched), the kind of the symbol, and the number of states visited.
 _Step = tuple[frozenset[int] | None, int, int]
 
 
@@ -133,7 +134,7 @@ class Automaton:
         return step
 
     def _step(self, current: frozenset[int], before: int, code: int) -> _Step:
-        after = EDGE if code == _END_OF_TEXT else WORD if self._is_word(code) else OTHER
+        after = EDGE if code == _END_OF_TEXT else WORD if self._is_word(code) else LINE_FEED if code == 10 else OTHER
         states, end = self._states, len(self._states)
         waiting, seen = list(current), set(current)
         following = [] if self._is_whole else [0]  # a match may start at any position

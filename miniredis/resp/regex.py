@@ -50,8 +50,8 @@ _CHECK_ESCAPES: Final[dict[int, Fragment]] = {
     ord("<"): assertion(lambda before, after: before != WORD and after == WORD),
     ord(">"): assertion(lambda before, after: before == WORD and after != WORD),
     # For TRE, both ends of the text are edges of a word, whatever byte is there.
-    ord("b"): assertion(lambda before, after: before != after or after == EDGE),
-    ord("B"): assertion(lambda before, after: before == after != EDGE),
+    ord("b"): assertion(lambda before, after: EDGE in (before, after) or (before == WORD) != (after == WORD)),
+    ord("B"): assertion(lambda before, after: EDGE not in (before, after) and (before == WORD) == (after == WORD)),
 }
 _BYTE_ESCAPES: Final[dict[int, int]] = {
     ord("t"): 9,
