@@ -144,6 +144,36 @@ def test_a_compaction_rule_uses_the_whole_bucket_despite_the_retention(client: M
     assert ranged(client, "t - +") == [(110, 1.0)]
 
 
+def fill_long_bucket(client: MemoryClient, aggregate: str) -> None:
+    """`t` has a retention that is shorter than the bucket of its rule; `all` keeps the same samples."""
+    for key, retention in (("t", 100), ("all", 0)):
+        call(client, f"TS.CREATE {key} RETENTION {retention} DUPLICATE_POLICY last")
+        call(client, f"TS.CREATE {key}:out")
+        call(client, f"TS.CREATERULE {key} {key}:out AGGREGATION {aggregate} 800")
+        call(client, "TS.MADD " + " ".join(f"{key} {at} {(at - 200) ** 2 % 300_000}" for at in range(1, 820, 2)))
+
+
+def check_late_samples(client: MemoryClient) -> None:
+    for sample in ("790 70", "791 50", "792 -4", "794 999999"):
+        call(client, f"TS.MADD t {sample} all {sample}")
+        assert ranged(client, "t:out - +") == ranged(client, "all:out - +")
+
+
+@pytest.mark.parametrize("aggregate", ["sum", "avg", "first", "range", "twa"])
+def test_a_late_sample_updates_a_finished_bucket_that_is_longer_than_the_retention(client: MemoryClient, aggregate):
+    fill_long_bucket(client, aggregate)
+    check_late_samples(client)
+    call(client, "TS.ADD t 900 1")
+    assert client.session.context.db.peek(b"t").blocks.count < 20
+
+
+@pytest.mark.parametrize("aggregate", ["sum", "count", "min", "max"])
+def test_a_late_sample_is_added_to_a_finished_bucket_whose_samples_are_gone(client: MemoryClient, aggregate):
+    fill_long_bucket(client, aggregate)
+    client.session.context.db.peek(b"t").remove(0, 718)  # as in a file of Redis
+    check_late_samples(client)
+
+
 def test_ts_range_obeys_count_filters_and_aggregation(client: MemoryClient):
     for time in range(10):
         call(client, f"TS.ADD t {time} {time * time}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left
+from math import isfinite, isnan
 
 from miniredis.commands.context import Context
 from miniredis.keyspace.effects import NOTIFY_MODULE
@@ -59,7 +60,7 @@ def compact_late(ctx: Context, series: Series, time_ms: int, replaced: float | N
         bucket_ms = rule.bucket_of(time_ms)
         running = rule.running
         if bucket_ms < rule.bucket_of(series.last_ms()):
-            _write_bucket(ctx, series, rule, bucket_ms)
+            _write_bucket(ctx, series, rule, bucket_ms, _amended(ctx, series, rule, time_ms, replaced))
         elif running is None:
             rule.counts_earlier = True
         elif 0 < series.retention_ms < series.last_ms() - bucket_ms and rule.aggregate not in (TWA, LAST):
@@ -69,6 +70,35 @@ def compact_late(ctx: Context, series: Series, time_ms: int, replaced: float | N
             running.amend(series.blocks.value_at(series.blocks.find(time_ms)), 1)
         else:
             rule.running = None
+
+
+def _amended(ctx: Context, series: Series, rule: Rule, time_ms: int, replaced: float | None) -> float | None:
+    """The written aggregate of a finished bucket, with a late sample added; None: compute it from the samples.
+
+    Files of Redis and of earlier releases lack the samples of a finished bucket that are older than the retention.
+    """
+    bucket_ms, blocks = rule.bucket_of(time_ms), series.blocks
+    if not 0 < series.retention_ms < series.last_ms() - bucket_ms or blocks.time_at(0) <= bucket_ms:
+        return None
+    is_additive = rule.aggregate in (b"sum", b"count", b"countall")
+    target = ctx.db.peek(rule.target)
+    if not isinstance(target, Series) or not (is_additive or rule.aggregate in (b"min", b"max")):
+        return None
+    begin, end = target.places(bucket_ms, bucket_ms)
+    if begin == end:
+        return None
+    written, value = target.blocks.value_at(begin), blocks.value_at(blocks.find(time_ms))
+    if not isfinite(written) or isnan(value):
+        return None
+    if not is_additive:
+        if replaced == written:
+            return None  # an extreme cannot be taken back
+        return min(written, value) if rule.aggregate == b"min" else max(written, value)
+    change = rule.new_running()
+    change.amend(value, 1)
+    if replaced is not None:
+        change.amend(replaced, -1)
+    return written + change.fields()[0]
 
 
 def rewrite_buckets(ctx: Context, series: Series, gone: array[int]) -> None:
@@ -87,11 +117,11 @@ def rewrite_buckets(ctx: Context, series: Series, gone: array[int]) -> None:
             rule.open_ms = rule.bucket_of(series.last_ms()) if series.blocks.count else -1
 
 
-def _write_bucket(ctx: Context, series: Series, rule: Rule, begin_ms: int) -> None:
+def _write_bucket(ctx: Context, series: Series, rule: Rule, begin_ms: int, amended: float | None = None) -> None:
     target = ctx.db.lookup_write(rule.target)
     if not isinstance(target, Series):
         return
-    value = series.bucket_value(rule, begin_ms)
+    value = series.bucket_value(rule, begin_ms) if amended is None else amended
     if value is not None:
         try:
             target.put(begin_ms, value, b"last")

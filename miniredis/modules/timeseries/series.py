@@ -85,9 +85,10 @@ class Series(SeriesData):
         allowed = 0 if at_once else max(MAX_HIDDEN, blocks.count // 4)
         if not self.retention_ms or blocks.count <= allowed:
             return
-        oldest_ms = blocks.last_ms - self.retention_ms
+        # A late sample can come anywhere within the retention, and its whole bucket is then computed again.
+        oldest_ms = retained_ms = blocks.last_ms - self.retention_ms
         for rule in self.rules:
-            oldest_ms = min(oldest_ms, rule.bucket_of(blocks.last_ms))
+            oldest_ms = min(oldest_ms, rule.bucket_of(retained_ms))
         if blocks.is_before(allowed, oldest_ms):
             if any(rule.aggregate == TWA for rule in self.rules):  # it needs the sample before its bucket
                 oldest_ms = blocks.time_at(blocks.find(oldest_ms) - 1)
