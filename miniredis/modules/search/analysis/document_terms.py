@@ -48,6 +48,7 @@ class DocumentTerms:
         segmenter = stemmer.segmenter
         if segmenter is not None:
             words = [word for text in words for word in segmenter.words(text)]
+            words = [word for word in words if segmenter.simplified(word) not in stopwords]
         count = 0
         for word in words:
             if word in stopwords:
@@ -57,14 +58,16 @@ class DocumentTerms:
             occurrence = position * FIELD_PLACES + place
             _note(several, once, word, occurrence)
             if segmenter is not None:
-                for inner in segmenter.inner_words(word):
-                    _note(several, once, inner, occurrence)
+                for term in segmenter.other_terms(word):
+                    _note(several, once, term, occurrence)
             elif stems and len(word) >= min_stemmed:
                 stem = stemmer.marked_stem(word)
                 if stem:
                     _note(several, once, stem, occurrence)
             if synonyms:
-                for group in synonyms.get(word, _NO_GROUPS):
+                for group in (
+                    synonyms.get(word, _NO_GROUPS) if segmenter is None else segmenter.synonym_groups(word, synonyms)
+                ):
                     _note(several, once, SYNONYM_MARK + group, occurrence)
             if phonetic is not None and len(word) >= self._settings.min_phonetic:
                 sound = phonetic.term(word)

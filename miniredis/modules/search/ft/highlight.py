@@ -26,13 +26,14 @@ class _Finder:
             return word
         segmenter = self._stemmer.segmenter
         if segmenter is not None:
-            for inner in segmenter.inner_words(word):
-                if inner in terms:
-                    return inner
+            for term in segmenter.other_terms(word):
+                if term in terms:
+                    return term
         stem = self._stemmer.marked_stem(word)
         if stem in terms and len(word) >= self._definition.analysis.min_stemmed:
             return stem
-        for group in self._definition.synonyms.get(word, ()):
+        synonyms = self._definition.synonyms
+        for group in synonyms.get(word, []) if segmenter is None else segmenter.synonym_groups(word, synonyms):
             if SYNONYM_MARK + group in terms:
                 return SYNONYM_MARK + group
         if self._has_phonetic and len(word) >= self._definition.analysis.min_phonetic:

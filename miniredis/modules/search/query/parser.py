@@ -232,11 +232,11 @@ class QueryParser(TokenReader):
         if token.kind is TokenKind.AFFIX and not (token.is_parameter and self.dialect < 2):
             self.at += 1
             text = self.parameter(token.text) if token.is_parameter else token.text
-            return Affix(text, token.is_prefix, token.is_suffix)
+            return Affix(text if is_tag else self._simplified(text), token.is_prefix, token.is_suffix)
         if token.kind is TokenKind.PATTERN:
             self.at += 1
             text = self.parameter(token.text) if token.is_parameter else token.text
-            return Pattern(text if is_tag else lower_case(text))
+            return Pattern(text if is_tag else self._simplified(lower_case(text)))
         if token.kind is TokenKind.QUOTED:
             self.at += 1
             if not token.text:
@@ -248,17 +248,37 @@ class QueryParser(TokenReader):
         segmenter = self.segmenter
         if segmenter is None:
             return texts
-        return [word for text in texts for word in segmenter.words(text) if word == text or word not in self.stopwords]
+        found: list[bytes] = []
+        for text in texts:
+            for word in segmenter.words(text):
+                simplified = segmenter.simplified(word)
+                if simplified == text or not (word in self.stopwords or simplified in self.stopwords):
+                    found.append(simplified)
+        return found
+
+    def _simplified(self, text: bytes) -> bytes:
+        """The text of an affix, a pattern or a fuzzy word.  Other indexes may lack the simplified forms."""
+        segmenter = self.segmenter
+        if segmenter is None or self.definition.language != CHINESE or text.isascii():
+            return text
+        return segmenter.simplified(lower_case(text))
 
     def _word(self, text: bytes, is_verbatim: bool) -> Node | None:
         """A word; for a Chinese text, all of its words."""
         if self.segmenter is None:
             return Word(text, is_verbatim)
-        words: list[Node] = [Word(word, is_verbatim) for word in self._segmented([text])]
-        if len(words) < 2:
-            return words[0] if words else None
-        # Documents in other languages have the text as one word.
-        return Intersection(words) if self.definition.language == CHINESE else either(Word(text), Intersection(words))
+        texts = self._segmented([text])
+        if not texts:
+            return None
+        if texts[0] == text:
+            return Word(text, is_verbatim)
+        words: list[Node] = [Word(word, is_verbatim) for word in texts]
+        node = words[0] if len(words) == 1 else Intersection(words)
+        # Documents in other languages, and synonyms, have the text as it is written.
+        definition = self.definition
+        if definition.language != CHINESE or definition.language_field or text in definition.synonyms:
+            return either(Word(text, is_verbatim), node)
+        return node
 
     def _old_phrase(self) -> Node | None:
         """A quoted phrase, in dialect 1."""
@@ -289,7 +309,7 @@ class QueryParser(TokenReader):
         text = self.parameter(token.text) if token.kind is TokenKind.PARAMETER else unescape(token.text)
         for _ in range(distance):
             self.demand(b"%")
-        return Fuzzy(lower_case(text), distance)
+        return Fuzzy(self._simplified(lower_case(text)), distance)
 
     def _missing(self) -> Node:
         if not self.is_sign(b"(", 1):

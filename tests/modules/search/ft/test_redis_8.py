@@ -199,6 +199,27 @@ def test_chinese_words_are_highlighted_and_summarized(chinese: MemoryClient) -> 
         assert ask(chinese, f"FT.SEARCH i -长城 SUMMARIZE LEN {length}")[2][1]
 
 
+def test_simplified_and_traditional_chinese_find_each_other(chinese: MemoryClient) -> None:
+    ask(chinese, "FT.SYNUPDATE i g 时间 钟点")
+    ask(chinese, "HSET c t 图书馆开放时间b2")
+    ask(chinese, "HSET d t 圖書館開放時間\uff22\uff12")
+    for query in ("时间", "時間", "图书", "圖書*", "%圖書官%", '"開放時間"', "開放时间", "鐘點", "b2", "\uff222"):
+        assert keys(chinese, f"'{query}'") == ["c", "d"], query
+    assert keys(chinese, "-時間") == ["a", "b"]
+    assert "圖書館<b>開放</b>時間" in str(ask(chinese, "FT.SEARCH i 开放 HIGHLIGHT"))
+    assert "開放<b>時間</b>" in str(ask(chinese, "FT.SEARCH i 钟点 HIGHLIGHT"))
+
+
+@pytest.mark.parametrize("stopword", ["我们", "我們"])
+def test_stopwords_and_synonyms_apply_to_traditional_chinese(stopword: str) -> None:
+    client = serving()[1]
+    ask(client, f"FT.CREATE i LANGUAGE chinese STOPWORDS 1 {stopword} SCHEMA t TEXT")
+    ask(client, "FT.SYNUPDATE i g 時間 鐘點")
+    ask(client, "HSET a t 給我們時間")
+    assert keys(client, "我們") == []
+    assert keys(client, "'\"給我們時間\"'") == keys(client, "鐘點") == ["a"]
+
+
 def test_a_long_chinese_text_is_indexed_in_parts(chinese: MemoryClient) -> None:
     ask(chinese, "HSET c t " + "今天天气很好\u3002" * 1200 + "我们去长城")
     assert keys(chinese, "长城天气") == ["c"]

@@ -260,6 +260,17 @@ def test_another_way_of_indexing_needs_another_version(tmp_path: Path, monkeypat
     assert database.start() == COUNT
 
 
+@pytest.mark.medium_after_first
+@pytest.mark.parametrize(("options", "indexed"), [("LANGUAGE_FIELD l", COUNT), ("LANGUAGE chinese", COUNT), ("", 0)])
+def test_another_way_of_indexing_chinese_spares_other_indexes(tmp_path, monkeypatch, options, indexed) -> None:
+    database = Database(tmp_path)
+    database.run("FT.DROPINDEX i")
+    database.create(options)
+    database.stop()
+    monkeypatch.setattr(term_file, "CHINESE_INDEXING_VERSION", "99.0.0")
+    assert database.start() == indexed
+
+
 def test_a_loaded_document_expires(tmp_path: Path) -> None:
     database = Database(tmp_path)
     database.run("EXPIRE d1 100")

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from importlib.util import find_spec
 from typing import Final
 
+from miniredis.modules.search.analysis.chinese import CHINESE
 from miniredis.modules.search.analysis.tokenizer import stemmer_version
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import Definition, FieldType
@@ -32,6 +33,8 @@ MIN_DOCUMENTS: Final = 256
 LENGTH_BYTES: Final = 8
 #: The release that last changed the records, or what is indexed for a document.  Files of another one are not used.
 INDEXING_VERSION: Final = "0.4.0"
+#: The same for Chinese text alone, so that a change there does not build all other indexes again.
+CHINESE_INDEXING_VERSION: Final = "0.6.0"
 
 
 def _framed(record: bytes) -> bytes:
@@ -60,6 +63,8 @@ def _label(definition: Definition) -> bytes:
     stopwords = None if definition.stopwords is None else sorted(definition.stopwords)
     program = (INDEXING_VERSION, sys.byteorder, native.add_texts is None, unicodedata.unidata_version)
     libraries: list[object] = [stemmer_version(), find_spec("rjieba") is None] if definition.text_fields else []
+    if definition.language == CHINESE or definition.language_field:
+        libraries.append(CHINESE_INDEXING_VERSION)
     if any(field.kind is FieldType.GEOSHAPE for field in definition.fields):
         libraries.append(has_shapely())
     options = (fields, definition.on_json, definition.no_frequencies, stopwords, program, libraries)
