@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from math import isnan
 from typing import Final
 
 from miniredis.modules.search.base.ast import (
@@ -320,7 +321,7 @@ class Planner:
         return kind(found.numbers(), node.weight, found.marks, found.count)
 
     def _within_distance(self, node: VectorQuery) -> DocIterator | None:
-        if self._field(node.field, FieldType.VECTOR) is None:
+        if self._field(node.field, FieldType.VECTOR) is None or isnan(node.radius):
             return None
         if node.radius < 0:
             raise search_error(

@@ -58,6 +58,8 @@ class NumericIndex:
     def find(self, low: float, high: float, without_low: bool, without_high: bool) -> list[Numbers]:
         """The documents with a value in the range, in several lists, unsorted and perhaps with duplicates."""
         found: list[Numbers] = []
+        if not low <= high:  # also for NaN, which a binary search would take for no limit
+            return found
         # Equal values may be in several blocks: start one block before the first that begins with `low`.
         first = max(bisect_left(self._lowest, low) - 1, 0)
         for at in range(first, len(self._blocks)):

@@ -47,7 +47,8 @@ _NUMBER: Final = rb"[+-]?(?:inf\b|\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)"
 _word: Final = re.compile(_WORD)
 _number: Final = re.compile(_NUMBER, re.IGNORECASE)
 # Blanks before a comparison belong to it.  Only the first one can begin a match: each would look at all that follow.
-_comparison: Final = re.compile(rb"(?:(?<!\s)\s+)?(!=|==|>=|<=|>|<)\s*(?=[+-]?[\d.$i])", re.IGNORECASE)
+# An escaped blank does not count, since it belongs to the name of the field.
+_comparison: Final = re.compile(rb"(?:(?<![^\\]\s)\s+)?(!=|==|>=|<=|>|<)\s*(?=[+-]?[\d.$i])", re.IGNORECASE)
 _double_quoted: Final = re.compile(rb'"((?:[^"\\]|\\.)*)"', re.DOTALL)
 _single_quoted: Final = re.compile(rb"'((?:[^'\\]|\\.)*)'", re.DOTALL)
 #: For each byte, whether it belongs to words without an escape: letters, digits, `_` and all that is not ASCII.

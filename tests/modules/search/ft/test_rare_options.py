@@ -177,7 +177,7 @@ def test_ft_add_changes_the_score_alone_and_reports_a_failing_condition(client: 
         assert ask(client, f"FT.ADD i d0 {score} REPLACE PARTIAL FIELDS") == "OK"
         assert client.call(b"HGET", b"d0", b"__score") == stored
     assert "cannot convert" in ask(client, "FT.ADD i d0 1 REPLACE IF to_number(@t) FIELDS t mule")
-    assert ask(client, "FT.ADD i d0 1 REPLACE IF @absent>1 FIELDS t mule") == "NOADD"
+    assert ask(client, "FT.ADD i d0 1 REPLACE IF @g>1 FIELDS t mule") == "NOADD"
 
 
 def test_ft_info_names_many_text_fields_and_the_form_of_a_polygon(client: MemoryClient) -> None:
@@ -195,3 +195,39 @@ def test_a_vector_can_be_null_before_and_after_it_is_set(client: MemoryClient, a
         reply = client.call(b"FT.SEARCH", b"j", b"*=>[KNN 5 @v $p]", *b"PARAMS 2 p 0000 DIALECT 2".split())
         assert reply.split()[1] == b":%d" % count
     assert ask(client, "FT.SEARCH j *")[0] == 2
+
+
+def test_the_condition_of_ft_add_may_name_only_known_fields(client: MemoryClient) -> None:
+    ask(client, "FT.ALTER i SCHEMA ADD colour AS c TAG")
+    ask(client, "HSET d0 colour 1 unindexed 1")
+    for condition in ("!exists(@typo)", "@typo>1", "1||@typo"):
+        assert "`typo` not loaded" in ask(client, f"FT.ADD i d0 1 REPLACE IF {condition} FIELDS t mule")
+    assert ask(client, "HGET d0 t") == "pony"
+    for condition in ("!exists(@lock)", "!exists(@g)", "@c==1", "@colour==1", "@unindexed==1"):
+        assert ask(client, f"FT.ADD i d0 1 REPLACE PARTIAL IF {condition} FIELDS lock 1") == "OK"
+
+
+def test_a_bound_that_is_nan_matches_nothing(client: MemoryClient) -> None:
+    options = "PARAMS 4 a nan q aaa1 DIALECT 2"
+    for query in ("@n:[0 $a]", "@n:[$a 9]", "@n:[$a]", "@n>=$a", "@n<=$a", "@v:[VECTOR_RANGE $a $q]"):
+        assert keys(client, f"'{query}' {options}") == keys(client, f"'pony {query}' {options}") == []
+    assert keys(client, "* FILTER n 0 nan") == []
+    assert keys(client, f"@n!=$a {options}") == ["d0", "d1", "d2"]
+
+
+@pytest.mark.parametrize("name", ["kg ", "kg  ", "kg\t", "net kg", "kg\\"])
+def test_a_comparison_follows_a_name_with_escapes(client: MemoryClient, name: str) -> None:
+    ask(client, f"FT.CREATE parcels PREFIX 1 p SCHEMA '{name}' NUMERIC")
+    for weight in (3, 30):
+        ask(client, f"HSET p{weight} '{name}' {weight}")
+    escaped = "".join(each if each.isalpha() else "\\" + each for each in name)
+    for blanks in range(4):
+        assert keys(client, f"'@{escaped}{' ' * blanks}> 7' DIALECT 2", "parcels") == ["p30"]
+
+
+def test_a_hybrid_query_fails_in_a_later_row_if_partial_results_are_unwanted(client: MemoryClient) -> None:
+    for number, text in enumerate(("1", "2", "x")):
+        ask(client, f"HSET d{number} size {text}")
+    ask(client, "CONFIG SET search-on-timeout fail")
+    query = "FT.HYBRID i SEARCH pony VSIM @v $q LOAD 1 @size APPLY to_number(@size) AS s PARAMS 2 q aaa0"
+    assert "cannot convert" in ask(client, query)

@@ -146,6 +146,8 @@ class Hybrid(SlicedQuery):
         self._is_merged = True
         try:
             yield from self._aggregation.run()
+            if self._pipeline.failure is not None and request.fails_on_timeout:
+                raise self._pipeline.failure
         except ReplyError as refusal:
             # A row that only one search found lacks the other's score.  Redis reports that as a warning.
             if not has_code(refusal, Code.VALUE_NOT_FOUND):

@@ -30,11 +30,24 @@ def _hash_at(ctx: Context, key: bytes) -> HashValue | None:
     return value if isinstance(value, HashValue) else None
 
 
-def _may_replace(ctx: Context, key: bytes, condition: bytes) -> bool:
-    """Whether the document is new, or the condition of IF is true for its fields."""
+def _may_replace(definition: Definition, value: HashValue | None, condition: bytes, written: list[bytes]) -> bool:
+    """Whether the document is new, or the condition of IF is true for its fields.
+
+    Raises an error reply for a name that is not in the schema, the document or the `written` fields.
+    """
     wanted = DocumentFilter(condition)
-    value = _hash_at(ctx, key)
-    return value is None or wanted.holds([value.get(name) for name in wanted.names])
+    if value is None:
+        return True
+    known = {*written, *definition.special_fields(), *[field.path for field in definition.fields]}
+    values: list[object] = []
+    for name in wanted.names:
+        field = definition.field(name)
+        path = name if field is None else field.path
+        text = value.get(path)
+        if text is None and path not in known:
+            raise search_error(Code.PROP_NOT_FOUND, b"Property `" + name + b"` not loaded nor in pipeline")
+        values.append(text)
+    return wanted.holds(values)
 
 
 @dataclass
@@ -114,7 +127,9 @@ def _add(ctx: Context, argv: list[bytes]) -> object:
         raise search_error(Code.DOCUMENT_EXISTS, b"Document already exists")
     if not is_there and not options.creates:
         raise search_error(Code.DOC_NOT_FOUND, b"Document does not exist")
-    if options.condition is not None and not _may_replace(ctx, key, options.condition):
+    if options.condition is not None and not _may_replace(
+        definition, _hash_at(ctx, key), options.condition, fields[::2]
+    ):
         return Status(b"NOADD")
     old = _hash_at(ctx, key) if options.keeps_fields and definition.score_field else None
     if old is not None and old.get(definition.score_field) is not None and definition.score_field not in fields[::2]:
