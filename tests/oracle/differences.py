@@ -129,6 +129,14 @@ DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         REDIS8,
+        rb"HP?EXPIRE(AT)? .* (XX [GL]T|[GL]T XX)( .*)?",
+        rb"-ERR Multiple condition flags specified\r\n",
+        rb"\*.*",
+        "The expiry of a field can have the condition XX together with GT or LT, as in Valkey and in earlier releases.",
+        ("HSET h a 1", "HPEXPIRE h 5000 XX LT FIELDS 1 a"),
+    ),
+    Difference(
+        REDIS8,
         rb"HSETEX .*",
         rb"-ERR unknown argument: (NX|XX)\r\n",
         rb":[01]\r\n|-ERR unknown argument: (NX|XX)\r\n",
