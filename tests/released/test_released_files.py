@@ -15,7 +15,7 @@ import hiredis
 import pytest
 
 import miniredis
-from released import content, extensions, queries
+from released import content, extensions, queries, segments, slots
 
 from oracle.servers import ServerProcess, free_port
 from oracle.wire import SocketConnection
@@ -32,6 +32,10 @@ WITH_SEARCH = pytest.mark.parametrize(
 #: The releases that also stored the extensions, folders of `open` and a synchronous group.
 WITH_EXTENSIONS = pytest.mark.parametrize(
     "stored", [name for name in RELEASES if (FILES / name / "extensions").exists()], indirect=True
+)
+#: The releases that also stored segments and a cluster with moved slots.
+WITH_SEGMENTS = pytest.mark.parametrize(
+    "stored", [name for name in RELEASES if (FILES / name / "segments.zip").exists()], indirect=True
 )
 MODULES = [word for name in content.MODULES for word in ("--loadmodule", f"miniredis.modules.{name}")]
 
@@ -177,6 +181,42 @@ def test_a_released_synchronous_group_serves_its_data_again(stored: Path, start:
         with closing(SocketConnection(("127.0.0.1", int(ports[old_primary])))) as connection:
             assert content.caller(connection)("RPUSH", "orders", 100) == 101
         until(lambda: all(has_orders(int(port), 101) for port in ports.values()), "all members have the data")
+
+
+@WITH_SEGMENTS
+@pytest.mark.parametrize("settings", [segments.SETTINGS, ("--appendonly", "yes")], ids=["on disk", "in memory"])
+def test_released_segments_are_loaded_completely(stored: Path, start: Start, settings: tuple[str, ...]) -> None:
+    shutil.unpack_archive(stored / "segments.zip", stored / "segments")
+    call = start(*settings, folder="segments")
+    assert segments.read(call) == json.loads((stored / "segments.json").read_text())
+
+
+@WITH_SEGMENTS
+@pytest.mark.parametrize("appendonly", ["yes", pytest.param("no", marks=pytest.mark.nightly)])
+def test_a_released_cluster_keeps_its_moved_and_moving_slots(stored: Path, start: Start, appendonly: str) -> None:
+    shutil.unpack_archive(stored / "moved-slots.zip", stored)
+    files = [stored / name / "nodes.conf" for name in slots.NODES]
+    ports = {re.search(r":(\d+)@\S+ myself", file.read_text())[1]: free_node_port() for file in files}
+    for file in files:
+        text = re.sub(r":(\d+)@\d+", lambda old: f":{ports[old[1]]}@{ports[old[1]] + 10000}", file.read_text())
+        file.write_text(text)
+        if appendonly == "yes":
+            file.with_name("dump.rdb").unlink()
+        else:
+            shutil.rmtree(file.with_name("appendonlydir"))
+    source, target = (
+        start(*slots.SETTINGS, "--appendonly", appendonly, port=str(port), folder=name)
+        for name, port in zip(slots.NODES, ports.values(), strict=True)
+    )
+    slots.wait_until_up(source, target)
+    assert sorted(source("KEYS", "*")) == [b"{c}1", b"{f}2"]
+    for key, redirection in (("{b}1", "MOVED"), ("{f}1", "ASK")):
+        with pytest.raises(hiredis.ReplyError, match=redirection):
+            source("GET", key)
+        target("ASKING")
+        assert target("GET", key) == key.encode()
+    slots.migrate(target, source, slots.MOVED)
+    assert source("MGET", "{b}1", "{b}2") == [b"{b}1", b"{b}2"]
 
 
 def has_orders(port: int, count: int) -> bool:

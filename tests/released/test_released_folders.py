@@ -94,3 +94,14 @@ def test_a_time_in_a_released_history_is_restored(unpack, tmp_path, state):
             assert folders.read_indexed(call) == noted["answers"]
         else:
             assert call("DBSIZE") == 1
+
+
+def test_a_time_after_a_checkpoint_in_a_released_history_is_restored(unpack, tmp_path):
+    """From d5e0b395 on, the history has segments for that time."""
+    folder, noted = unpack("mapped")
+    time_s = noted["times"]["third"]
+    with patch("time.time", return_value=time_s + 86400):
+        assert run_program(["restore", str(folder), "--to", f"@{time_s}", str(tmp_path / "restored")])[0] == 0
+    with opened(tmp_path / "restored") as call:
+        assert call("SET", "state", "last", "GET") == b"third"
+        assert folders.read_mapped(call) == noted["answers"]

@@ -12,11 +12,11 @@ from released import transfers
 
 pytestmark = pytest.mark.slow
 
-EARLIER, LATER = (
+EARLIER, LATER, NEWEST = (
     json.loads((Path(__file__).parent / "files" / release / "transfers.json").read_text())
-    for release in ("3299fbaa", "8f8a466b")
+    for release in ("3299fbaa", "8f8a466b", "d5e0b395")
 )
-#: The cases in which the two releases differ, and in which parts.  The later result holds; --like 0.3 gives the other.
+#: The cases in which 0.3 and 0.4 differ, and in which parts.  The later result holds; --like 0.3 gives the other.
 DIFFERENCES = {
     "no IDs beside other records": {"steps", "messages", "keys"},
     "replace without IDs": {"steps", "messages", "keys"},
@@ -49,10 +49,11 @@ def server():
 @pytest.mark.parametrize("name", transfers.CASES)
 def test_a_released_command_line_gives_the_same_result(server, name):
     result = transfers.run_case(name, server)
+    assert result == NEWEST[name]
     if name in STOPPED:
         remove_notes(result, "'id' does not give the keys")
         assert result == EARLIER[name]
-    else:
+    elif name in LATER:
         notes = remove_notes(result, "With --like 0.3, ")
         assert name not in EARLIER or notes == bool(DIFFERENCES.get(name, set()) - {"messages"})
         assert result == LATER[name]
@@ -73,6 +74,8 @@ def test_an_option_gives_the_earlier_result_in_all_but_its_wording(server, name)
 
 
 def test_the_releases_differ_only_in_the_listed_cases():
-    assert (list(EARLIER), list(LATER)) == (list(transfers.FIRST_CASES), list(transfers.CASES))
+    assert list(EARLIER) == list(transfers.FIRST_CASES)
+    assert list(LATER) == [*transfers.FIRST_CASES, *transfers.LATER_CASES]
+    assert list(NEWEST) == list(transfers.CASES)
     parts = {name: {part for part in old if old[part] != LATER[name][part]} for name, old in EARLIER.items()}
     assert {name: differing for name, differing in parts.items() if differing} == DIFFERENCES

@@ -14,6 +14,7 @@ import lzma
 import shlex
 import sys
 import tempfile
+import zipfile
 from contextlib import chdir
 from pathlib import Path
 from unittest.mock import patch
@@ -23,6 +24,14 @@ import redis
 from miniredis import __version__
 from miniredis.app.main import main
 from miniredis.testing import MiniRedis
+
+
+def zipped(name: str, text: str) -> bytes:
+    data = io.BytesIO()
+    with zipfile.ZipFile(data, "w") as archive:
+        archive.writestr(zipfile.ZipInfo(name), text)
+    return data.getvalue()
+
 
 PEOPLE = "id,name,city,age\n1,Zoë Adams,Oslo,36\n2,Grace Hill,Bonn,45\n"
 INPUTS = {
@@ -51,6 +60,11 @@ INPUTS = {
     "points.jsonl": '{"id":1,"embedding":[0.5,0.25,0,0,0,0,0,1]}\n{"id":2,"embedding":[0,0,0.5,0.75,0,0,1,0]}\n',
     "keyed.csv": "_key,city,formula\nnorth,Oslo,'=1+1\n",
     "keyed.json": '{"_key":"north","city":"Oslo"}\n{"_key":"south","city":"Bonn"}\n',
+    "frame.json": '{"city":{"0":"Oslo","1":"Bonn"},"count":{"0":6,"1":7}}',
+    "written.txt": '"city" "count"\n"1" "Oslo" 6\n"2" "Bonn" 7\n',
+    "people.zip": zipped("people.csv", PEOPLE),
+    "tools.csv": 'id,version,city\n1,3.10,"Portland, OR"\n2,3.1,"Portland, OR"\n3,3.9,"Austin, TX"\n',
+    "exact.jsonl": '{"id":1,"share":0.12345678901234567890123}\n',
 }
 HASHES = ("HSET out:1 id 1 name 'Zoë Adams' age 36", "HSET out:2 id 2 name 'Hill, Grace' age 45")
 DOCUMENT = """JSON.SET out:3 $ '{"id":3,"address":{"city":"Oslo"},"tags":["a","b"]}'"""
@@ -119,7 +133,16 @@ LATER_CASES = {
     "through xlsx": [*HASHES, "export out.xlsx SERVER", "FLUSHALL", "import out.xlsx SERVER --sheet Records"],
     "through Parquet": [*HASHES, "export out.parquet SERVER", "FLUSHALL", "import out.parquet SERVER"],
 }
-CASES = FIRST_CASES | LATER_CASES
+#: Cases with options and formats that came with d5e0b395.
+NEWEST_CASES = {
+    "like 0.3": ["import offers.csv SERVER --index --like 0.3", "export out.json SERVER --prefix offers: --like 0.3"],
+    "columns of pandas": ["import frame.json SERVER"],
+    "table of R": ["import written.txt SERVER"],
+    "ZIP archive": ["import people.zip SERVER"],
+    "versions and places": ["import tools.csv SERVER --index", "FT.SEARCH tools @city:portland NOCONTENT SORTBY id"],
+    "rounded number": ["import exact.jsonl SERVER"],
+}
+CASES = FIRST_CASES | LATER_CASES | NEWEST_CASES
 READS = {b"hash": "HGETALL", b"ReJSON-RL": "JSON.GET", b"string": "GET"}
 
 
@@ -198,5 +221,6 @@ def read_fields(info: list) -> list[str]:
 
 if __name__ == "__main__":
     with MiniRedis("thread") as started:
-        names = CASES if __version__ != "0.1.0" else FIRST_CASES  # 3299fbaa reports 0.1.0
+        # 3299fbaa reports 0.1.0.
+        names = {"0.1.0": FIRST_CASES, "0.4.0": FIRST_CASES | LATER_CASES}.get(__version__, CASES)
         print(json.dumps({name: run_case(name, started) for name in names}, indent=1))

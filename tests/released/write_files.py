@@ -19,7 +19,7 @@ from pathlib import Path
 from subprocess import PIPE
 
 import reference_servers
-from released import content, extensions, folders, queries
+from released import content, extensions, folders, queries, segments, slots
 
 from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
@@ -141,9 +141,32 @@ class Writer:
                 rewrite_log(call)
                 times["third"] = set_state(call, "third")
                 call("SET", "state", "last")
+                rewrite_log(call)  # the history now shares segments with the log
                 self.write_json(f"open-{name}.json", {"times": times, "answers": folders.READERS[name](call)})
             Path(parent, name, "miniredis.log").unlink()
             shutil.make_archive(str(self.target / f"open-{name}"), "zip", Path(parent, name))
+
+    def write_segments(self) -> None:
+        """The files of a server with values on disk, which was killed after several checkpoints."""
+        server, call = self.start(*segments.SETTINGS)
+        segments.write(call, rewrite_log)
+        call("WAITAOF", 1, 0, 0)
+        self.write_json("segments.json", segments.read(call))
+        server.process.kill()
+        server.process.wait()
+        shutil.make_archive(str(self.target / "segments"), "zip", server.folder, "appendonlydir")
+
+    def write_moved_slots(self) -> None:
+        """Two primaries after an atomic migration, and amid one by keys.  Each has a snapshot and a log."""
+        nodes = [self.start(*slots.SETTINGS, "--appendonly", "yes", port=free_node_port()) for _ in slots.NODES]
+        (_, source), (second, target) = nodes
+        slots.write(source, target, second.port)
+        with tempfile.TemporaryDirectory() as folder:
+            for name, (server, call) in zip(slots.NODES, nodes, strict=True):
+                call("SAVE")
+                server.stop()
+                shutil.copytree(server.folder, Path(folder, name), ignore=shutil.ignore_patterns("*.log"))
+            shutil.make_archive(str(self.target / "moved-slots"), "zip", folder)
 
     def write_transfers(self) -> None:
         results = subprocess.check_output([self.python, "-I", HERE / "transfers.py"])
@@ -231,6 +254,8 @@ def main() -> None:
         writer.write_open_folders()
         for name in folders.WRITERS:
             writer.write_folder_with_history(name)
+        writer.write_segments()
+        writer.write_moved_slots()
         writer.write_transfers()
         writer.write_group()
         writer.write_lone_node()
