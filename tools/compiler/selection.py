@@ -47,7 +47,7 @@ COMPILED = """
 #: Exceptions from COMPILED: they run at the start, for an administrator, for rare commands or for the files of other
 #: servers, or they leave their work to a library or a twin in C.
 INTERPRETED = """
-    commands.keys.bless commands.hashes.hash_import commands.help commands.syntax resp.automaton resp.regex
+    commands.keys.bless commands.hashes.hash_import commands.help commands.syntax resp.automaton resp.regex*
     commands.hashes.path_hashes datatypes.path_hashes formats.codecs.path_hash_codec
     formats.compressed_stream formats.lz4_frame dispatch.clients.exec_conditions
     datatypes.vectors.flat_index datatypes.vectors.hnsw datatypes.vectors.vector_numbers

@@ -12,7 +12,6 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Final
 
-from miniredis.modules.json.regex_classes import POSIX_CLASSES, Accepts, unicode_class
 from miniredis.resp import automaton
 from miniredis.resp.automaton import (
     EDGE,
@@ -26,6 +25,7 @@ from miniredis.resp.automaton import (
     Fragment,
     assertion,
 )
+from miniredis.resp.regex_classes import POSIX_CLASSES, Accepts, unicode_class
 
 MAX_STATES: Final = 2000
 MAX_DEPTH: Final = 50
