@@ -122,8 +122,10 @@ class Aggregation(SlicedQuery):
         if self._remote_rows is not None:
             self.warnings += self._remote_rows.warnings()
             failure = failure or self._remote_rows.failure
-            if self._pipeline.is_done():
+            if self._pipeline.is_done() or (failure is not None and self._fails_on_timeout):
                 self._remote_rows.end()
+        if failure is not None and self._fails_on_timeout:
+            raise failure  # the user wants no partial results
         if self._scores:
             self.rows = _with_scores(self.rows, self._scores, self._resp)
         if self._pipeline.has_more_expansions():
