@@ -20,6 +20,7 @@ from miniredis.commands.help import help_reply
 from miniredis.commands.key_specs import WRITE as WRITE_ACCESS
 from miniredis.config.config import Config
 from miniredis.dispatch.acl.acl import AccessControl
+from miniredis.dispatch.acl.own_commands import find_for
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.blocking import Blocking
 from miniredis.dispatch.clients.client_limits import ClientLimits
@@ -495,7 +496,7 @@ class Engine(Server):
             session.closing = True
             session.connection.close(abort=True)
             return None
-        return self.commands.find(argv)
+        return find_for(session, self.commands, argv)
 
     def _reject(self, session: Session, command: Command | None, refusal: ReplyError) -> ReplyError:
         """Count a request that was refused before it ran; inside MULTI this makes EXEC fail."""
