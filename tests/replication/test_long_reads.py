@@ -18,7 +18,7 @@ def test_a_write_that_waits_for_a_query_is_applied(is_primary_lost):
         primary.write("HSET", number, "n", number)
     world.run(0.1)
     replica.engine.scheduler.budget_ns = -1
-    reader, link = replica.connect(), replica.replication.link
+    reader, link = replica.connect(), replica.replication.primary_link
     send(reader, "FT.SEARCH i * SORTBY n DESC LIMIT 0 1 NOCONTENT")
     link.link_received(encode_command([b"DEL", b"99"]))
     table = replica.engine.keyspace.databases[0].table

@@ -297,6 +297,25 @@ def test_a_write_that_not_even_the_reserve_has_room_for_is_not_answered(begin, d
 
 
 @pytest.mark.medium
+def test_a_slow_disk_does_not_cut_a_search_short(begin):
+    client = (server := begin()).client()
+    client.run("FT.CREATE i SCHEMA n NUMERIC")
+    for number in range(200):
+        client.run(f"HSET h{number} n {number}")
+    close(server)
+    server = begin()
+    store = server.persistence.checkpoints.store
+
+    def slow_clock():
+        server.clock.moved_s += store.misses - len(seen)  # a second for each value
+        seen[:] = range(store.misses)
+        return round(server.clock.seconds() * 1e9)
+
+    seen, store.monotonic_ns = [], slow_clock
+    assert server.client().run("FT.SEARCH i * SORTBY n DESC LIMIT 0 1 NOCONTENT") == b"*2\r\n:200\r\n$4\r\nh199\r\n"
+    assert len(seen) == 200
+
+
 def test_sorting_by_fields_of_many_hashes_keeps_the_limit(begin):
     client = (server := begin(rdbcompression="no")).client()
     for number in range(100):
