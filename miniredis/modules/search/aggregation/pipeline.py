@@ -239,6 +239,21 @@ class Pipeline:
         self.total = 0
         self._source.counted = 0
 
+    def sort_rows_so_far(self) -> bool:
+        """At a timeout: read no more matches if they only go into a sort, and return True.  Groups would be wrong."""
+        source = self._source
+        if not isinstance(source, MatchedRows) or source.progress is not None or self._stage >= 0 or not source.taken:
+            return False
+        if self._next_keeping() == len(self._steps) or any(isinstance(step, GroupBy) for step in self._steps):
+            return False
+        self._go_on()
+        return True
+
+    def end_reply(self) -> None:
+        """At a timeout: a reply without rows has the number of matches that were read as its total."""
+        if not self._has_total:
+            self.total = self._source.counted
+
     def advance(self, wanted: int) -> None:
         """Run one batch.  Raises the error of a row that cannot be computed if no row was finished before it."""
         most = min(BATCH, max(wanted - len(self.rows), 1))

@@ -111,7 +111,9 @@ class Aggregation(SlicedQuery):
         if self._fails_on_timeout:
             raise search_error(Code.TIMEOUT, TIMED_OUT)
         self.warnings = [Status(TIMED_OUT)]
-        self.is_late = True
+        if not self._pipeline.sort_rows_so_far():
+            self._pipeline.end_reply()
+            self.is_late = True
 
     def is_long(self) -> bool:
         return len(self.rows) > PIECE_ITEMS or self._writer.size > PIECE_BYTES

@@ -211,9 +211,10 @@ def test_the_stream_of_a_primary_waits_at_its_first_write_to_the_index(shop, com
 def test_a_write_that_changes_nothing_indexed_keeps_the_document(shop):
     documents = shop.entry.current_index.documents
     shop.start("HINCRBY d:1 views 1", "HSET d:1 n 1 t lamp", "HDEL d:1 views")
-    assert documents.last_number == COUNT
+    first = "FT.SEARCH i * NOCONTENT SCORER DOCSCORE LIMIT 1 1"
+    assert documents.last_number == COUNT and ask(shop.client, first) == [COUNT, b"d:1"]
     shop.start("HSET d:1 t desk")
-    assert documents.last_number == COUNT + 1
+    assert documents.last_number == COUNT + 1 and ask(shop.client, first) == [COUNT, b"d:2"]
 
 
 def test_a_document_that_is_renamed_out_of_the_filter_leaves_the_index():
@@ -317,6 +318,14 @@ def test_real_timeouts_are_counted_and_the_first_is_logged(shop):
     info = ask(shop.client, "INFO search_warnings_and_errors")
     assert b"query_warnings_timeout:1\r\n" in info and b"query_errors_timeout:1\r\n" in info
     assert len([text for _, text in shop.server.logged if "'i' has reached its timeout of 5 ms" in text]) == 1
+
+
+def test_after_its_timeout_an_aggregation_has_the_best_rows_so_far_but_no_groups(shop):
+    """As in RediSearch 2.10."""
+    tick(shop.engine, 10**6)
+    read, best = ask(shop.client, "FT.AGGREGATE i * TIMEOUT 2 LOAD 1 @n SORTBY 2 @n DESC MAX 1")
+    assert 0 < read < COUNT and best == [b"n", b"%d" % (read - 1)]
+    assert ask(shop.client, "FT.AGGREGATE i * TIMEOUT 2 LOAD 1 @n GROUPBY 0 REDUCE SUM 1 @n") == [read]
 
 
 def test_a_get_passes_many_short_searches_and_these_keep_their_order(shop):
