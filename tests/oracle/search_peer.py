@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from oracle.comparison import Peer
+from oracle.grammar import parse
 from oracle.ours import our_backend
 from oracle.wire import Command
 
@@ -26,3 +27,18 @@ def apply_changes(peer: Peer, commands: Sequence[str | Command], resp: int, flus
     for name in peer(b"FT._LIST").split()[1:]:
         assert peer(b"FT.DEBUG", b"GC_FORCEINVOKE", name.removeprefix(b"+")) == b"+DONE\r\n"
     peer(b"FT.CONFIG", b"SET", b"FORK_GC_CLEAN_THRESHOLD", b"100")
+
+
+def order_ties_like_ours(peer: Peer, index: bytes) -> None:
+    """Have the real module index its documents in our order, which decides ties.
+
+    The orders differ after a reload, and after a write that changes no indexed value: only the real module moves
+    such a document to the end.
+    """
+    listing = b"FT.SEARCH %b * NOCONTENT SCORER DOCSCORE LIMIT 0 999" % index
+    client = peer.ours.connect()
+    ours = client(*listing.split())
+    client.close()
+    if not ours.startswith(b"-") and ours != peer(*listing.split()):
+        for key in parse(ours)[1:]:
+            assert peer(b"RESTORE", key, b"0", parse(peer(b"DUMP", key)), b"REPLACE") == b"+OK\r\n"

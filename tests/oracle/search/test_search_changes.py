@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from itertools import groupby
 from random import Random
 
 import pytest
@@ -13,7 +14,7 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.search_peer import apply_changes, searching_like
+from oracle.search_peer import apply_changes, order_ties_like_ours, searching_like
 
 WORDS = ["sea", "ship", "queen", "run", "running", "storm", "light"]
 SORTABLE = ["", "SORTABLE"]
@@ -138,5 +139,10 @@ def search_peer(search_oracle: Peer) -> Iterator[Peer]:
 @pytest.mark.parametrize("seed", range(examples(8)))
 def test_indexes_follow_random_key_changes_as_in_redisearch(search_peer: Peer, seed: int) -> None:
     resp = 2 + seed // 2 % 2
-    apply_changes(search_peer, Generator(seed).commands(), resp, flush=True)
+    search_peer.compare(["FLUSHALL"])
+    for index, commands in groupby(Generator(seed).commands(), lambda words: words[0] == b"FT.SEARCH" and words[1]):
+        if index:
+            order_ties_like_ours(search_peer, index)
+        search_peer.compare(list(commands), resp=resp, flush=False)
+    apply_changes(search_peer, ["DBSIZE"], resp, flush=False)
     search_peer.compare([f"FT.TAGVALS {name} g" for name in ("i", "j", "alias")], resp=resp, flush=False)

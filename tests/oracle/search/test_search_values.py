@@ -15,9 +15,8 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.grammar import parse
 from oracle.search_documents import Documents
-from oracle.search_peer import searching_like
+from oracle.search_peer import order_ties_like_ours, searching_like
 from oracle.search_questions import Question
 
 QUESTIONS = 40
@@ -40,14 +39,10 @@ def doubles_by_value(reply: bytes) -> bytes:
 
 
 def reload_ours(peer: Peer) -> None:
-    """Load our data again, and have the real module index the keys in the same order, which decides ties."""
     client = peer.ours.connect()
     assert client(b"DEBUG", b"RELOAD") == b"+OK\r\n"
-    reply = parse(client(b"FT.SEARCH", b"i", b"*", b"NOCONTENT", b"SCORER", b"DOCSCORE", b"LIMIT", b"0", b"999"))
     client.close()
-    assert isinstance(reply, list)
-    for key in reply[1:]:
-        assert peer(b"RENAME", key, b"away") == peer(b"RENAME", b"away", key) == b"+OK\r\n"
+    order_ties_like_ours(peer, b"i")
 
 
 @pytest.mark.parametrize("seed", range(examples(12)))
@@ -59,6 +54,8 @@ def test_stored_values_are_returned_sorted_and_grouped_as_by_redisearch(search_p
     normalise = {b"FT.AGGREGATE": doubles_by_value}
     compare = partial(search_peer.compare, resp=resp, normalise=normalise, for_theirs=in_dialect_3)
     compare([*writes, *questions])
-    compare([*[documents.update() for _ in range(UPDATES)], *questions], flush=False)
+    compare([documents.update() for _ in range(UPDATES)], flush=False)
+    order_ties_like_ours(search_peer, b"i")
+    compare(questions, flush=False)
     reload_ours(search_peer)
     compare(questions, flush=False)
