@@ -39,6 +39,8 @@ from miniredis.resp.errors import ReplyError, error, internal_error, loading
 NOT_BEGUN: Final = -1
 #: A read that has lost its work so often under the lock runs without a break.
 MAX_RESTARTS: Final = 2
+#: The pause after an unexpected exception in the work between reads.
+RETRY_S: Final = 0.1
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -186,6 +188,13 @@ class ReadLock:
         self.writes.wake_all()
 
     def _run_slice(self, end_ns: int) -> float | None:
+        try:
+            return self._take_turn(end_ns)
+        except Exception:
+            self._job.start(self._run_slice, RETRY_S)  # the scheduler only logs it, and clients would wait for ever
+            raise
+
+    def _take_turn(self, end_ns: int) -> float | None:
         if self.phase is Phase.READING:
             self._serve(self._readers[0], end_ns)
         if self.phase is Phase.WRITING:

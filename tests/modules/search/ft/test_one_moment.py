@@ -180,6 +180,15 @@ def test_nothing_expires_for_a_running_query(shop, expiry):
     assert statistics.expired_actively + statistics.expired_fields_actively == 1
 
 
+def test_queries_go_on_after_a_defect_in_the_work_between_them(shop):
+    ask(shop.client, "PEXPIRE d:299 50")
+    readers = [shop.begin(), shop.begin()]
+    shop.pass_time(0.1)
+    assert shop.engine.reads.defers_expiry(lambda: 1 / 0)
+    assert [shop.finish(reader, lambda: shop.pass_time(0.1)) for reader in readers] == [shop.expected()] * 2
+    assert any("ZeroDivisionError" in text for _, text in shop.server.logged)
+
+
 @pytest.mark.parametrize("may_read", [True, False])
 def test_a_query_follows_an_alias_whose_old_index_is_dropped(shop, may_read):
     ask(shop.client, f"ACL SETUSER u on >p +@all ~d:* {'~e:*' if may_read else ''}")
