@@ -37,8 +37,12 @@ box_first(long long number)
 PyObject *
 box_int64(long long number)
 {
-    if ((unsigned long long)number >= KEPT_INTEGERS)
-        return PyLong_FromLongLong(number);
+    if ((unsigned long long)number >= KEPT_INTEGERS) {
+        PyObject *boxed = PyLong_FromLongLong(number);
+        if (unlikely(boxed == NULL))
+            CPyError_OutOfMemory(); /* mypyc does not check the result */
+        return boxed;
+    }
     return likely(kept_integers[number] != NULL) ? Py_NewRef(kept_integers[number]) : box_first(number);
 }
 

@@ -16,6 +16,18 @@ int take_two_arguments(PyObject *const *args, Py_ssize_t count, PyObject *names,
 #undef CPy_TRASHCAN_BEGIN
 #define CPy_TRASHCAN_BEGIN(op, dealloc) Py_TRASHCAN_BEGIN(op, (PyType_IS_GC(Py_TYPE(op)) ? (destructor)dealloc : NULL))
 
+/* mypyc does not check this result, so a lack of memory would crash the process without a message. */
+static inline PyObject *
+box_float(double number)
+{
+    PyObject *boxed = PyFloat_FromDouble(number);
+    if (unlikely(boxed == NULL))
+        CPyError_OutOfMemory();
+    return boxed;
+}
+
+#define PyFloat_FromDouble box_float
+
 #ifndef Py_GIL_DISABLED
 
 /* These are in shortcut_calls.h. */
