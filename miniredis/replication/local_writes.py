@@ -73,7 +73,7 @@ class LocalWrites(EventSink):
 
     def _expires(self, db_index: int, key: bytes) -> bool:
         database = self._engine.keyspace.databases[db_index]
-        value = database.table.get(key)
+        value = database.table.peek_readable(key)
         return database.expiry(key) >= 0 or (isinstance(value, Value) and value.has_expiries())
 
     def expire(self) -> None:

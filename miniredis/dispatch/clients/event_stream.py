@@ -9,6 +9,7 @@ from typing import Final
 
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.environment import EngineLog
 from miniredis.dispatch.sinks import Replay
@@ -103,7 +104,10 @@ class EventStream:
         """Trim the largest streams until all fit together; `newest` keeps the entry that it has just got."""
         streams: dict[Database, StreamValue] = {}
         for database in self._keyspace.databases:
-            value = database.table.get(self._key)
+            try:
+                value = database.table.get(self._key)
+            except UnreadableValue:
+                continue
             if isinstance(value, StreamValue):
                 streams[database] = value
         total = sum([stream.memory() for stream in streams.values()])
@@ -127,7 +131,11 @@ class EventStream:
         if not self._admission.owns_slot_of(key):
             self._warn("is in a slot that this node does not serve")
             return None
-        stream = database.table.get(key)
+        try:
+            stream = database.table.get(key)
+        except UnreadableValue:
+            self._warn("cannot be read from the disk")
+            return None
         if stream is None:
             stream = StreamValue(self._keyspace.limits)
             database.put(key, stream)

@@ -343,3 +343,10 @@ def test_a_record_keeps_rare_states_of_a_value(begin, before, after, question):
         run(server.client(), lines)
         server.checkpoint()
     assert begin("copy").client().run(question) == server.client().run(question)
+
+
+def test_writes_go_on_if_the_stream_of_events_cannot_be_read(begin):
+    damage_large(filled(begin))
+    server = begin(stream_keyspace_events="A", stream_keyspace_events_key="large")
+    assert server.client().run("INCR new") == b":1\r\n"
+    assert server.said("Keyspace events are dropped")
