@@ -6,6 +6,7 @@ waits for it if it has.  The thread then has nothing left to do.
 
 from __future__ import annotations
 
+import errno
 from collections.abc import Callable
 from threading import Lock
 
@@ -31,6 +32,8 @@ class FileStep:
                 self._work()
             except OSError as problem:
                 self._problem = problem
+            except Exception as defect:  # such as a MemoryError, which must not pass for success
+                self._problem = OSError(errno.EIO, repr(defect))
 
     def follow(self) -> None:
         """Call `follow` unless it was called already; in the server's thread, after `run`."""

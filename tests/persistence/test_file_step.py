@@ -40,3 +40,9 @@ def test_complete_waits_for_a_file_step_that_runs_in_the_thread() -> None:
     assert done == ["work", "follow"]
     thread.join()
     releaser.join()
+
+
+def test_a_lack_of_memory_is_a_failure_of_the_step() -> None:
+    problems: list[OSError | None] = []
+    FileStep(lambda: bytes(1 << 62), problems.append).complete()
+    assert "MemoryError" in str(problems[0])
