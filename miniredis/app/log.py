@@ -14,6 +14,7 @@ from typing import Final
 
 from twisted.logger import ILogObserver, LogEvent
 from twisted.python.components import Componentized
+from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from miniredis import operating_system
@@ -85,6 +86,8 @@ class ServerLog:
         self._config = config
         self._file = file
         self._role = role
+        #: Gets the exceptions that Twisted has caught, such as those of timers and Deferreds.
+        self.on_unhandled: Callable[[BaseException | None], None] = lambda defect: None
         self._least = 0
         self._format = "text"
         self._timestamp_format = "legacy"
@@ -114,6 +117,9 @@ class ServerLog:
             # This error cannot be logged as an event, because the observer itself failed: write its type to the log
             # directly.
             self._file.write(f"{os.getpid()}: an event could not be logged: {type(problem).__name__}\n".encode())
+        finally:
+            if "redis_level" not in event and isinstance(failure := event.get("log_failure"), Failure):
+                self.on_unhandled(failure.value)
 
     def _write(self, event: LogEvent, level: str) -> None:
         shown_time = timestamp(event.get("log_time", time.time()), self._timestamp_format)

@@ -7,6 +7,7 @@ because the reactor installs its own at that moment.
 
 from __future__ import annotations
 
+import faulthandler
 import os
 import signal
 import socket
@@ -20,6 +21,7 @@ from typing import Any, Final
 from twisted.internet.defer import Deferred
 
 from miniredis import operating_system
+from miniredis.app.launcher import STANDARD_ERROR
 from miniredis.app.log import LogFile, ServerLog
 from miniredis.app.memory import WORTH_BYTES, growth_switch
 from miniredis.app.open_files import ClientCapacity, TooFewFiles
@@ -32,6 +34,7 @@ from miniredis.app.supervisor import Supervisor
 from miniredis.config.reader import ConfigError
 from miniredis.config.rewriter import rewrite
 from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
+from miniredis.dispatch.environment import is_failed_allocation
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.hooks import ShutdownRequest
 from miniredis.embedded.folder import Folder
@@ -43,6 +46,8 @@ from miniredis.resp.errors import ReplyError, error
 
 #: Longer than any shutdown takes.
 STOP_MS: Final = 1 << 40
+#: Encoded in advance, since there may be no memory for a line of the log.
+PANIC_LINE: Final = b"miniredis: out of memory or a fatal internal error; exiting without saving\n"
 
 
 class ServerProcess(OrderedService):
@@ -86,6 +91,7 @@ class ServerProcess(OrderedService):
         self.engine.process.abort_shutdown = self._cancel_shutdown
         self.engine.process.restart = self._restart
         self.server.on_fatal = self._die
+        self.log.on_unhandled = self._check_unhandled
         if start.config_file:
             self.engine.process.config_file = start.config_file
             self.engine.process.rewrite_config = self._rewrite_config
@@ -164,12 +170,22 @@ class ServerProcess(OrderedService):
 
     def _die(self, reason: str, status: int = 1) -> None:
         """Exit at once, without saving anything."""
-        with suppress(OSError):
-            pidfile = self.config.string("pidfile")
-            if pidfile:
-                os.unlink(pidfile)
-        self.start.launcher.report_exit()
-        os._exit(status)
+        try:
+            if self.engine.panic.has_begun:
+                with suppress(OSError):
+                    os.write(STANDARD_ERROR, PANIC_LINE)
+            with suppress(OSError):
+                pidfile = self.config.string("pidfile")
+                if pidfile:
+                    os.unlink(pidfile)
+            self.start.launcher.report_exit()
+        finally:
+            os._exit(status)
+
+    def _check_unhandled(self, defect: BaseException | None) -> None:
+        """Twisted drops a timer, a port or a callback that runs out of memory, and clients may depend on any."""
+        if defect is not None and is_failed_allocation(defect):
+            self.engine.panic.begin(defect)
 
     def _restart(self, save: bool, delay_ms: int) -> bool:
         """Replace the process by a new one with the same arguments; return False if the data could not be saved."""
@@ -251,6 +267,8 @@ class ServerProcess(OrderedService):
 
     def startService(self) -> None:
         self.running = 1
+        if not faulthandler.is_enabled():
+            faulthandler.enable(STANDARD_ERROR, all_threads=False)  # a library in C may crash when it gets no memory
         Allocator().keep_ready()
         self.engine.platform.map_growing_memory = growth_switch()
         # Before other programs can see that the server is ready, and again after the reactor has installed its own.

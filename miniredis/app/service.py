@@ -207,7 +207,11 @@ class MiniRedisService(OrderedService):
             call()
 
     def _failed(self, reason: str) -> None:
-        self.on_fatal(reason)
+        try:
+            self.on_fatal(reason)
+        finally:
+            if self.engine.panic.has_begun:
+                self._stop_at_once(reason)
 
     def _stop_at_once(self, reason: str) -> None:
         """Stop an embedded server, but not the process, which belongs to the application."""

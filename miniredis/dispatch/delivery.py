@@ -79,10 +79,17 @@ class Delivery:
             self.watching.unwatch(session)
             self.refresh_listening()
 
+    def panic(self, defect: Exception) -> None:
+        """End the server, because a log or a listener may have missed a change."""
+        self._effects.panic(defect)
+
     # -- effects
 
     def deliver(self, session: Session, argv: list[bytes], is_dirty: bool) -> None:
-        """Deliver a command's effects to the sinks; outside of blocks, also serve clients blocked on changed keys."""
+        """Deliver a command's effects to the sinks; outside of blocks, also serve clients blocked on changed keys.
+
+        The caller must panic if this raises an exception.
+        """
         effects = self._effects
         only_sink = self.only_sink
         if only_sink is not None and self.nesting == 0 and effects.is_empty():
@@ -148,7 +155,11 @@ class Delivery:
 
     def log_command(self, argv: list[bytes], audience: int = FOR_ALL) -> None:
         """Log a command that changes no key, at any time."""
-        self._log(0, argv, None, audience)
+        try:
+            self._log(0, argv, None, audience)
+        except Exception as defect:
+            self.panic(defect)
+            raise
 
     def _log(self, db_index: int, argv: list[bytes], raw: bytes | None, audience: int) -> None:
         if self._block is not None:
@@ -174,21 +185,29 @@ class Delivery:
 
     def deliver_background(self, session: Session) -> None:
         """Deliver effects that no command caused: those of active expiry, eviction or a timer."""
-        self._timer.interrupt()
-        if self._effects.active:
-            self.deliver(session, [], is_dirty=False)
+        try:
+            self._timer.interrupt()
+            if self._effects.active:
+                self.deliver(session, [], is_dirty=False)
+        except Exception as defect:
+            self.panic(defect)
+            raise
 
     # -- blocks
 
     def begin_block(self) -> None:
         """Start a block: the following commands are logged together, as EXEC, a script or a module's command needs."""
-        self.nesting += 1
-        if self._open_blocks > 0:
-            self._outer_marks.append(self._block_mark_ns)
-        self._open_blocks += 1
-        self._block_mark_ns = self._timer.mark_ns
-        if self.nesting == 1 and self._effects.replaying:
-            self._block = []
+        try:
+            self.nesting += 1
+            if self._open_blocks > 0:
+                self._outer_marks.append(self._block_mark_ns)
+            self._open_blocks += 1
+            self._block_mark_ns = self._timer.mark_ns
+            if self.nesting == 1 and self._effects.replaying:
+                self._block = []
+        except Exception as defect:
+            self.panic(defect)
+            raise
 
     def is_in_block(self) -> bool:
         """Whether a transaction, a script or a module's command is running other commands."""
@@ -205,17 +224,21 @@ class Delivery:
 
     def end_block(self) -> None:
         """End a block: log it and serve the clients that its commands unblocked."""
-        self._open_blocks -= 1
-        self._block_mark_ns = self._outer_marks.pop() if self._open_blocks > 0 else 0
-        self.nesting -= 1
-        if self.nesting == 0:
-            self._block_wall_us = 0
-            self._log_block()
-            if self._waiting.has_ready():
-                self.serve_waiting()
-        # Log the commands of the block, not the command that ran them (EXEC, EVAL).  This must come last, because
-        # serving blocked clients clears the effects.
-        self._effects.replay_nothing()
+        try:
+            self._open_blocks -= 1
+            self._block_mark_ns = self._outer_marks.pop() if self._open_blocks > 0 else 0
+            self.nesting -= 1
+            if self.nesting == 0:
+                self._block_wall_us = 0
+                self._log_block()
+                if self._waiting.has_ready():
+                    self.serve_waiting()
+            # Log the commands of the block, not the command that ran them (EXEC, EVAL).  This must come last, because
+            # serving blocked clients clears the effects.
+            self._effects.replay_nothing()
+        except Exception as defect:
+            self.panic(defect)
+            raise
 
     def _log_block(self) -> None:
         block = self._block

@@ -101,6 +101,11 @@ def _no_cpu() -> tuple[float, float, float, float]:
 Log = Callable[[str, str], None]
 
 
+def is_failed_allocation(defect: BaseException | None) -> bool:
+    """Some functions in C set no exception when an allocation fails, which Python reports as a SystemError."""
+    return isinstance(defect, (MemoryError, SystemError))
+
+
 class EngineLog:
     """The log of a server; call it with a level and a text."""
 
@@ -108,12 +113,16 @@ class EngineLog:
         self.write = write
         #: Logs a line with details: (level, text, client id or 0, exception or None).
         self.write_event: Callable[[str, str, int, BaseException | None], None] | None = None
+        #: Gets each failed allocation that is reported as a defect, before the log, which needs memory itself.
+        self.on_failed_allocation: Callable[[BaseException], None] | None = None
 
     def __call__(self, level: str, text: str) -> None:
         self.write(level, text)
 
     def defect(self, what: str, defect: BaseException | None, client_id: int = 0) -> None:
-        """Log an exception with its traceback."""
+        """Log an exception with its traceback.  A failed allocation may end the server: see failed_writes.py."""
+        if defect is not None and self.on_failed_allocation is not None and is_failed_allocation(defect):
+            self.on_failed_allocation(defect)
         if self.write_event is not None:
             self.write_event("warning", what, client_id, defect)
             return

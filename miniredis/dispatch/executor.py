@@ -33,7 +33,7 @@ from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, QueuedComma
 from miniredis.dispatch.clients.tracking import Tracking
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.environment import EngineLog, Log, Platform, TimeSource
-from miniredis.dispatch.failed_writes import FailedWrites
+from miniredis.dispatch.failed_writes import FailedWrites, Panic
 from miniredis.dispatch.freeing import Freeing
 from miniredis.dispatch.gates import (
     AFTER_REPLY,
@@ -127,6 +127,7 @@ class Engine(Server):
         self.admission = Admission(keyspace)
         self.failed_writes = FailedWrites(self.clients, self.storage, self.stats, self.log)
         self.delivery = Delivery(keyspace, self.clients.waiting, self.role, self.timer, time)
+        self.panic = Panic(self.clients, self.admission, self.delivery, self.process, self.log)
         self.blocking = Blocking(
             self.clients, self.admission, self.delivery, self.failed_writes, self.stats, self.timer, time, self.log
         )
@@ -455,24 +456,28 @@ class Engine(Server):
         timer = self.timer
         started_ns = timer.start(session)
         try:
-            reply = command.run(session.context, argv)
-        except ReplyError as problem:
-            command.failed += 1
-            self.stats.count_error(problem.message)
-            self.failed_writes.after_refusal(session.context, command, argv, problem, effects.dirty != dirty)
-            reply = problem.without_frames()
-        except Exception as defect:
-            command.failed += 1
-            reply = self.failed_writes.after_exception(
-                session.context, command, argv, defect, is_dirty=effects.dirty != dirty
-            ).without_frames()
-        timer.stop(session, command, argv, started_ns, reply)
-        if effects.active:
-            self.delivery.deliver(session, argv, effects.dirty != dirty)
-            if session.gates & GATE_TRACKING:
-                # Do this after `deliver`, which removes changed keys from the tracking table: a GET that deletes an
-                # expired key must still be recorded.
-                self.tracking.remember(session, command, argv)
+            try:
+                reply = command.run(session.context, argv)
+            except ReplyError as problem:
+                command.failed += 1
+                self.stats.count_error(problem.message)
+                self.failed_writes.after_refusal(session.context, command, argv, problem, effects.dirty != dirty)
+                reply = problem.without_frames()
+            except Exception as defect:
+                command.failed += 1
+                reply = self.failed_writes.after_exception(
+                    session.context, command, argv, defect, is_dirty=effects.dirty != dirty
+                ).without_frames()
+            timer.stop(session, command, argv, started_ns, reply)
+            if effects.active:
+                self.delivery.deliver(session, argv, effects.dirty != dirty)
+                if session.gates & GATE_TRACKING:
+                    # Do this after `deliver`, which removes changed keys from the tracking table: a GET that deletes an
+                    # expired key must still be recorded.
+                    self.tracking.remember(session, command, argv)
+        except Exception as unrepaired:
+            self.panic.begin(unrepaired)
+            raise
         return reply
 
     def call_queued(self, session: Session, queued: QueuedCommand) -> object:

@@ -1,8 +1,16 @@
-"""Keeps the log and the replicas equal to memory after a command has failed halfway.
+"""Keeps the log and the replicas equal to memory after an unexpected exception: by a repair, or by a panic.
 
-How much of such a command was done is unknown, and running it elsewhere would fail too.  So what is replayed is
-the present state of its keys: RESTORE for each, or DEL.  If the keys do not describe all that it may have changed, the
-log is rewritten and the replicas synchronise again.
+*Repair.*  If the code of a command fails, how much of it was done is unknown, and running it elsewhere would fail too.
+So what is replayed is the present state of its keys: RESTORE for each, or DEL.  If the keys do not describe all that it
+may have changed, the log is rewritten and the replicas synchronise again.
+
+*Panic.*  The server ends as in a crash, and the next start loads the log, which has every acknowledged write.  That is
+the answer where a repair cannot be trusted:
+
+- The code that records, delivers or writes changes has failed, or the loop that serves all clients.  Each entry to that
+  code has a `try`, which costs nothing until it catches.
+- An allocation has failed anywhere in a server with a log or replicas.  That can leave a table or a value half updated,
+  even in a read, and a repair would need more memory.
 """
 
 from __future__ import annotations
@@ -10,19 +18,73 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.context import Context
-from miniredis.commands.declaration import MODULE, WRITE, Command
+from miniredis.commands.declaration import MODULE, NOSCRIPT, WRITE, Command
 from miniredis.commands.keys.serialization import replay_as_restore
 from miniredis.datatypes.value import Value
+from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.clients import ClientTable
-from miniredis.dispatch.environment import EngineLog
-from miniredis.dispatch.hooks import StorageHooks
+from miniredis.dispatch.delivery import Delivery
+from miniredis.dispatch.environment import EngineLog, is_failed_allocation
+from miniredis.dispatch.hooks import ProcessHooks, StorageHooks
 from miniredis.dispatch.stats.statistics import ServerStatistics
+from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.resp.errors import ReplyError, client_error, internal_error
 
 #: These change keys that their key specifications do not name, or name in another database.
 BEYOND_KEYS: Final = (b"move", b"copy")
 #: Types whose key is deleted with the last element.
 NEVER_EMPTY: Final = (b"list", b"set", b"zset", b"hash")
+NO_MEMORY: Final = "Out of memory. The server stops without saving."
+DEFECT: Final = "An internal error cannot be repaired. The server stops without saving."
+
+
+class Panic:
+    """Ends one server without saving.
+
+    Within an application's process, the code that has failed goes on afterwards.  So the server is first cut off from
+    its files, replicas and clients.
+    """
+
+    def __init__(
+        self, clients: ClientTable, admission: Admission, delivery: Delivery, process: ProcessHooks, log: EngineLog
+    ) -> None:
+        self._effects = clients.keyspace.effects
+        self._sessions = clients.sessions
+        self._admission = admission
+        self._delivery = delivery
+        self._process = process
+        self._log = log
+        self.has_begun = False
+        self._effects.panic = self.begin
+        log.on_failed_allocation = self._begin_if_logging
+
+    def _begin_if_logging(self, defect: BaseException) -> None:
+        if self._effects.replaying:
+            self.begin(defect)
+
+    def begin(self, defect: BaseException) -> None:
+        """Log the exception and end the server, even if there is no memory for the message."""
+        if self.has_begun:
+            return
+        self.has_begun = True
+        reason = NO_MEMORY if is_failed_allocation(defect) else DEFECT
+        try:
+            self._cut_off()
+            self._log.defect("a fatal error", defect)
+        finally:
+            self._process.give_up(reason)
+        for session in list(self._sessions.values()):
+            session.connection.close(abort=True)
+
+    def _cut_off(self) -> None:
+        sinks = self._delivery.log_sinks
+        while sinks:
+            sinks.pop().abandon()
+        self._delivery.refresh_listening()
+        for session in self._sessions.values():
+            session.closing = True
+            session.connection.is_output_lost = True
+        refuse_writes(self._admission, "panic", b"MISCONF The server has stopped after a fatal error.", also_ping=True)
 
 
 class FailedWrites:
@@ -59,7 +121,15 @@ class FailedWrites:
     def after_exception(
         self, ctx: Context, command: Command, argv: list[bytes], problem: Exception, *, is_dirty: bool
     ) -> ReplyError:
-        """Return the reply of a command that has raised something else than an error reply."""
+        """Return the reply of a command that has raised something else than an error reply.
+
+        Raises the exception again if the server must panic.
+        """
+        # Commands that scripts must not call, such as EXEC and EVAL, change the state of the engine itself.
+        if is_failed_allocation(problem) and (
+            ctx.effects.replaying or ctx.client.is_replaying or command.flags & NOSCRIPT
+        ):
+            raise problem
         if command.flags & MODULE and isinstance(problem, ValueError):  # in a module it means invalid input
             reply = client_error(problem)
             reply.__cause__ = problem
@@ -92,11 +162,14 @@ class FailedWrites:
         except Exception as defect:
             self._log.defect("a value cannot be saved after its command failed", defect)
         if not is_complete and ctx.effects.replaying and not ctx.client.is_replaying:
-            name = command.full_name.decode()
-            self._log("warning", f"{name} {reason}: the append only file and the replicas get all data again")
-            for listener in self._storage.on_unlogged_change:
-                listener()
+            self.resynchronise(f"{command.full_name.decode()} {reason}")
         return keys
+
+    def resynchronise(self, reason: str) -> None:
+        """Repair the log and the replicas after a change of unknown keys."""
+        self._log("warning", f"{reason}: the append only file and the replicas get all data again")
+        for listener in self._storage.on_unlogged_change:
+            listener()
 
     def _replay_key(self, ctx: Context, key: bytes) -> bool:
         """Replay the state of one key; False if it is too large for a request."""

@@ -53,9 +53,11 @@ class ProcessHooks:
 
     def give_up(self, reason: str) -> None:
         """Log a fatal error and end the process, since the server can no longer guarantee what it promises."""
-        self._log("warning", reason)
-        if self.on_fatal is not None:
-            self.on_fatal(reason)
+        try:
+            self._log("warning", reason)
+        finally:
+            if self.on_fatal is not None:
+                self.on_fatal(reason)
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

@@ -1,7 +1,7 @@
 """Interfaces for receiving the effects of commands.
 
 A LogSink receives the commands to replay, in order; an EventSink receives the keyspace events and modified keys of each
-command.  Sinks must neither raise exceptions nor call the engine.
+command.  Sinks must not call the engine.  An exception in a sink ends the server.
 """
 
 from __future__ import annotations
@@ -47,6 +47,9 @@ class LogSink:
 
     def send_collected(self) -> None:
         """Send what was collected during a turn."""
+
+    def abandon(self) -> None:
+        """Write nothing more after a panic: what was collected may end within a command."""
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

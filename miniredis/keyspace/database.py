@@ -395,10 +395,14 @@ class Database:
     def _drop(self, key: bytes, kind: int, event: bytes) -> None:
         effects = self.effects
         value = self.table.peek_readable(key) if effects.keeps_removed else None
-        self.remove(key)
-        effects.note_removal(self.index, kind, event, key, b"DEL")
-        if value is not None and isinstance(value, (bytes, bytearray)):
-            effects.keep_removed([bytes(value)])
+        try:
+            self.remove(key)
+            effects.note_removal(self.index, kind, event, key, b"DEL")
+            if value is not None and isinstance(value, (bytes, bytearray)):
+                effects.keep_removed([bytes(value)])
+        except Exception as defect:
+            effects.panic(defect)
+            raise
 
     def _expire_if_due(self, key: bytes) -> bool:
         """Whether commands must treat `key` as expired; deletes it if the expiry policy says so."""

@@ -8,6 +8,7 @@ that changed in place are passed to the memory count, which needs no events.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from mypy_extensions import mypyc_attr
@@ -84,6 +85,10 @@ def _may_write_document(kind: int, name: bytes) -> bool:
     return kind & NOT_DOCUMENTS == 0
 
 
+def _no_panic(defect: BaseException) -> None:
+    """A keyspace without an engine has no log."""
+
+
 class Effects:
     """The effects of one command, transaction, script or module command."""
 
@@ -124,6 +129,8 @@ class Effects:
         #: They were not emptied but loaded anew, together with the data that modules store outside the keys.
         self.is_reload = False
         self.swapped: list[tuple[int, int]] = []
+        #: Ends the server after an exception between a change and its log; see dispatch/failed_writes.py.
+        self.panic: Callable[[BaseException], None] = _no_panic
 
     def choose_records(self, records_all: bool, replaying: bool) -> None:
         """Set what is recorded from now on, beside the changes of `followed` documents."""

@@ -75,14 +75,21 @@ def delete_due_fields(database: Database, key: bytes, value: Value, limit: int) 
     value.show_hidden()
     if value.next_expiry_ms() > database.clock.now_ms:
         return 0
-    return _report(database, key, value, value.delete_due(database.clock.now_ms, limit))
+    try:
+        return _report(database, key, value, value.delete_due(database.clock.now_ms, limit))
+    except Exception as defect:
+        database.effects.panic(defect)
+        raise
 
 
 def _delete_named(database: Database, key: bytes, value: Collection, named: list[bytes]) -> None:
     now_ms = database.clock.now_ms
-    _report(
-        database, key, value, [item for item in named if 0 <= value.expiry_of(item) <= now_ms and value.remove(item)]
-    )
+    try:
+        due = [item for item in named if 0 <= value.expiry_of(item) <= now_ms and value.remove(item)]
+        _report(database, key, value, due)
+    except Exception as defect:
+        database.effects.panic(defect)
+        raise
 
 
 def _report(database: Database, key: bytes, value: Value, due: list[bytes]) -> int:

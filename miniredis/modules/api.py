@@ -197,13 +197,19 @@ class ModuleServer:
         if self._measured in reporters:
             reporters.remove(self._measured)
 
-    def run_unasked(self, call: Callable[[Context], None]) -> None:
+    def run_unasked(self, call: Callable[[Context], object]) -> None:
         """Run code that no client requested, then replicate its changes and send its events."""
         engine = self.engine
         engine.begin_turn()
         context = self._session.context
         context.db = engine.keyspace.databases[0]
-        self.guarded(lambda: call(context))
+        effects, dirty = engine.effects, engine.effects.dirty
+        try:
+            refuse_coroutine(call(context))
+        except (Exception, SystemExit) as defect:
+            engine.log.defect(f"defect in module {self.module.name}", defect)
+            if effects.replaying and effects.dirty != dirty and effects.replay is None:
+                engine.failed_writes.resynchronise(f"a timer of {self.module.name} failed halfway")
         engine.delivery.deliver_background(self._session)
 
     def guarded(self, call: Callable[[], object]) -> None:

@@ -23,6 +23,7 @@ from miniredis.commands.declaration import MAY_REPLICATE, WRITE
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.dispatch.environment import is_failed_allocation
 from miniredis.dispatch.gates import (
     GATE_ACL,
     GATE_BUSY,
@@ -204,7 +205,11 @@ class AsyncCall:
         engine.begin_turn()
         if session.closed:
             self._ctx.may_block = False
-        reply = self._later_step()
+        try:
+            reply = self._later_step()
+        except Exception as unrepaired:
+            engine.panic.begin(unrepaired)
+            raise
         engine.delivery.deliver_background(session)
         if session.gates & GATE_TRACKING and not session.closed:
             engine.tracking.remember(session, self._command, self._argv)
@@ -229,6 +234,8 @@ class AsyncCall:
             )
             return None if self._session.closed else Failure(problem)
         except Exception as defect:
+            if is_failed_allocation(defect) and engine.effects.replaying:
+                raise
             engine.failed_writes.after_defect(self._ctx, self._command, self._argv, engine.effects.dirty != dirty)
             return Failure(defect)
 

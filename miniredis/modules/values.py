@@ -164,6 +164,8 @@ class ItemsLoader(ValueLoader):
             value = load(ItemReader(self._items), self._encoding)
         except FormatError:
             raise
+        except MemoryError:
+            raise  # the data is not damaged, so a replay must not skip it
         except Exception as defect:
             raise FormatError(f"{self._value_class.TYPE} cannot load its value: {defect!r}") from defect
         if not isinstance(value, self._value_class):

@@ -13,6 +13,9 @@ successful sync does not prove anything: only a rewrite that replaces this file 
 
 If another program replaces, deletes or changes the file, writes to the open descriptor would succeed and be lost.  The
 log is then displaced: it writes nothing more, and its owner begins a new one.
+
+After any other exception, commands may be neither in the buffer nor in the file.  The log is then abandoned: it writes
+nothing more and releases no reply.
 """
 
 from __future__ import annotations
@@ -59,6 +62,8 @@ class AofLog(LogBuffer):
         self.on_trouble: Callable[[], None] = _nothing
         #: Called when an error makes `always` impossible: the server must stop.
         self.on_fatal: Callable[[str], None] = _ignore
+        #: Called when an unexpected exception has made the log abandon its file.
+        self.on_defect: Callable[[Exception], None] = _ignore
         #: Gets the error of a write, and returns whether it has made room for another attempt.
         self.make_room: Callable[[OSError], bool] | None = None
         #: Whether syncs are postponed while a child writes (no-appendfsync-on-rewrite).
@@ -72,6 +77,7 @@ class AofLog(LogBuffer):
         #: Whether to call `check_file` before each write whose reply promises that it is kept.
         self.checks_file: bool = False
         self.is_displaced: bool = False
+        self._is_abandoned: bool = False
         #: The `end` at the start of the last successful sync.
         self.synced_end: LogEnd | None = None
         self._crc: int = 0
@@ -192,6 +198,14 @@ class AofLog(LogBuffer):
             port.close(abort=True)
         self.on_trouble()
 
+    def abandon(self) -> None:
+        self._is_abandoned = True
+        self.held.clear()
+
+    def _fail(self, defect: Exception) -> None:
+        self.abandon()
+        self.on_defect(defect)
+
     def promises_replies(self) -> bool:
         """Whether no write may be answered that a start would not load."""
         return not self.answers_unwritten or self.config.text("appendfsync") == b"always"
@@ -205,18 +219,22 @@ class AofLog(LogBuffer):
     # -- end of a turn of the event loop
 
     def settle(self) -> None:
-        if self.descriptor < 0:
+        if self.descriptor < 0 or self._is_abandoned:
             return  # the server stops: replies that still wait for the log are not sent
-        if self.checks_file and not self.is_empty() and self.promises_replies():
-            self.check_file()
-        if self.config.text("appendfsync") == b"always":
-            self._settle_always()
-            return
-        if not self._write() and (not self.answers_unwritten or self.config.int("hot-memory") > 0):
-            for port in list(self.held):
-                port.close(abort=True)
-        # Without `always`, replies are sent even after a failed write, as in Redis; the data is kept and written again.
-        self.release(self.appended)
+        try:
+            if self.checks_file and not self.is_empty() and self.promises_replies():
+                self.check_file()
+            if self.config.text("appendfsync") == b"always":
+                self._settle_always()
+                return
+            if not self._write() and (not self.answers_unwritten or self.config.int("hot-memory") > 0):
+                for port in list(self.held):
+                    port.close(abort=True)
+            # Without `always`, replies are sent even after a failed write, as in Redis; the data is written later.
+            self.release(self.appended)
+        except Exception as defect:
+            self._fail(defect)
+            raise
 
     def _settle_always(self) -> None:
         if self._is_syncing:
@@ -254,6 +272,13 @@ class AofLog(LogBuffer):
 
     def _write(self, with_checksum: bool = False) -> bool:
         """Write everything to the file; False if that failed."""
+        try:
+            return not self._is_abandoned and self._write_collected(with_checksum)
+        except Exception as defect:
+            self._fail(defect)
+            raise
+
+    def _write_collected(self, with_checksum: bool) -> bool:
         if self.is_displaced:
             self.take()
             self._marks = b""
@@ -416,14 +441,22 @@ class AofLog(LogBuffer):
             else:
                 self._sync_failed(problem, path)
 
-        self.in_thread(sync, done)
+        try:
+            self.in_thread(sync, done)
+        except Exception as defect:
+            self._fail(defect)
+            raise
 
     def _sync_done(self, written: int) -> None:
-        self._synced = max(self._synced, written)
-        if self.is_behind():
-            self.release(max(self.released, written))
-        if self.is_behind():
-            self.settle()
+        try:
+            self._synced = max(self._synced, written)
+            if self.is_behind():
+                self.release(max(self.released, written))
+            if self.is_behind():
+                self.settle()
+        except Exception as defect:
+            self._fail(defect)
+            raise
 
     def _sync_failed(self, problem: OSError, path: str) -> None:
         if self.config.text("appendfsync") == b"always":
@@ -451,7 +484,7 @@ def _nothing() -> None:
     """Until persistence sets its callback."""
 
 
-def _ignore(text: str) -> None:
+def _ignore(reason: object) -> None:
     """Until persistence sets its callback."""
 
 

@@ -274,6 +274,7 @@ class Persistence(Rewriting):
         log = AofLog(engine.config, self.disk, self.in_thread, lambda: engine.time.monotonic_ns() / 1e9)
         log.on_trouble = self._trouble_changed
         log.on_fatal = self._fatal
+        log.on_defect = engine.panic.begin
         log.make_room = self.checkpoints.on_write_error
         log.spares_disk = self._spares_disk
         log.unix_s = self.now_s
@@ -346,6 +347,8 @@ class Persistence(Rewriting):
         return (self.is_rewriting() and not self._is_checkpoint) or self.backup.child is not None
 
     def may_write(self) -> bool:
+        if self.engine.panic.has_begun:
+            return False
         return not self._is_stopped and self.loading is None and not self.engine.admission.gates & GATE_LOADING
 
     def poll(self) -> None:
@@ -426,6 +429,7 @@ class Persistence(Rewriting):
 
     def _schedule_rewrite(self) -> None:
         if self.log is not None:
+            self._gaps += 1
             self.is_rewrite_scheduled = True
 
     def _flushed(self) -> None:
@@ -561,6 +565,12 @@ class Persistence(Rewriting):
     def stop(self, save: bool | None) -> bool:
         """Write everything to disk; False if that failed.  If `save` is None, a snapshot depends on the save points."""
         self.stop_failure = ""
+        if self.engine.panic.has_begun:  # the files are right, and the memory may not be
+            run_stop_steps(self.engine, self.writer_stop_steps())
+            if self.loading is not None:
+                self.loading.close()
+            self.close()
+            return True
         if self._is_log_lost():
             self.finish_first_base()
         elif self.checkpoints.lacks_files:
@@ -572,7 +582,8 @@ class Persistence(Rewriting):
         if self.loading is not None:
             self.loading.close()
             return True
-        is_logged = self._flush_log()
+        is_whole = self._close_gap()
+        is_logged = self._flush_log() and is_whole
         if self.engine.admission.gates & GATE_LOADING:
             return is_logged
         config = self.engine.config
@@ -594,6 +605,16 @@ class Persistence(Rewriting):
             self.checkpoints.save_uses()
             self.close()
         return is_logged
+
+    def _close_gap(self) -> bool:
+        """Rewrite a log that lacks a change, unless the data is incomplete or a script runs; False if that failed."""
+        if not self.has_gap() or not self.may_write() or self.engine.delivery.is_in_block():
+            return True
+        self.begin_rewrite()
+        self.settle_files()
+        self._poll_rewrite(waits=True)
+        self.settle_files()
+        return not self.has_gap()
 
     def _is_log_lost(self) -> bool:
         self._check_all_files(len(self.checkpoints.store.segments))
@@ -638,6 +659,8 @@ class Persistence(Rewriting):
 
     def finish_first_base(self) -> None:
         """Wait until the first base is written, for a server that cannot refuse to stop; give it up if that fails."""
+        if self.engine.panic.has_begun:
+            return
         try:
             if self._is_log_lost():
                 self._renew_log()

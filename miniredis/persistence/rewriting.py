@@ -50,6 +50,10 @@ class Rewriting:
         self.wants_compaction: bool = False
         self.log: AofLog | None = None
         self.is_rewrite_scheduled: bool = False
+        #: The number of changes that could not be logged, and how many of them the next and the current base contain.
+        self._gaps: int = 0
+        self._gaps_in_new_base: int = 0
+        self._gaps_in_base: int = 0
         self.rewrites: int = 0
         self.rewrite_ok: bool = True
         self.rewrite_failures: int = 0
@@ -72,6 +76,10 @@ class Rewriting:
         """Also true during a checkpoint or a merge."""
         return self._child is not None or self._step is not None or self.checkpoints.is_merging()
 
+    def has_gap(self) -> bool:
+        """Whether the log lacks a change, which only a rewrite can add."""
+        return self.log is not None and self._gaps > self._gaps_in_base
+
     def shows_rewrite(self) -> bool:
         """Whether clients see a rewrite in progress.  Checkpoints that nobody waits for do not count."""
         if self.wants_compaction or self.checkpoints.compacts_up_to >= 0:
@@ -92,7 +100,7 @@ class Rewriting:
         if self.is_rewriting() or log is not self.log or log.is_displaced:
             return
         is_needed = self.is_writing_first_base() or bool(log.sync_errors) or checkpoints.is_due(self._tail_size())
-        is_due = self.is_rewrite_scheduled or (is_needed and self.now_s() >= self._next_try_s)
+        is_due = self.is_rewrite_scheduled or ((is_needed or self.has_gap()) and self.now_s() >= self._next_try_s)
         if log.has_base and (not is_due or checkpoints.prefers_merge()) and checkpoints.begin_merge(self._commit):
             self._is_checkpoint = True
         elif is_due:
@@ -160,7 +168,7 @@ class Rewriting:
         log = self.log
         if log is None or self.checkpoints.is_passive or self.now_s() < self._next_try_s:
             return False
-        if self._unsaved_increment is not None or log.sync_errors:
+        if self._unsaved_increment is not None or log.sync_errors or self.has_gap():
             return True
         config = self.engine.config
         percentage = config.int("auto-aof-rewrite-percentage")
@@ -242,6 +250,7 @@ class Rewriting:
         self._rewrite_failed()
 
     def _start_writer(self) -> None:
+        self._gaps_in_new_base = self._gaps
         try:
             self._new_base = self.files.next_base(self._base_is_rdb() or self._is_checkpoint)
             if self._is_checkpoint:
@@ -382,6 +391,7 @@ class Rewriting:
         files.note_known()
         is_awaited = self.is_writing_first_base() or (self.wants_compaction and not self.is_rewrite_scheduled)
         self._unsaved_increment = None
+        self._gaps_in_base = self._gaps_in_new_base
         self.rewrite_ok = True
         self.rewrite_failures = 0
         if self.log is not None:

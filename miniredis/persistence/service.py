@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import socket
 import threading
@@ -31,7 +32,7 @@ READERS: Final = 4
 
 
 class Worker:
-    """A thread that runs functions in order; it starts with the first.
+    """A thread that runs functions in order; it starts with the first.  While it cannot, the caller runs them.
 
     All run in one task of Twisted's pool, because each task ends as a reference cycle.  Those that a garbage collection
     has seen are hardly ever freed, and each would keep an arena of deleted data.
@@ -40,11 +41,18 @@ class Worker:
     def __init__(self, name: str) -> None:
         self._pool = ThreadPool(0, 1, name)
         self._queue: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        self._has_thread = False
 
     def run(self, work: Callable[[], None]) -> None:
-        if not self._pool.started and not self._pool.joined:
-            self._pool.start()
-            self._pool.callInThread(self._serve)
+        if not self._has_thread and not self._pool.joined:
+            try:
+                self._pool.start()
+                self._pool.callInThread(self._serve)
+            except RuntimeError:  # no memory for a stack, or too many threads
+                self._pool = ThreadPool(0, 1, self._pool.name)  # the old one would join a thread that never started
+                work()
+                return
+            self._has_thread = True
         self._queue.put(work)
 
     def stop(self) -> None:
@@ -188,7 +196,8 @@ class PersistenceService(Service):
     def _failed(self, reason: str) -> None:
         self.engine.log("warning", f"Fatal error loading the DB: {reason}. Exiting.")
         self.persistence.files.release()
-        self.on_failed(reason)
+        if not self.engine.panic.has_begun:
+            self.on_failed(reason)
 
     # -- stop
 
@@ -242,4 +251,7 @@ def _outcome(work: Callable[[], None]) -> OSError | None:
         work()
     except OSError as problem:
         return problem
+    except Exception as defect:  # without an outcome, clients would wait for ever
+        Logger(namespace="miniredis").failure("work in a thread failed", redis_level="warning")
+        return OSError(errno.EIO, repr(defect))
     return None

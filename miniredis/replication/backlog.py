@@ -89,18 +89,31 @@ class Backlog(LogSink):
     def write(self, data: bytes) -> None:
         """Add encoded data to the stream, for example data received from our own primary."""
         self.send_collected()
-        self.end += len(data)
-        self._store(data)
-        self._forward(data)
-        if self.end >= self._next_trim:
-            self.trim()
+        try:
+            self.end += len(data)
+            self._store(data)
+            self._forward(data)
+            if self.end >= self._next_trim:
+                self.trim()
+        except Exception as defect:
+            self._panic(defect)
+            raise
 
     def send_collected(self) -> None:
-        sent = self._sent
-        if sent < self._used:
-            self._sent = self._used
-            if self._in_step:
-                self._forward(self._last[sent : self._used])
+        try:
+            sent = self._sent
+            if sent < self._used:
+                self._sent = self._used
+                if self._in_step:
+                    self._forward(self._last[sent : self._used])
+        except Exception as defect:
+            self._panic(defect)
+            raise
+
+    def _panic(self, defect: Exception) -> None:
+        """The stream may have a gap, which replicas would not notice."""
+        if self.delivery is not None:
+            self.delivery.panic(defect)
 
     def _select(self, db_index: int) -> None:
         if db_index != self._db_index:
@@ -212,12 +225,16 @@ class Backlog(LogSink):
     def fetch(self, reader: Reader, most: int) -> None:
         """Send the next data to a reader that fell behind; it is in step again when it has received everything."""
         data = self.read(reader.offset, most)
-        if data:
-            reader.offset += len(data)
-            reader.session.push(data)
-        if reader.offset == self.end:
-            reader.in_step = True
-            self._in_step = [*self._in_step, reader]
+        try:
+            if data:
+                reader.offset += len(data)
+                reader.session.push(data)
+            if reader.offset == self.end:
+                reader.in_step = True
+                self._in_step = [*self._in_step, reader]
+        except Exception as defect:
+            self._panic(defect)
+            raise
 
     def unread_bytes(self, reader: Reader) -> int:
         """The number of bytes that were not sent to this reader's session yet."""
@@ -232,18 +249,22 @@ class Backlog(LogSink):
     def trim(self) -> None:
         """Free the blocks that are older than `size` and that no reader needs."""
         self.send_collected()
-        wanted = self.end - self.size
-        for reader in self.readers:
-            if not reader.in_step and reader.offset < wanted:
-                wanted = reader.offset
-        self._next_trim = self.end + GRAIN_BYTES
-        self.start = max(self.start, wanted - wanted % GRAIN_BYTES)
-        # Free a block if all of its data is old; keep the last one.
-        old = min(max((wanted - self._base) // BLOCK_BYTES, 0), len(self._blocks) - 1)
-        if old > 0:
-            self._spare = self._blocks[old - 1]
-            del self._blocks[:old]
-            self._base += old * BLOCK_BYTES
+        try:
+            wanted = self.end - self.size
+            for reader in self.readers:
+                if not reader.in_step and reader.offset < wanted:
+                    wanted = reader.offset
+            self._next_trim = self.end + GRAIN_BYTES
+            self.start = max(self.start, wanted - wanted % GRAIN_BYTES)
+            # Free a block if all of its data is old; keep the last one.
+            old = min(max((wanted - self._base) // BLOCK_BYTES, 0), len(self._blocks) - 1)
+            if old > 0:
+                self._spare = self._blocks[old - 1]
+                del self._blocks[:old]
+                self._base += old * BLOCK_BYTES
+        except Exception as defect:
+            self._panic(defect)
+            raise
 
     def kept_bytes(self) -> int:
         return self.end - self.start

@@ -21,7 +21,7 @@ from miniredis.dispatch.postponing.queues import PostponedRequest
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.first_release import with_default_arguments
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
-from miniredis.resp.errors import ReplyError, internal_error
+from miniredis.resp.errors import ProtocolError, ReplyError, internal_error
 
 
 class StreamConnection(ClientConnection):
@@ -89,6 +89,15 @@ class PrimaryStream:
 
     def proceed(self, most: int) -> bool:
         """Run up to `most` commands; return whether more may be ready."""
+        try:
+            return self._apply(most)
+        except ProtocolError:
+            raise
+        except Exception as defect:
+            self.engine.panic.begin(defect)  # `applied` may count a command that has not run
+            raise
+
+    def _apply(self, most: int) -> bool:
         engine = self.engine
         session = self.session
         if session.closed or self.is_stopped or self.failure:

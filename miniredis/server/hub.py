@@ -50,21 +50,27 @@ class HubReader:
 
     def schedule(self) -> None:
         if not self._is_scheduled:
-            self._is_scheduled = True
             self.reactor.callLater(0, self._run_scheduled)
+            self._is_scheduled = True
 
     def _run_scheduled(self) -> None:
         self._is_scheduled = False
-        if not self.hub.is_closed:
-            self.hub.run_turn()
+        try:
+            if not self.hub.is_closed:
+                self.hub.run_turn()
+        except Exception as defect:
+            self.hub.panic(defect)
 
     def fileno(self) -> int:
         return -1 if self.hub.is_closed else self.hub.fileno()
 
     def doRead(self) -> None:
-        self.hub.run_turn()
-        if not self.hub.is_closed and not self._is_scheduled:
-            self.hub.linger()
+        try:
+            self.hub.run_turn()
+            if not self.hub.is_closed and not self._is_scheduled:
+                self.hub.linger()
+        except Exception as defect:
+            self.hub.panic(defect)
 
     def connectionLost(self, reason: Failure) -> None:
         """Close everything: the reactor stops."""

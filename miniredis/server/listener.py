@@ -14,6 +14,7 @@ from twisted.internet.address import IPv4Address, IPv6Address, UNIXAddress
 from twisted.internet.defer import Deferred, succeed
 from twisted.internet.error import CannotListenError
 from twisted.internet.interfaces import IListeningPort, IReadDescriptor
+from twisted.logger import Logger
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
@@ -104,6 +105,13 @@ class Listener:
         return -1 if self.socket is None else self.socket.fileno()
 
     def doRead(self) -> None:
+        try:
+            self._accept()
+        except Exception:  # the reactor would close the port for good
+            Logger(namespace="miniredis").failure("accepting a connection failed")
+            self._pause_accepting()
+
+    def _accept(self) -> None:
         assert self.socket is not None
         for _ in range(ACCEPTS_A_TURN):
             try:

@@ -249,7 +249,10 @@ class SessionFactory(ServerFactory):
     def _schedule(self) -> None:
         if not self._is_scheduled:
             self._is_scheduled = True
-            self.call_soon(self._run_turn)
+            try:
+                self.call_soon(self._run_turn)
+            except Exception as defect:
+                self.turns.panic(defect)
 
     def _run_turn(self) -> None:
         self._is_scheduled = False

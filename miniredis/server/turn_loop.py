@@ -69,25 +69,37 @@ class Turns:
     def put_off(self, connection: TurnTaker) -> None:
         """Proceed with a connection at the end of this turn, or in the next one."""
         if not connection.is_pending and not self.is_closed:
-            connection.is_pending = True
             self.pending.append(connection)
+            connection.is_pending = True
             if not self.in_turn:
                 self.schedule()
 
     def run_turn(self) -> None:
         """Proceed with the pending connections."""
-        self.begin_turn()
-        self.proceed_pending(with_requests=True)
-        self.end_turn()
+        try:
+            self.begin_turn()
+            self.proceed_pending(with_requests=True)
+            self.end_turn()
+        except Exception as defect:
+            self.panic(defect)
 
     def run_turn_of(self, connection: TurnTaker) -> None:
         """Run a turn for one connection, to which something has happened outside of a turn."""
-        self.begin_turn()
         try:
-            connection.proceed()
+            self.begin_turn()
+            try:
+                connection.proceed()
+            except Exception as own_defect:
+                connection.fail(own_defect)
+            self.end_turn()
         except Exception as defect:
-            connection.fail(defect)
-        self.end_turn()
+            self.panic(defect)
+
+    def panic(self, defect: Exception) -> None:
+        """End the server, because the work for all connections has failed: the reactor would only stop calling it."""
+        if self.engine is None:
+            raise defect
+        self.engine.panic.begin(defect)
 
     def begin_turn(self) -> None:
         self.in_turn = True

@@ -18,7 +18,9 @@ from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.registry import with_subcommands
 from miniredis.formats.aof import encode_command
+from miniredis.modules.api import Module, ModuleServer
 from miniredis.replication.stream import PrimaryStream
+from miniredis.resp.errors import ReplyError
 from miniredis.testing.memory import MemoryServer
 from persistence.harness import DiskServer
 from replication.world import World
@@ -257,3 +259,56 @@ def test_a_refusal_keeps_no_value_alive() -> None:
     for words in (b"ARGET list 0", b"HSET list field value"):
         assert client.call(*words.split()).startswith(b"-WRONGTYPE")
         assert sys.getrefcount(value) == references
+
+
+@pytest.mark.parametrize("checkpoints", ["no", "yes"])
+@pytest.mark.parametrize("is_rewriting", [False, True])
+def test_a_stop_completes_the_repair_of_the_log(tmp_path: Path, is_rewriting: bool, checkpoints: str) -> None:
+    stored = DiskServer(tmp_path, appendonly="yes", aof_checkpoints=checkpoints).load()
+    if is_rewriting:
+        stored.persistence.begin_rewrite()
+    stored.engine.keyspace.databases[0].put(b"k", b"v")
+    stored.engine.failed_writes.resynchronise("a defect")
+    assert stored.persistence.stop(False)
+    stored.persistence.files.release()
+    again = DiskServer(tmp_path, appendonly="yes").load()
+    assert again.client().run("GET k") == b"$1\r\nv\r\n"
+    again.persistence.close()
+
+
+def test_a_timer_that_fails_before_it_says_what_to_replay_is_repaired(pair: Pair) -> None:
+    def change_and_fail(ctx: Context) -> None:
+        ctx.db.put(b"k", b"v")
+        ctx.changed(0, b"set", b"k")
+        raise KeyError
+
+    ModuleServer(Module("timers", 1), pair.primary.engine, []).run_unasked(change_and_fail)
+    assert pair.resyncs == 1
+
+
+def test_a_blocked_command_that_is_refused_halfway_is_replayed(pair: Pair) -> None:
+    def serve(ctx: Context, key: bytes) -> object:
+        ctx.db.remove(key)
+        ctx.changed(0, b"del", key)
+        raise ReplyError(b"ERR no")
+
+    pair.add_command(lambda ctx, argv: ctx.wait_for_keys([b"k"], 0, serve, None))
+    pair.primary.connect().call(b"BREAK", b"k")
+    pair.call("RPUSH k a")
+    assert pair.difference() == ""
+
+
+def test_without_a_log_a_lack_of_memory_fails_only_the_command(pair: Pair) -> None:
+    pair.primary.engine.delivery.log_sinks.clear()
+    pair.primary.engine.delivery.refresh_listening()
+    pair.add_command(failing_after(pair, "GET k", MemoryError()))
+    assert b"internal error" in pair.call("BREAK k") and pair.call("PING") == b"+PONG\r\n"
+
+
+def test_a_script_that_catches_a_panic_logs_and_replies_nothing(pair: Pair) -> None:
+    reasons: list[str] = []
+    pair.primary.engine.process.on_fatal = reasons.append
+    pair.add_command(failing_after(pair, "SET k v", MemoryError()))
+    assert pair.call("EVAL redis.call('incr','a');redis.pcall('break','k');redis.pcall('incr','b') 0") == b""
+    assert len(reasons) == 1 and pair.client.is_closed and pair._log.is_empty()
+    assert pair.primary.connect().call(b"INCR", b"c").startswith(b"-MISCONF")

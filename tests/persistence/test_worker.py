@@ -1,6 +1,7 @@
 """The thread for file operations."""
 
 import gc
+import threading
 from functools import partial
 
 from twisted.logger import capturedLogs
@@ -29,3 +30,16 @@ def test_functions_leave_no_reference_cycles():
         assert gc.collect(0) < 100
     finally:
         gc.enable()
+
+
+def test_work_is_done_while_no_thread_can_start(monkeypatch):
+    def refuse(thread):
+        raise RuntimeError("can't start new thread")
+
+    worker, threads = Worker("test"), []
+    with monkeypatch.context() as patch:
+        patch.setattr(threading.Thread, "start", refuse)
+        worker.run(lambda: threads.append(threading.current_thread()))
+    worker.run(lambda: threads.append(threading.current_thread()))
+    worker.stop()
+    assert [each is threading.current_thread() for each in threads] == [True, False]

@@ -201,11 +201,13 @@ class EmbeddedProcess(ServerProcess):
     # -- stop
 
     def _die(self, reason: str, status: int = 1) -> None:
-        causes = self._warnings if any(reason in each for each in self._warnings) else [*self._warnings, reason]
-        self._end_report("\n".join(causes).encode("utf-8", "backslashreplace"))
-        if status == 0:
-            self._note_orderly_end()
-        super()._die(reason, status)
+        try:
+            causes = self._warnings if any(reason in each for each in self._warnings) else [*self._warnings, reason]
+            self._end_report("\n".join(causes).encode("utf-8", "backslashreplace"))
+            if status == 0:
+                self._note_orderly_end()
+        finally:
+            super()._die(reason, status)
 
     def stop_steps(self) -> list[StopStep]:
         return [

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable
-from typing import Any
+from typing import Any, cast
 
 from twisted.application.service import Service
 from twisted.internet.task import LoopingCall
@@ -66,7 +66,8 @@ class UpkeepService(Service):
     def startService(self) -> None:
         self.running = 1
         looping = self.loop.start(1 / self.engine.config.int("hz"), now=False)
-        looping.addErrback(lambda failure: self.engine.log.defect("periodic work has stopped", failure.value))
+        # Without the rounds, nothing would sync the log.
+        looping.addErrback(lambda failure: self.engine.panic.begin(cast(BaseException, failure.value)))
 
     def stopService(self) -> None:
         self.running = 0

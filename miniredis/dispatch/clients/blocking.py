@@ -89,11 +89,15 @@ class Blocking:
 
     def _serve_waiting(self) -> None:
         """Retry the clients blocked on changed keys, longest waiting first, until no more keys change."""
-        self._keyspace.clock.now_ms = self._time.wall_ms()  # a key may have expired while a transaction or script ran
-        while self._waiting.has_ready():
-            for db_index, key in self._waiting.take_ready():
-                self._serve_key(db_index, key)
-        self._delivery.refresh_listening()
+        try:
+            self._keyspace.clock.now_ms = self._time.wall_ms()  # a key may have expired during a transaction or script
+            while self._waiting.has_ready():
+                for db_index, key in self._waiting.take_ready():
+                    self._serve_key(db_index, key)
+            self._delivery.refresh_listening()
+        except Exception as defect:
+            self._delivery.panic(defect)
+            raise
 
     def _serve_key(self, db_index: int, key: bytes) -> None:
         db = self._keyspace.databases[db_index]
@@ -128,6 +132,10 @@ class Blocking:
             reply = waiter.serve(session.context, key)
         except ReplyError as problem:
             self._stats.count_error(problem.message)
+            if session.last_command is not None:
+                self._failed_writes.after_refusal(
+                    session.context, session.last_command, waiter.argv, problem, effects.dirty != dirty
+                )
             reply = problem
         except Exception as defect:
             self._stats.counters.unexpected_errors += 1

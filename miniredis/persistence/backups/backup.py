@@ -123,6 +123,7 @@ class Backup:
         log.unix_s = persistence.now_s
         # A failing log normally stops the server; here it only makes the backup fail.
         log.on_fatal = lambda text: self._lose(log.trouble() or "The disk refused to sync")
+        log.on_defect = lambda defect: self._lose(repr(defect))
         try:
             log.open(self._path(increment.name), 0)
             self._log = log

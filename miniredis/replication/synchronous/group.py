@@ -157,7 +157,8 @@ class SyncGroup:
         """The server stops with the data that these aux fields describe: nothing more is committed."""
         self._cancel("the server stops")
         self._step_down()
-        self.ledger.close(origin)
+        if not self.engine.panic.has_begun:  # the next start must take a panic for a crash
+            self.ledger.close(origin)
 
     def leave(self) -> None:
         """Forget the group."""

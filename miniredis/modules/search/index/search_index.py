@@ -59,6 +59,9 @@ MAX_SHARING_TERMS: Final = 10_000
 class SearchIndex:
     """The inverted index of one definition."""
 
+    #: `__del__` also runs after `__init__` has failed, and compiled code crashes on an attribute that is not set.
+    _is_initialized: bool = False
+
     def __init__(self, definition: Definition) -> None:
         self.definition = definition
         self.documents = DocTable()
@@ -89,10 +92,13 @@ class SearchIndex:
         self.failures: int = 0
         self.last_failure: bytes = b"N/A"
         self.last_failure_key: bytes = b"N/A"
+        self._is_initialized = True
         self.open_fields()
 
     def __del__(self) -> None:
         """Freeing a large index takes long: it is done in steps."""
+        if not self._is_initialized:
+            return
         discard(self._lexicon)
         parts: list[Any] = list(self.documents.pages())
         count = self.documents.size()
