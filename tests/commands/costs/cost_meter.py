@@ -50,7 +50,7 @@ class Filled:
         pattern = text.replace("{m}", "%(m)d").replace("{x}", self.form.item.replace("%", "%(m)"))
         return [pattern % {"m": number} for number in range(1, self.size + 1)]
 
-    def _encoded(self, request: str, number: int = 0, call: int = 0) -> bytes:
+    def encoded(self, request: str, number: int = 0, call: int = 0) -> bytes:
         request = re.sub("<<(.*?)>>", lambda found: "".join(self._each(found[1])), request.strip())
         if found := re.fullmatch("(.*)<(.*)>", request):
             head, lines = found[1], self._each(found[2])
@@ -75,7 +75,7 @@ class Filled:
             if request.startswith("CLOCK"):
                 self.server.set_wall_ms(START_MS + 1000 * int(request.split()[1]))
             else:
-                self.client.send(self._encoded(request))
+                self.client.send(self.encoded(request))
                 self._check(request)
 
     def cost(self, row: str, measure: Callable[[Callable[[], None]], int], is_constant: bool = True) -> int:
@@ -83,7 +83,7 @@ class Filled:
         self.run(self.form.reset)
         warming = self.form.warming if is_constant else 0
         calls = [
-            b"".join([self._encoded(request, number, call + 1) for request in row.split(";")])
+            b"".join([self.encoded(request, number, call + 1) for request in row.split(";")])
             for call, number in zip(range(warming + CALLS if warming else 1), self._numbers, strict=False)
         ]
         self.client.send(b"".join(calls[:warming]))
