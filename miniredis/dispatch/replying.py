@@ -121,6 +121,15 @@ class Replying:
         session.is_blocked = False
         if session.closed:
             return
+        try:
+            self._append_late(session, argv, reply)
+        except Exception as defect:  # the Deferred would swallow it, and the client would wait for ever
+            session.closing = True
+            session.connection.close(abort=True)
+            self._stats.counters.unexpected_errors += 1
+            self._log.defect("a defect ended a connection", defect, session.id)
+
+    def _append_late(self, session: Session, argv: list[bytes], reply: object) -> None:
         if session.reply_mode == REPLY_ON:
             if isinstance(reply, DrawnReply):
                 session.append_drawn(reply)

@@ -595,3 +595,12 @@ def test_the_keys_of_upcoming_requests_are_prefetched_once(client: MemoryClient)
     decoder.has_upcoming = True
     assert client.call(b"GET", b"k") == b"$-1\r\n"
     assert not decoder.has_upcoming
+
+
+def test_a_late_reply_that_cannot_be_encoded_ends_the_connection() -> None:
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"BLPOP", b"k", b"0")
+    server.engine.blocking.release(server.engine.clients.waiting.waiters[client.session.id], object())
+    server.run_woken()
+    assert client.is_closed and any("a defect ended a connection" in text for _, text in server.logged)
