@@ -31,6 +31,7 @@ from miniredis.config.config import SetFailed
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.hooks import ShutdownRequest
+from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.operating_system import write_file
 from miniredis.resp.errors import ReplyError
 
@@ -696,7 +697,7 @@ def test_no_write_is_run_after_the_last_snapshot(start: Start) -> None:
     client = engine.connect(ClientConnection())
     process.handle_signal(signal.SIGTERM)
     assert process.reactor.stops == 1
-    assert isinstance(engine.execute(client, [b"SET", b"k", b"v"]), Deferred)
+    assert isinstance(engine.execute(client, [b"SET", b"k", b"v"]), WaitQueue)
 
 
 def test_a_second_signal_does_not_wait_for_replicas(start: Start) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from keyspace.views import Stepped, new_server, run_all
-from miniredis.dispatch.forkless import POLL_S, forkless_snapshots
+from miniredis.dispatch.forkless import POLL_S
 from miniredis.dispatch.gates import GATE_SNAPSHOT
 from miniredis.formats.large_values import MAX_COPIED_BYTES
 from miniredis.modules.api import ItemWriter

@@ -126,6 +126,7 @@ def test_a_replica_stops_at_a_command_it_cannot_run_and_reports_it(world: World)
     below.follow(replica)
     world.run_until(below.is_in_step)
     replica.engine.commands.rename(b"setrange", b"")
+    replica.engine.commands.hidden.clear()  # now it is unknown to the stream too, as a command of a newer server
     primary.call("SET", "a", "1")
     primary.call("SETRANGE", "a", "1", "x")
     primary.call("SET", "b", "1")
