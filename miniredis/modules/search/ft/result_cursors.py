@@ -64,6 +64,9 @@ class Cursor:
         """The estimated bytes of the stored results."""
         raise NotImplementedError
 
+    def outlasts_index(self) -> bool:
+        return False
+
     def follow(self) -> None:
         """Hear of changed documents from now on."""
 
@@ -82,9 +85,14 @@ class OpenCursor(Cursor):
         self.timeout_ms = request.timeout_ms
         self.fails_on_timeout = request.fails_on_timeout
         self.expands = request.expands
+        #: False if it only carries a shard's part of one reply to another node.
+        self._is_requested = request.has_cursor
 
     def memory(self) -> int:
         return self.pipeline.memory()
+
+    def outlasts_index(self) -> bool:
+        return not self._is_requested and not self.pipeline.reads_index()
 
     def follow(self) -> None:
         self.pipeline.follow_changes(follows=self.pipeline.reads_index())
@@ -237,8 +245,9 @@ class ResultCursors:
 
     def drop_index(self, definition: Definition) -> None:
         """Delete the cursors of a deleted index."""
-        for number in [each.number for each in self._waiting.values() if each.definition is definition]:
-            self._forget(number)
+        for cursor in list(self._waiting.values()):
+            if cursor.definition is definition and not cursor.outlasts_index():
+                self._forget(cursor.number)
 
     def drop_due(self) -> int:
         """Delete the cursors that were idle for too long; returns how many."""

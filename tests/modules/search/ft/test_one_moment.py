@@ -246,6 +246,7 @@ CURSORS = {
 }
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("name", CURSORS)
 def test_a_cursor_returns_each_document_once_that_matches_throughout(shop, name):
     random, client, rows, steady = Random(1), shop.client, [], {key.encode() for key in shop.model}
@@ -261,6 +262,8 @@ def test_a_cursor_returns_each_document_once_that_matches_throughout(shop, name)
         client.call(b"HSET", hidden, b"access", b"private")
         fields = ask(client, [b"HGETALL", replaced])
         shop.start("MULTI", [b"DEL", replaced], [b"HSET", replaced, *fields], "EXEC")
+        one, other = changed.pop(), changed.pop()
+        shop.start("MULTI", [b"RENAME", one, b"d:"], [b"RENAME", other, one], [b"RENAME", b"d:", other], "EXEC")
         shop.start(*[[b"HINCRBY", key, b"n", b"1"] for key in changed])
         shop.start(*[f"HSET d:new{len(rows) + number} access public" for number in range(25)])
         page, cursor = ask(client, f"FT.CURSOR READ i {cursor}")

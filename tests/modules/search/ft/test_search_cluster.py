@@ -333,11 +333,36 @@ def test_results_of_other_shards_are_returned_if_one_times_out(searching: Search
         searching.nodes[0].call("CONFIG", "SET", "search-on-timeout", "return")
 
 
-def test_a_shard_that_is_only_busy_is_waited_for(searching: SearchingCluster) -> None:
-    FaultRule(searching.nodes[1].engine).add(DELAY, 3.0, "_FT.SHARD", None, 1, 1)
-    began_s = searching.nodes[1].server.clock.seconds()
-    assert searching.ask(*b"FT.SEARCH i * LIMIT 0 0 TIMEOUT 100".split(), node=0) == b"*1\r\n:60\r\n"
-    assert searching.nodes[1].server.clock.seconds() - began_s > 2.9
+@pytest.mark.medium
+@pytest.mark.parametrize(("delayed", "delay_s"), [("_FT.SHARD", 4.0), (None, 2.0)], ids=["a queue", "a script"])
+def test_a_shard_that_is_only_busy_is_waited_for(delayed, delay_s) -> None:
+    made = SearchingCluster()
+    made.ask(*b"FT.CREATE i SCHEMA n NUMERIC".split())
+    for number in range(20):
+        made.write(b"HSET", b"k%d" % number, b"n", b"1")
+    made.nodes[0].call("CONFIG", "SET", "cluster-node-timeout", "3000")
+    FaultRule(made.nodes[1].engine).add(DELAY, delay_s, delayed, None, 1, None)
+    began_s = made.nodes[1].server.clock.seconds()
+    assert made.ask(*b"FT.SEARCH i * LIMIT 0 0 TIMEOUT 1".split(), node=0) == b"*1\r\n:20\r\n"
+    assert made.nodes[1].server.clock.seconds() - began_s > delay_s - 0.1
+
+
+@pytest.mark.medium
+def test_long_replies_of_shards_are_profiled_and_outlast_their_index() -> None:
+    made = SearchingCluster()
+    made.ask(*b"FT.CREATE i SCHEMA n NUMERIC".split())
+    for number in range(1100):
+        made.write(b"HSET", b"{a}%d" % number, b"n", b"1")
+    [owner] = [node for node in made.nodes if node.call("DBSIZE") != b":0\r\n"]
+    for node in range(3):
+        profile = made.ask(*b"FT.PROFILE i SEARCH QUERY * NOCONTENT LIMIT 0 600".split(), node=node)
+        assert profile.count(b"Iterators profile") == 3
+    FaultRule(owner.engine).add(DELAY, 0.3, "_FT.SHARD", None, 2, 1)
+    client = next(node for node in made.nodes if node is not owner).server.connect()
+    assert client.call(*b"FT.AGGREGATE i * LOAD 1 @n".split()) == b""
+    made.ask(b"FT.DROPINDEX", b"i")
+    made.joined.run(1)
+    assert client.received().startswith(b"*1101\r\n")
 
 
 def test_an_error_of_one_shard_is_the_reply(searching: SearchingCluster) -> None:

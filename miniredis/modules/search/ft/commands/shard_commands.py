@@ -22,7 +22,7 @@ from miniredis.modules.search.ft.coordinator.versions import DICTIONARY, KINDS, 
 from miniredis.modules.search.ft.index_access import catalog_of, demand_access, find_index
 from miniredis.modules.search.ft.scheduler import in_pieces
 from miniredis.modules.search.index.definition import ArgumentReader, parse_definition
-from miniredis.resp.drawn import PIECE_ITEMS
+from miniredis.resp.drawn import PIECE_ITEMS, DrawnReply
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments
 from miniredis.resp.replies import OK, Preencoded
@@ -109,7 +109,7 @@ def ft_shard(ctx: Context, argv: list[bytes]) -> object:
 
 def _written(reply: object) -> object:
     """Encode a reply in RESP3, whatever version the connection has: it keeps the types of numbers."""
-    if isinstance(reply, ReplyError):
+    if isinstance(reply, (ReplyError, DrawnReply)):
         return reply
     if isinstance(reply, list) and any(isinstance(part, list) and len(part) > PIECE_ITEMS for part in reply):
         return in_pieces(reply, 3)

@@ -24,6 +24,7 @@ from miniredis.modules.search.ft.coordinator.requests import (
 from miniredis.modules.search.ft.coordinator.shards import NoAnswer, demand_waiting, other_primaries, shards_of
 from miniredis.modules.search.ft.coordinator.versions import ALIAS, DICTIONARY, Versions
 from miniredis.modules.search.ft.index_access import catalog_of
+from miniredis.resp.drawn import DrawnReply
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import OK
@@ -170,5 +171,11 @@ def of_all_shards(merge: Merge, more: tuple[bytes, ...] = ()) -> Callable[[Comma
 def parsed(reply: object) -> object:
     """Encode and parse a reply, to get what another server would receive."""
     parser = ReplyParser()
-    parser.feed(encode_reply(reply, 3))
+    if isinstance(reply, DrawnReply):
+        pieces: list[bytes] = []
+        while reply.append_piece(pieces):
+            pass
+        parser.feed(b"".join(pieces))
+    else:
+        parser.feed(encode_reply(reply, 3))
     return parser.next()

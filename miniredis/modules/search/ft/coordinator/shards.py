@@ -57,6 +57,8 @@ class Shard:
         return Deferred.fromCoroutine(self._ask(argv, timeout_s))
 
     async def _ask(self, argv: list[bytes], timeout_s: float) -> object:
+        # A shorter silence is no failure: the node may be running another client's script.
+        timeout_s = max(timeout_s, self.engine.config.int("cluster-node-timeout") / 1000)
         clock_ns = self.engine.time.monotonic_ns
         end_ns = clock_ns() + int(timeout_s * 1e9)
         reply: object = None

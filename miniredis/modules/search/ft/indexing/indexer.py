@@ -300,7 +300,7 @@ class Indexer:
             index = entry.current_index
             is_same = old != new and not entry.deadlines.has_expired(self.engine.keyspace.databases[0], old)
             is_same = is_same and (entry.filter is None or b"__key" not in entry.filter.names)
-            if entry.is_scanning():  # the scan may have passed the new key, and must not miss an outdated document
+            if entry.is_scanning() or index.documents.listeners:  # a scan or a cursor may have passed one of the keys
                 is_same = False
             entry.deadlines.note(self.engine.keyspace.databases[0], old)
             if is_same and index.documents.find(old) is not None and entry.definition.covers(new):
