@@ -34,8 +34,8 @@ class NodeTarget(Target):
         self._wanted = len(commands)
         self._replies = []
         deferred = self._deferred = Deferred()
+        self.node.engine.time.call_later(timeout_s, lambda: deferred.called or self.close())
         if self.node.port in self.links.silent:
-            self.node.engine.time.call_later(timeout_s, self.close)
             return deferred
         self.client.send(b"".join([encode_command(argv) for argv in commands]))
         self._read()
