@@ -107,6 +107,10 @@ class Aggregation(SlicedQuery):
         self._writer.put(rows)
         self._writer.write(self.rows)
 
+    def abandon(self) -> None:
+        if self._remote_rows is not None:
+            self._remote_rows.end()
+
     def time_is_over(self) -> None:
         if self._fails_on_timeout:
             raise search_error(Code.TIMEOUT, TIMED_OUT)

@@ -108,6 +108,10 @@ class PendingQuery(SlicedQuery):
         yield from build_tree(parser, self._request)
         self._request.trees[text] = parser.tree
 
+    def abandon(self) -> None:
+        if self._query is not None:
+            self._query.abandon()
+
     def time_is_over(self) -> None:
         self.is_late = True
         if self._query is not None:

@@ -89,7 +89,8 @@ class OpenCursor(Cursor):
         self._is_requested = request.has_cursor
 
     def memory(self) -> int:
-        return self.pipeline.memory()
+        # The rows of a running query do not count, on whichever node they are: a read must not evict keys.
+        return self.pipeline.memory() if self._is_requested else 0
 
     def outlasts_index(self) -> bool:
         return not self._is_requested and not self.pipeline.reads_index()

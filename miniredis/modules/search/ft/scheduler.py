@@ -46,6 +46,9 @@ class SlicedQuery:
         """All the work; called once.  Raises an error reply."""
         raise NotImplementedError
 
+    def abandon(self) -> None:
+        """Called after an error: free what other shards keep for the query."""
+
     def time_is_over(self) -> None:
         """Called at the timeout, between two steps: the next ones should only prepare the reply.
 
@@ -136,19 +139,11 @@ class RunningQuery(SlicedRead):
     def time_out(self) -> None:
         """Raises an error reply if the configuration wants that."""
         self.is_timed = False
-        engine = self.engine
-        counters, now_ns = engine.stats.counters, engine.time.monotonic_ns()
-        counters.query_timeouts += 1
-        if counters.query_timeouts == 1 or now_ns - counters.timeout_logged_ns >= WARNING_NS:
-            counters.timeout_logged_ns = now_ns
-            name = self.index_name.decode("utf-8", "replace")
-            warning = (
-                f"A query of the index {name!r} has reached its timeout of {self.timeout_ns // 1_000_000} ms; "
-                f"search-timeout or the option TIMEOUT allows more. Timeouts so far: {counters.query_timeouts}"
-            )
-            engine.log.about_client("warning", warning, self.session.id)
+        name, limit_ms = self.index_name.decode("utf-8", "replace"), self.timeout_ns // 1_000_000
+        remedy = "search-timeout or the option TIMEOUT allows more"
+        note_timeout(self.engine, f"A query of the index {name!r} has reached its timeout of {limit_ms} ms; {remedy}")
         self.query.time_is_over()
-        counters.partial_replies += 1
+        self.engine.stats.counters.partial_replies += 1
 
     def run_without_lock(self) -> None:
         """Run the rest of the query between the commands of other clients."""
@@ -165,8 +160,18 @@ class RunningQuery(SlicedRead):
                 return
             reply = self.result()
         except Exception as problem:
+            self.query.abandon()
             reply = self.engine.reads.reply_for(self, problem)
         self.answer(reply)
+
+
+def note_timeout(engine: Engine, warning: str) -> None:
+    """Count a timeout, and log it unless another one was logged shortly before."""
+    counters, now_ns = engine.stats.counters, engine.time.monotonic_ns()
+    counters.query_timeouts += 1
+    if counters.query_timeouts == 1 or now_ns - counters.timeout_logged_ns >= WARNING_NS:
+        counters.timeout_logged_ns = now_ns
+        engine.log("warning", f"{warning}. Timeouts so far: {counters.query_timeouts}")
 
 
 def free_in_slices(engine: Engine, unused: object) -> None:
@@ -214,11 +219,15 @@ def reply_in_slices(engine: Engine, query: SlicedQuery, timeout_ms: int, ctx: Co
     running = RunningQuery(engine, ctx, timeout_ms)
     running.index_name = index
     running.start(query)
-    while not running.advance(engine.reads.budget.first_slice_end_ns()):
-        if ctx.may_block:
-            running.run_without_lock()
-            return running.defer()
-    return running.result()
+    try:
+        while not running.advance(engine.reads.budget.first_slice_end_ns()):
+            if ctx.may_block:
+                running.run_without_lock()
+                return running.defer()
+        return running.result()
+    except Exception:
+        query.abandon()
+        raise
 
 
 class _LongReply(ListedReply):

@@ -13,7 +13,7 @@ import pytest
 from miniredis.modules.search.ft.coordinator.convergence import convergence_of
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.resp.reply_parser import ReplyParser
-from miniredis.testing.faults import DELAY, FaultRule
+from miniredis.testing.faults import DELAY, ERROR, FaultRule
 from modules.search.ft.test_search import Recorded
 from modules.searching_cluster import SearchingCluster
 from modules.servers import call
@@ -324,6 +324,7 @@ def test_results_of_other_shards_are_returned_if_one_times_out(searching: Search
         reply = searching.ask(*search, node=0, resp=3)
         assert b":%d\r\n" % there in reply
         assert reply.endswith(b"*1\r\n+Timeout limit was reached\r\n")
+        assert any("has stopped waiting for" in text for _, text in searching.nodes[0].server.logged)
         assert b"\r\n%d\r\n" % there in searching.ask(*grouping, node=0)
         searching.nodes[0].call("CONFIG", "SET", "search-on-timeout", "fail")
         for command in (search, grouping):
@@ -363,6 +364,29 @@ def test_long_replies_of_shards_are_profiled_and_outlast_their_index() -> None:
     made.ask(b"FT.DROPINDEX", b"i")
     made.joined.run(1)
     assert client.received().startswith(b"*1101\r\n")
+
+
+@pytest.mark.medium
+def test_rows_on_their_way_between_shards_are_not_counted_kept_or_cut_short() -> None:
+    made, query = SearchingCluster(), b"FT.AGGREGATE i * LOAD *".split()
+    made.ask(*b"FT.CREATE i SCHEMA n NUMERIC".split())
+    first, asked, last = sorted(made.nodes, key=lambda node: node.view.myself.id)
+    tag = next(b"{%d}" % n for n in range(99) if last.call("EXISTS", b"{%d}" % n) == b":0\r\n")
+    for number in range(1100):
+        last.call("HSET", tag + b"%d" % number, "text", bytes(1000))
+    catalog = catalog_of(last.client.session.context)
+
+    FaultRule(first.engine).add(ERROR, b"ERR refused", "_FT.SHARD", None, 1, 1)
+    assert made.ask(*query, client=asked.server.connect()) == b"-ERR refused\r\n"
+    assert catalog.cursors.count() == 0
+
+    FaultRule(first.engine).add(DELAY, 0.2, "_FT.SHARD", None, 1, 1)
+    client = asked.server.connect()
+    assert client.call(*query) == b""
+    assert catalog.cursors.count() == 1 and catalog.memory.cursors < 20_000
+    made.links.refusing.add(last.port)
+    made.joined.run(1)
+    assert client.received().startswith(b"-CLUSTERDOWN")
 
 
 def test_an_error_of_one_shard_is_the_reply(searching: SearchingCluster) -> None:

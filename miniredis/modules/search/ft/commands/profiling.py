@@ -83,6 +83,9 @@ class ProfiledQuery(SlicedQuery):
             yield None
             self.profiles.append((yield from self._write(matches.profile())))
 
+    def abandon(self) -> None:
+        self.query.abandon()
+
     def time_is_over(self) -> None:
         if not self._is_writing:
             self._is_late = True

@@ -32,6 +32,8 @@ from miniredis.modules.search.ft.scheduler import SlicedQuery
 
 #: The merging node normally deletes these cursors.  The limit is long: a client may read other shards' rows first.
 SHARD_CURSOR_IDLE_MS: Final = 3_600_000
+#: The same if the client has no cursor: the merging node then waits only for other shards.
+SHARD_ROWS_IDLE_MS: Final = 300_000
 
 
 class ShardAggregation(CursorRead):
@@ -74,7 +76,7 @@ def shard_aggregation(ctx: Context, argv: list[bytes]) -> object:
         cursor = OpenCursor(pipeline, division.columns, entry.definition, request)
         if not request.has_cursor and not any(step.keeps_rows for step in steps):
             pipeline.read_ahead()  # the client gets one reply, so all rows of this shard must be of one moment
-        cursor.idle_ms = SHARD_CURSOR_IDLE_MS
+        cursor.idle_ms = SHARD_CURSOR_IDLE_MS if request.has_cursor else SHARD_ROWS_IDLE_MS
         return ShardAggregation(catalog.cursors, cursor, ROWS_A_REQUEST, resp)
 
     return run_query(catalog, entry, ctx, argv, request, [argv[2]], open_)

@@ -53,6 +53,9 @@ class ShardReader:
         self.has_result = False
         self._waiting: Deferred[None] | None = None
         self._is_over = False
+        #: The shard's cursor, while it has more rows; and whether any reply was followed by another request.
+        self._cursor = 0
+        self.is_continued = False
         self._ask(words).addBoth(self._receive)
 
     def _ask(self, words: list[bytes]) -> Deferred[object]:
@@ -62,6 +65,7 @@ class ShardReader:
     def _receive(self, result: object) -> None:
         self.result = result
         self.has_result = True
+        self._cursor = result[-1] if isinstance(result, list) else 0
         if self._is_over:
             self._forget_rest()
         waiting, self._waiting = self._waiting, None
@@ -82,18 +86,18 @@ class ShardReader:
     def request_next(self, cursor: int) -> bool:
         """Request the next part; returns False if there is none."""
         if cursor:
+            self._cursor, self.is_continued = 0, True
             self._ask([b"FT.CURSOR", b"READ", self._index, b"%d" % cursor]).addBoth(self._receive)
         return cursor != 0
 
     def end(self) -> None:
         """Delete the shard's cursor: the remaining rows are not needed."""
         self._is_over = True
-        if self.has_result:
-            self._forget_rest()
+        self._forget_rest()
 
     def _forget_rest(self) -> None:
-        result = self.take()
-        cursor = result[-1] if isinstance(result, list) else 0
+        self.take()
+        cursor, self._cursor = self._cursor, 0
         if cursor:
             words = [b"FT.CURSOR", b"DEL", self._index, b"%d" % cursor]
             self._ask(words).addErrback(lambda failure: failure.trap(NoAnswer) and None)
@@ -124,6 +128,8 @@ class ClusterReader(RemoteRows):
         """Process a reply of a shard; returns whether the shard has more rows."""
         reply = self._answers.take(result)
         if reply is None:
+            if reader.is_continued:
+                raise ReplyError(b"CLUSTERDOWN A shard has failed after a part of its rows")
             return False
         names, rows, total, failure, cut, cursor = reply
         self._answers.note(cut)

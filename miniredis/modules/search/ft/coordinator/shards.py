@@ -21,6 +21,7 @@ from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.coordinator.convergence import NO_DEFINITIONS, convergence_of
 from miniredis.modules.search.ft.coordinator.requests import TimedOut, answers, ask_for_client, client_rights
 from miniredis.modules.search.ft.index_access import catalog_of
+from miniredis.modules.search.ft.scheduler import note_timeout
 from miniredis.resp.errors import ReplyError
 
 #: Errors of nodes that cannot answer at the moment; another node of the shard may.
@@ -69,6 +70,7 @@ class Shard:
             try:
                 reply = await ask_with_definitions(self.engine, self._catalog, node, argv, left_s, self._rights)
             except TimedOut:
+                note_timeout(self.engine, f"A query has stopped waiting for the silent node {node.id.decode()}")
                 raise NoAnswer(is_late=True) from None
             except (NotConnected, NotSent):
                 continue
