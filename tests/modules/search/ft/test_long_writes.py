@@ -207,7 +207,7 @@ def test_a_command_does_not_wait_for_later_writes(served: Served, keys: int, com
     def write_one(_end_ns: int) -> float | None:
         key = b"d:%d" % (len(written) % keys)
         written.append(key)
-        send_now(writer, [b"HSET", key, b"t", TEXT + (b" last" if key == b"d:0" else b"")])
+        send_now(writer, [b"HSET", key, b"t", TEXT + b" %d" % len(written) + (b" last" if key == b"d:0" else b"")])
         return None if served.client.session.waiting is None or len(written) == 60 else 0.0
 
     served.write_long(b"d:first")
