@@ -24,6 +24,8 @@ from miniredis.resp.replies import EncodedItems, MapReply, Preencoded
 
 #: The shortest time between two warnings of timeouts.
 WARNING_NS: Final = 10_000_000_000
+#: From this timeout on, the first slice does not count: reading the CPU time is a system call, too slow for each query.
+LONG_TIMEOUT_NS: Final = 100_000_000
 
 
 class StepKind(Enum):
@@ -92,6 +94,7 @@ class RunningQuery(SlicedRead):
         self.timeout_ns = timeout_ms * 1_000_000
         #: False if there is no timeout, or if it was reached already.
         self.is_timed = False
+        self.has_run = False
         #: The time of its slices, the part of it that counts, and the CPU time of the slices.
         self.elapsed_ns: int = 0
         self.counted_ns: int = 0
@@ -190,13 +193,15 @@ def run_slice(running: RunningQuery, end_ns: int) -> bool:
     """Run the query for one time slice; returns whether it is finished."""
     time, statistics = running.engine.time, running.engine.keyspace.statistics
     before_ns, disk_ns = time.monotonic_ns(), statistics.disk_ns
-    cpu_origin_ns = time.cpu_ns() - running.cpu_ns if running.is_timed else 0
+    counts = running.is_timed and (running.has_run or running.timeout_ns < LONG_TIMEOUT_NS)
+    running.has_run = True
+    cpu_origin_ns = time.cpu_ns() - running.cpu_ns if counts else 0
     for pause in running.steps:
         now_ns = time.monotonic_ns()
         if pause is not None and not isinstance(pause, StepKind):
             running.pending = pause
         is_last = now_ns >= end_ns or running.pending is not None
-        if running.is_timed:
+        if counts and running.is_timed:
             running.elapsed_ns += now_ns - before_ns
             if pause is None:
                 running.counted_ns += now_ns - before_ns - (statistics.disk_ns - disk_ns)

@@ -322,6 +322,11 @@ def test_the_time_of_other_programs_does_not_count_for_the_timeout(shop):
     assert ask(shop.client, SUM) == shop.expected()
 
 
+def test_its_own_computing_counts_for_the_timeout(shop):
+    tick(shop.engine, 10**9)
+    assert ask(shop.client, TOP)[0] < COUNT
+
+
 def test_real_timeouts_are_counted_and_the_first_is_logged(shop):
     tick(shop.engine, 10**6)
     assert 0 < ask(shop.client, TOP + " TIMEOUT 5")[0] < COUNT
