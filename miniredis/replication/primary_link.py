@@ -23,6 +23,7 @@ MAX_WAITING: Final = 4 << 20
 LONGEST_HEADER: Final = 4096
 #: The stream waits this long before it checks again whether a busy script has ended.
 BUSY_WAIT_S: Final = 0.01
+#: The end of a slice that runs until its work is done.
 NO_END_NS: Final = 1 << 62
 
 

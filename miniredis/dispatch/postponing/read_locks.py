@@ -45,7 +45,7 @@ RETRY_S: Final = 0.1
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class SlicedRead:
-    """A command that only reads, and may take long.  All methods but `end` may raise an error reply."""
+    """The base class of commands that only read, and may take long.  All methods but `end` may raise an error reply."""
 
     def __init__(self, session: Session) -> None:
         self.session = session
@@ -88,11 +88,11 @@ class SlicedRead:
 
 
 class Phase(Enum):
-    #: Nobody waits.
+    #: No read holds the lock or waits for it, so writes need no check.
     IDLE = auto()
-    #: The first of the reads holds the lock.
+    #: The oldest read holds the lock, and writes to its data are postponed.
     READING = auto()
-    #: The writers' turn.
+    #: Between two reads: the postponed writes run, so that writers do not starve.
     WRITING = auto()
 
 

@@ -33,7 +33,8 @@ MIN_DOCUMENTS: Final = 256
 LENGTH_BYTES: Final = 8
 #: The release that last changed the records, or what is indexed for a document.  Files of another one are not used.
 INDEXING_VERSION: Final = "0.4.0"
-#: The same for Chinese text alone, so that a change there does not build all other indexes again.
+#: The release that last changed how Chinese text is indexed.  It is separate, so that saved indexes that cannot have
+#: Chinese documents stay valid.
 CHINESE_INDEXING_VERSION: Final = "0.6.0"
 
 

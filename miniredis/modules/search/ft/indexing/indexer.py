@@ -59,7 +59,7 @@ class Entry:
         #: A document that is being indexed in steps, and the keys that have changed since: they wait for it.
         self.long_document: LongDocument | None = None
         self.changed_keys: OrderedDict[bytes, None] = OrderedDict()
-        #: Whether the scan has found that document, and no write.
+        #: Whether the long document comes from the scan of existing keys, not from a write.
         self.is_long_from_scan = False
         #: The sizes of the long documents that writes have left in `changed_keys`, and their sum.
         self.long_sizes: dict[bytes, int] = {}
