@@ -358,7 +358,7 @@ class ServerProcess(OrderedService):
         self.server.answer_rest()
         persistence = self.server.persistence.persistence
         # A first log that is being written is no failure: it needs only time, however many signals come.
-        needs_time = persistence.is_writing_first_base() and persistence.rewrite_ok
+        needs_time = persistence.live.is_writing_first_base() and persistence.rewriter.last_ok
         is_forced = is_forced or (self._could_not_stop and not needs_time)
         if not self._save_for_stop(save, is_forced) and not is_forced:
             advice = "Try again when the AOF is written." if needs_time else "Another signal ends it without saving."

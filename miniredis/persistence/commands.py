@@ -107,16 +107,16 @@ def lastsave(ctx: Context, argv: list[bytes]) -> object:
 )
 def bgrewriteaof(ctx: Context, argv: list[bytes]) -> object:
     persistence = persistence_of(ctx)
-    if persistence.shows_rewrite():
+    if persistence.rewriter.is_shown():
         raise error(b"Background append only file rewriting already in progress")
-    if persistence.log is not None and (persistence.checkpoints.is_on() or persistence.is_rewriting()):
-        persistence.is_rewrite_scheduled = persistence.wants_compaction = True
+    if persistence.log is not None and (persistence.checkpoints.is_on() or persistence.rewriter.is_running()):
+        persistence.rewriter.is_scheduled = persistence.rewriter.wants_compaction = True
         persistence.checkpoints.wake()
         return Status(b"Background append only file rewriting " + (b"started" if ctx.may_block else b"scheduled"))
     if persistence.has_child() or not ctx.may_block:
-        persistence.is_rewrite_scheduled = True
+        persistence.rewriter.is_scheduled = True
         return Status(b"Background append only file rewriting scheduled")
-    if not persistence.begin_rewrite():
+    if not persistence.rewriter.begin():
         raise error(b"Can't execute an AOF background rewriting. Please check the server logs for more information.")
     return Status(b"Background append only file rewriting started")
 
@@ -177,7 +177,7 @@ def debug_loadaof(ctx: Context, argv: list[bytes]) -> object:
     if not ctx.may_block:
         raise error(b"Error trying to load the AOF files, check server logs.")
     try:
-        persistence.load_again()
+        persistence.startup.load_again()
     except (LoadError, OSError) as problem:
         engine.log("warning", f"DEBUG LOADAOF: {problem}")
         raise error(b"Error trying to load the AOF files, check server logs.") from None

@@ -33,15 +33,15 @@ def persistence_fields(persistence: Persistence) -> Fields:
     """The fields, with the names used by Redis."""
     snapshots = persistence.snapshots
     log = persistence.log
-    loading = persistence.loading
+    loading = persistence.startup.loading
     loaded = persistence.last_loading()
     loaded_keys, expired_keys = (loaded.keys, loaded.expired) if loaded is not None else (0, 0)
     if loading is None:
         loaded_keys, expired_keys = persistence.engine.keyspace.statistics.last_load or (loaded_keys, expired_keys)
-    now_s = persistence.now_s()
+    now_s = persistence.engine.keyspace.now_ms // 1000
     child = snapshots.child
     replication = persistence.engine.role.replication
-    rewrite_s = persistence.rewrite_started_s()
+    rewrite_s = persistence.rewriter.started_s()
     writer = persistence.writer()
     keys = writer.keys() if writer is not None else 0
     total_keys = persistence.engine.keyspace.total_keys() if persistence.has_child() else 0
@@ -72,15 +72,15 @@ def persistence_fields(persistence: Persistence) -> Fields:
         ("rdb_last_load_keys_expired", expired_keys),
         ("rdb_last_load_keys_loaded", loaded_keys),
         ("aof_enabled", int(log is not None)),
-        ("aof_rewrite_in_progress", int(persistence.shows_rewrite())),
-        ("aof_rewrite_scheduled", int(persistence.is_rewrite_scheduled)),
-        ("aof_last_rewrite_time_sec", persistence.rewrite_duration_s),
+        ("aof_rewrite_in_progress", int(persistence.rewriter.is_shown())),
+        ("aof_rewrite_scheduled", int(persistence.rewriter.is_scheduled)),
+        ("aof_last_rewrite_time_sec", persistence.rewriter.last_duration_s),
         ("aof_current_rewrite_time_sec", now_s - rewrite_s if rewrite_s >= 0 else -1),
-        ("aof_last_bgrewrite_status", _status(persistence.rewrite_ok)),
-        ("aof_rewrites", persistence.rewrites),
-        ("aof_rewrites_consecutive_failures", persistence.rewrite_failures),
+        ("aof_last_bgrewrite_status", _status(persistence.rewriter.last_ok)),
+        ("aof_rewrites", persistence.rewriter.rewrites),
+        ("aof_rewrites_consecutive_failures", persistence.rewriter.failures),
         ("aof_last_write_status", _status(log is None or not log.trouble())),
-        ("aof_last_cow_size", persistence.last_copied_bytes),
+        ("aof_last_cow_size", persistence.rewriter.last_copied_bytes),
         ("backup_in_progress", int(persistence.backup.is_under_way())),
         ("module_fork_in_progress", 0),
         ("module_fork_last_cow_size", 0),
@@ -90,9 +90,9 @@ def persistence_fields(persistence: Persistence) -> Fields:
     ]
     if log is not None:
         fields += [
-            ("aof_current_size", persistence.current_size()),
-            ("aof_base_size", persistence.size_after_rewrite),
-            ("aof_pending_rewrite", int(persistence.is_rewrite_scheduled)),
+            ("aof_current_size", persistence.live.current_size()),
+            ("aof_base_size", persistence.live.size_after_rewrite),
+            ("aof_pending_rewrite", int(persistence.rewriter.is_scheduled)),
             ("aof_buffer_length", buffered_bytes(persistence)),
             ("aof_pending_bio_fsync", int(log.is_syncing())),
             ("aof_delayed_fsync", log.delayed_syncs),
@@ -118,7 +118,7 @@ def checkpoint_fields(persistence: Persistence) -> Fields:
     store.measure()
     return [
         ("aof_checkpoints", checkpoints.checkpoints),
-        ("aof_checkpoint_in_progress", int(persistence.is_rewriting())),
+        ("aof_checkpoint_in_progress", int(persistence.rewriter.is_running())),
         ("aof_merges", checkpoints.merges),
         ("aof_segments", len(store.segments)),
         ("hot_memory", store.limit),

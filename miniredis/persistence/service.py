@@ -142,9 +142,9 @@ class PersistenceService(Service):
         refuse_writes(self.engine.admission, "stopped", b"")
         self.running = 1
         self._uses_threads = self.engine.storage.has_readers = True
-        self.persistence.on_fatal = self.on_failed
+        self.persistence.live.on_fatal = self.on_failed
         try:
-            loading = self.persistence.plan_load()
+            loading = self.persistence.startup.plan_load()
         except LoadError as problem:
             self._failed(str(problem))
             return
@@ -185,7 +185,7 @@ class PersistenceService(Service):
 
     def _finish(self) -> None:
         try:
-            self.persistence.finish_load()
+            self.persistence.startup.finish_load()
         except LoadError as problem:
             self._failed(str(problem))
             return

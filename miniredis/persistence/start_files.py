@@ -20,7 +20,7 @@ unless the loaded files are known to contain all their data.
 another one.  So either the log still has exactly that STATE, or it has recorded this very file as the last one that
 its server wrote or loaded, and has only grown since (`AofFiles.note_snapshot`).
 
-`Persistence.plan_load` locks the log if it is on (log_lock.py), and calls `StartFiles.choose`, which gets the log's
+`Startup.plan_load` locks the log if it is on (log_lock.py), and calls `StartFiles.choose`, which gets the log's
 files from its manifest (aof_files.py).  Nothing changes that choice later: loading.py reads the files in order.  A file
 that cannot be loaded ends the start, with the advice of remedies.py.
 """

@@ -266,7 +266,7 @@ def test_a_refusal_keeps_no_value_alive() -> None:
 def test_a_stop_completes_the_repair_of_the_log(tmp_path: Path, is_rewriting: bool, checkpoints: str) -> None:
     stored = DiskServer(tmp_path, appendonly="yes", aof_checkpoints=checkpoints).load()
     if is_rewriting:
-        stored.persistence.begin_rewrite()
+        stored.persistence.rewriter.begin()
     stored.engine.keyspace.databases[0].put(b"k", b"v")
     stored.engine.failed_writes.resynchronise("a defect")
     assert stored.persistence.stop(False)

@@ -149,7 +149,7 @@ def test_the_manifest_never_promises_more_of_a_file_than_is_synced(tmp_path: Pat
     disk.replace = lambda path, text: synced.remove(text.splitlines()[-2])
     server.client().run("BGREWRITEAOF")
     assert (synced, len(server.persistence.files.manifest.increments)) == ([], 2)
-    server.persistence.kill_rewrite()
+    server.persistence.rewriter.cancel()
 
 
 @pytest.mark.slow

@@ -26,7 +26,7 @@ def start(tmp_path: Path) -> Iterator[Callable[..., DiskServer]]:
     yield begin
     for server in servers:
         server.disk = Disk()
-        server.persistence.kill_rewrite()
+        server.persistence.rewriter.cancel()
         server.persistence.snapshots.cancel()
 
 

@@ -144,7 +144,7 @@ class DiskServer(MemoryServer):
         self.fatal = ""
         self.persistence = Persistence(self.engine, self.disk, self._in_thread)
         provide_info(self.persistence)
-        self.persistence.on_fatal = self._ended
+        self.persistence.live.on_fatal = self._ended
 
     def _ended(self, reason: str) -> None:
         self.fatal = reason
@@ -183,23 +183,24 @@ class DiskServer(MemoryServer):
         else:
             self.advance(POLL_S)
         self.run_woken()
+        self.persistence.check_invariants()
 
     def checkpoint(self) -> None:
         """Write a checkpoint now, and the merges that are due after it."""
-        self.persistence.is_rewrite_scheduled = True
-        self.persistence.finish_checkpoints()
+        self.persistence.rewriter.is_scheduled = True
+        self.persistence.rewriter.finish_checkpoints()
         self.persistence.checkpoints.is_closing = False
 
     def load(self) -> DiskServer:
         """Load all files; raise LoadError as the loader does."""
-        loading = self.persistence.plan_load()
+        loading = self.persistence.startup.plan_load()
         self.engine.admission.gates |= GATE_LOADING
         try:
             while not loading.step():
                 pass
         finally:
             self.engine.admission.gates &= ~GATE_LOADING
-        self.persistence.finish_load()
+        self.persistence.startup.finish_load()
         return self
 
     def poll(self, seconds: float = 0.1) -> None:
@@ -207,6 +208,7 @@ class DiskServer(MemoryServer):
         self.advance(seconds)
         self.persistence.poll()
         self.run_woken()
+        self.persistence.check_invariants()
 
     def wait_for_child(self) -> None:
         deadline = time.monotonic() + 20

@@ -164,7 +164,7 @@ def test_a_partly_written_batch_is_completed_first(start: Start, folder: Path, c
     server.poll()
     assert client.run("SET c 1") == b"+OK\r\n"
     assert start(appendonly="yes", aof_checksum=checksums).digest() == server.digest()
-    assert server.persistence.rewrites == 0
+    assert server.persistence.rewriter.rewrites == 0
 
 
 @pytest.mark.external
@@ -246,11 +246,11 @@ def test_a_rewrite_started_before_a_failed_sync_does_not_allow_writes_again(star
     assert server.persistence.log is not None
     server.persistence.log.tick()
     disk.fails = lambda number, name: False
-    while server.persistence.rewrites == 0:
+    while server.persistence.rewriter.rewrites == 0:
         server.persistence.poll()
     assert client.run("SET b 1").startswith(b"-MISCONF")
     server.wait_for_child()
-    assert server.persistence.rewrites == 2
+    assert server.persistence.rewriter.rewrites == 2
     assert client.run("SET b 1") == b"+OK\r\n"
     assert start(appendonly="yes").digest() == server.digest()
 
@@ -314,7 +314,7 @@ def test_the_name_of_a_base_is_never_reused(start: Start, folder: Path) -> None:
     syncs = disk.log.count("sync folder")
     disk.fails = lambda number, name: name == "sync folder" and disk.log.count(name) == syncs + 2
     server.wait_for_child()
-    assert not server.persistence.rewrite_ok
+    assert not server.persistence.rewriter.last_ok
     disk.fails = lambda number, name: False
     client.run("INCR n")
     client.run("BGREWRITEAOF")
@@ -465,7 +465,7 @@ def test_a_rewritten_log_is_short_and_complete(start: Start, folder: Path, pream
     form = "rdb" if preamble == "yes" else "aof"
     names = sorted(os.listdir(folder))
     assert names == [f"appendonly.aof.2.base.{form}", "appendonly.aof.2.incr.aof", "appendonly.aof.manifest"]
-    assert server.persistence.current_size() == sum(os.path.getsize(folder / name) for name in names[:2])
+    assert server.persistence.live.current_size() == sum(os.path.getsize(folder / name) for name in names[:2])
     assert b"is valid" in check(folder)
     again = start(**options)
     assert again.digest() == server.digest()
@@ -497,13 +497,13 @@ def test_the_files_of_a_rewrite_are_synced_in_the_thread(start: Start, folder: P
     assert "sync" not in disk.log and not (folder / "appendonly.aof.2.incr.aof").exists()
     server.run_threads()
     client.run("SET c 1")
-    while server.persistence._step is None:
+    while not server.persistence.live.is_changing:
         server.persistence.poll()
     disk.log.clear()
     client.run("SET d 1")
     assert set(disk.log) == {"write"}
     server.run_threads()
-    assert server.persistence.rewrites == 1
+    assert server.persistence.rewriter.rewrites == 1
     assert start(appendonly="yes").digest() == server.digest()
 
 
@@ -519,14 +519,14 @@ def test_stopping_and_turning_the_log_off_wait_for_the_files_of_a_rewrite(
     client.run("BGREWRITEAOF")
     if when == 1:
         server.run_threads()
-        while server.persistence._step is None:
+        while not server.persistence.live.is_changing:
             server.persistence.poll()
     client.run("SET b 1")
     if when == 0:
         client.run("CONFIG SET appendonly no")
     else:
         assert server.persistence.stop(False)
-    assert not server.persistence.is_rewriting()
+    assert not server.persistence.rewriter.is_running()
     server.run_threads()
     again = start(appendonly="yes")
     assert again.digest() == server.digest()
@@ -600,11 +600,11 @@ def test_a_grown_log_is_rewritten_automatically(start: Start) -> None:
     for _ in range(40):
         client.run("SET key value")
     server.poll()
-    assert server.persistence.is_rewriting()
+    assert server.persistence.rewriter.is_running()
     server.wait_for_child()
     assert server.said("Starting automatic rewriting of AOF on")
     server.poll()
-    assert not server.persistence.is_rewriting()
+    assert not server.persistence.rewriter.is_running()
 
 
 def test_no_rewrite_starts_between_the_stop_and_the_exit(start: Start) -> None:
@@ -612,7 +612,7 @@ def test_no_rewrite_starts_between_the_stop_and_the_exit(start: Start) -> None:
     server.client().run("SET key " + "x" * 2000)
     assert server.persistence.stop(None)
     server.poll()
-    assert not server.persistence.is_rewriting()
+    assert not server.persistence.rewriter.is_running()
 
 
 def with_history(manifest: Path, name: bytes) -> None:
@@ -703,7 +703,7 @@ def test_config_set_appendonly_turns_the_log_on_and_off(start: Start, folder: Pa
     assert start(appendonly="yes").client().run("EXISTS unlogged after") == b":1\r\n"
     client.run("BGSAVE")
     assert client.run("CONFIG SET appendonly yes") == b"+OK\r\n"
-    assert server.persistence.is_rewrite_scheduled
+    assert server.persistence.rewriter.is_scheduled
     assert client.run("CONFIG SET appendonly no") == b"+OK\r\n"
     assert client.run("CONFIG SET appendonly yes") == b"+OK\r\n"
     server.wait_for_child()
@@ -739,7 +739,7 @@ def test_bgrewriteaof_in_a_transaction_is_scheduled(start: Start) -> None:
     assert client.run("EXEC") == b"*1\r\n+Background append only file rewriting scheduled\r\n"
     server.poll()
     server.wait_for_child()
-    assert server.persistence.rewrites == 1
+    assert server.persistence.rewriter.rewrites == 1
 
 
 def test_bgrewriteaof_is_refused_without_memory_for_a_child(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:

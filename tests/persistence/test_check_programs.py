@@ -106,7 +106,7 @@ def test_check_aof_refuses_a_time_that_the_log_does_not_reach(
     start: Start, tmp_path: Path, preamble: str, stamps: str, named: str
 ) -> None:
     server = start(appendonly="yes", aof_timestamp_enabled=stamps, aof_use_rdb_preamble=preamble)
-    moment = server.persistence.now_s()
+    moment = server.persistence.engine.keyspace.now_ms // 1000
     server.advance(10)
     server.client().run("BGREWRITEAOF")
     server.wait_for_child()
@@ -128,7 +128,7 @@ def test_the_keys_return_when_flushall_is_deleted_from_the_log(
     server.client().run("FLUSHALL")
     if not is_last:
         server.client().run("BGREWRITEAOF")
-        server.persistence.kill_rewrite()
+        server.persistence.rewriter.cancel()
     server.client().run("SET later 1")
     assert server.persistence.stop(None)
     path = tmp_path / "appendonlydir" / "appendonly.aof.1.incr.aof"

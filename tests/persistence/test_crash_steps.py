@@ -38,7 +38,7 @@ def turn_off_and_on(server: DiskServer, write: Callable[[], None]) -> None:
     client.run("CONFIG SET appendonly no")
     client.run("CONFIG SET appendonly yes")
     # As in Redis, the log counts from the moment when its base is complete.
-    while server.persistence.rewrites == 0:
+    while server.persistence.rewriter.rewrites == 0:
         server.poll(10)
         server.wait_for_child()
     write()
@@ -100,7 +100,7 @@ def test_a_crash_at_any_file_operation_loses_no_acknowledged_write(
             crashed = False
         except Crash:
             pass
-        child = server.persistence._child
+        child = server.persistence.rewriter.child
         if isinstance(child, Child):
             child.kill()
         disk.close_all()

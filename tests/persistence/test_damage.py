@@ -48,7 +48,7 @@ class Written:
     def load(self, **options: str) -> DiskServer:
         """Load the files; nothing is written except that an incomplete last record is cut."""
         server = DiskServer(self.folder, None, **(options or self.options))
-        loading = server.persistence.plan_load()
+        loading = server.persistence.startup.plan_load()
         try:
             while not loading.step():
                 pass

@@ -134,7 +134,7 @@ def through_rdb(server: DiskServer, folder: Path) -> DiskServer:
 def through_rewrite(server: DiskServer, folder: Path) -> DiskServer:
     run_all(server.client(), ["BGREWRITEAOF"])
     server.wait_for_child()
-    assert server.persistence.rewrite_ok, server.logged[-1]
+    assert server.persistence.rewriter.last_ok, server.logged[-1]
     return DiskServer(folder, None, appendonly="yes", appenddirname="commands").load()
 
 

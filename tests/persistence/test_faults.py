@@ -113,8 +113,8 @@ def test_a_disk_error_at_any_operation_loses_no_acknowledged_write(
             ended += 1
         else:
             check_that_writes_go_on_within_a_second(run)
-        if run.server.persistence._child is not None:
-            run.server.persistence._child.kill()
+        if run.server.persistence.rewriter.child is not None:
+            run.server.persistence.rewriter.child.kill()
         assert run.acknowledged <= run.found() <= run.sent, failing
         if operations < failing:
             break

@@ -72,7 +72,7 @@ def test_the_server_does_not_stop_before_its_first_log_is_written(start: Start) 
     hold_children(server)
     server.client().run("CONFIG SET appendonly yes")
     assert not server.persistence.stop(False)
-    assert server.said("Writing initial AOF, can't exit") and server.persistence.is_rewriting()
+    assert server.said("Writing initial AOF, can't exit") and server.persistence.rewriter.is_running()
     assert server.persistence.log.durable() < 0
     assert server.client().run("DEBUG LOADAOF").startswith(b"-ERR")
     server.persistence.abandon_first_base()
@@ -133,7 +133,9 @@ def test_a_base_of_commands_starts_with_its_time(start: Start) -> None:
     server.wait_for_child()
     files = server.persistence.files
     assert (
-        Path(files.path(files.manifest.base.name)).read_bytes().startswith(b"#TS:%d\r\n" % server.persistence.now_s())
+        Path(files.path(files.manifest.base.name))
+        .read_bytes()
+        .startswith(b"#TS:%d\r\n" % (server.engine.keyspace.now_ms // 1000))
     )
     assert start(appendonly="yes").digest() == server.digest()
 
@@ -149,7 +151,7 @@ def stalled_first_base(start: Start, cause: str, disk: FaultyDisk | None = None)
             listener([])
     else:
         server.client().run("CONFIG SET appendonly yes")
-    assert server.persistence.is_writing_first_base()
+    assert server.persistence.live.is_writing_first_base()
     return server
 
 

@@ -255,7 +255,7 @@ def test_files_that_change_under_the_server_lose_nothing(versions: Versions, tmp
         if ending == "rewrite":
             server.keeps_threads = True
             server.client().run("BGREWRITEAOF")
-            server.persistence.settle_files()
+            server.persistence.rewriter.settle()
         expected = prepare(folder, versions, role, state) - {PRESENT}
         server.keeps_threads = False
         server.run_threads()
@@ -276,7 +276,7 @@ def test_files_that_change_under_the_server_lose_nothing(versions: Versions, tmp
 @pytest.mark.parametrize("promise", ["always", "open"])
 def test_no_write_is_answered_that_a_replaced_log_would_lose(tmp_path: Path, promise: str) -> None:
     server = serve(tmp_path, appendfsync="always" if promise == "always" else "everysec")
-    server.persistence.answers_unwritten = server.persistence.log.answers_unwritten = promise != "open"
+    server.persistence.live.answers_unwritten = server.persistence.log.answers_unwritten = promise != "open"
     server.client().run("SET before 1")
     replace_by_copy(Path(server.persistence.log.path), None)
     writer = server.client()

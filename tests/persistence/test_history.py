@@ -105,7 +105,7 @@ def test_every_moment_across_rewrites_and_restarts(tmp_path: Path, options: dict
             story.start()
         elif event == 3:  # a rewrite that fails leaves a further increment
             story.run("BGREWRITEAOF")
-            story.server.persistence.kill_rewrite()
+            story.server.persistence.rewriter.cancel()
         story.second(*chance.choice([(), ("PING",), ("FLUSHDB",), ("MULTI", "INCR a", f"SADD s {step}", "EXEC")]))
         if chance.randrange(5) == 0:
             story.start()  # after a kill

@@ -36,7 +36,7 @@ def start(tmp_path: Path) -> Iterator[Start]:
 
 def kill(server: DiskServer) -> None:
     """End the server as the system does after kill -9: its descriptors are closed, its files stay."""
-    server.persistence.kill_rewrite()
+    server.persistence.rewriter.cancel()
     server.persistence.files.lock.close()
 
 

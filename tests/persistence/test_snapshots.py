@@ -58,7 +58,7 @@ def test_bgsave_saves_in_a_child_process(start: Start) -> None:
     text = client.run("INFO persistence")
     assert b"rdb_bgsave_in_progress:1" in text and b"current_save_keys_total:9" in text
     client.run("SET later 1")
-    server.persistence.is_rewrite_scheduled = False
+    server.persistence.rewriter.is_scheduled = False
     server.wait_for_child()
     text = client.run("INFO persistence")
     assert b"rdb_last_bgsave_status:ok" in text and b"rdb_last_cow_size:0" not in text
@@ -470,7 +470,7 @@ def test_stopping_saves_only_when_configured_or_requested(start: Start, tmp_path
     disk.fails = lambda number, name: True
     assert not server.persistence.stop(True)
     loading = DiskServer(tmp_path)
-    loading.persistence.plan_load().step()
+    loading.persistence.startup.plan_load().step()
     assert loading.persistence.stop(True)
 
 
@@ -497,7 +497,7 @@ def test_info_shows_the_progress_of_loading(start: Start, tmp_path: Path) -> Non
     fill(server)
     server.client().run("SAVE")
     other = DiskServer(tmp_path)
-    loading = other.persistence.plan_load()
+    loading = other.persistence.startup.plan_load()
     assert loading.eta_s() == -1
     loading.step()
     other.persistence.poll()

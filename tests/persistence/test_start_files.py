@@ -194,7 +194,7 @@ def test_a_crash_while_the_log_is_turned_on_falls_back_to_the_snapshot(start: St
     stop(server)
     server = start()
     server.client().run("CONFIG SET appendonly yes")
-    server.persistence.kill_rewrite()
+    server.persistence.rewriter.cancel()
     assert keys(start(**LOG)) == [b"a"]
 
 

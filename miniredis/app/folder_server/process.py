@@ -83,7 +83,7 @@ class EmbeddedProcess(ServerProcess):
         self.server.on_ready.insert(0, self._ready)
         # First, so that persistence does not write to a folder that was replaced.
         self.server.upkeep.rounds.insert(0, self._stop_if_unused)
-        self.server.persistence.persistence.answers_unwritten = False
+        self.server.persistence.persistence.live.answers_unwritten = False
         self.server.persistence.persistence.checkpoints.is_passive = self._folder.purpose() is Purpose.READING
         self.server.upkeep.rounds += [
             self._make_way,
@@ -140,7 +140,7 @@ class EmbeddedProcess(ServerProcess):
         self._power_cuts.keep_note()
         if self._folder.purpose() is Purpose.READING:
             refuse_writes(self.server.engine.admission, "reading", b"READONLY The database was opened read-only.")
-        self.server.persistence.persistence.count_growth_from_base()
+        self.server.persistence.persistence.live.count_growth_from_base()
         self._delete_expired()
         self._members = Members(
             self._settings, self._linger, self._port, self.reactor, self._stop_if_unused, self._retire, self._backups
@@ -237,7 +237,7 @@ class EmbeddedProcess(ServerProcess):
         """A program that only reads need not wait for a snapshot."""
         self.server.answer_rest()
         persistence = self.server.persistence.persistence
-        is_unwanted = NO_SNAPSHOT in self._settings.keywords and persistence.is_log_current()
+        is_unwanted = NO_SNAPSHOT in self._settings.keywords and persistence.live.is_log_current()
         if self._is_unused and (is_unwanted or persistence.is_snapshot_current()):
             self.server.prepare_stop(save=False)
 
@@ -301,25 +301,25 @@ class EmbeddedProcess(ServerProcess):
         """Begin a rewrite if much was deleted or written; True when none is left.  Short programs need the wait."""
         persistence = self.server.persistence.persistence
         if self._folder.purpose() is Purpose.STORAGE:
-            persistence.finish_checkpoints()
-        if persistence.is_rewriting():
+            persistence.rewriter.finish_checkpoints()
+        if persistence.rewriter.is_running():
             return False
         if self._has_tried_shrinking or not self._is_log_oversized():
             return True
         if persistence.has_child():
             return False
         self._has_tried_shrinking = True
-        return not persistence.begin_rewrite()
+        return not persistence.rewriter.begin()
 
     def _is_log_oversized(self) -> bool:
         persistence = self.server.persistence.persistence
-        size = persistence.current_size()
+        size = persistence.live.current_size()
         if persistence.log is None or self.config.int("auto-aof-rewrite-percentage") == 0:
             return False
         if persistence.checkpoints.is_on():
             return False
         data_size = self.server.engine.memory.used()
-        return size > max(SHRINK_FROM_BYTES, persistence.size_after_rewrite, SHRINK_FROM_FACTOR * data_size)
+        return size > max(SHRINK_FROM_BYTES, persistence.live.size_after_rewrite, SHRINK_FROM_FACTOR * data_size)
 
     def _lingers(self) -> bool:
         has_members = self._members is not None and not self._members.is_empty()

@@ -50,7 +50,7 @@ def review_expiries(folder: str, moment_s: int, now_s: int, shifts: bool) -> str
     engine = build_engine(config, source, Random(), lambda level, text: None)
     persistence = Persistence(engine, Disk(), _at_once)
     try:
-        loading = persistence.plan_load()
+        loading = persistence.startup.plan_load()
         engine.admission.gates |= GATE_LOADING
         while not loading.has_read_all():
             loading.step()

@@ -18,9 +18,10 @@ from typing import Final
 
 from miniredis.formats.manifest import BASE, INCREMENT, Manifest, ManifestEntry
 from miniredis.persistence.aof_log import AofLog
+from miniredis.persistence.disk import InThread
 from miniredis.persistence.file_step import FileStep
 from miniredis.persistence.forkless_writer import ForklessWriter
-from miniredis.persistence.rewriting import Rewriting
+from miniredis.persistence.snapshots import Snapshots
 from miniredis.persistence.writers import Writer
 from miniredis.resp.errors import error
 
@@ -36,12 +37,13 @@ UNDER_WAY: Final = (PENDING, SNAPSHOTTING, INCREMENTING)
 class Backup:
     """The backup of a server; there can be only one at a time."""
 
-    def __init__(self, persistence: Rewriting, has_child: Callable[[], bool]) -> None:
-        self.persistence = persistence
+    def __init__(self, snapshots: Snapshots, in_thread: InThread, has_child: Callable[[], bool]) -> None:
+        self._snapshots = snapshots
+        self._in_thread = in_thread
         #: Whether this server has a child that writes a file.
         self._has_child = has_child
-        self.engine = persistence.engine
-        self.disk = persistence.disk
+        self.engine = snapshots.engine
+        self.disk = snapshots.disk
         self.state = IDLE
         self.problem = ""
         self.started_s = 0
@@ -59,6 +61,9 @@ class Backup:
 
     def is_under_way(self) -> bool:
         return self.state in UNDER_WAY
+
+    def _now_s(self) -> int:
+        return self.engine.keyspace.now_ms // 1000
 
     def _path(self, name: bytes) -> str:
         return os.path.join(self._folder, os.fsdecode(name))
@@ -96,7 +101,7 @@ class Backup:
         self._folder = folder
         self._base = self._increment = None
         self.problem = ""
-        self.started_s = self.persistence.now_s()
+        self.started_s = self._now_s()
         self.sealed_s = 0
         self.state = PENDING
         if at_once:
@@ -106,10 +111,9 @@ class Backup:
 
     def _begin(self) -> None:
         """Start the writer of the base, unless another one is running."""
-        persistence = self.persistence
         if self._has_child():
             return
-        if persistence.snapshots.writers.must_refuse():
+        if self._snapshots.writers.must_refuse():
             self._fail("Not enough memory for a child process")
             return
         prefix = self.engine.config.text("appendfilename")
@@ -117,10 +121,8 @@ class Backup:
         base = ManifestEntry(prefix + b".1.base." + form, 1, BASE)
         increment = ManifestEntry(prefix + b".1.incr.aof", 1, INCREMENT)
         self._base, self._increment, self._manifest_name = base, increment, prefix + b".manifest"
-        log = AofLog(
-            self.engine.config, self.disk, persistence.in_thread, lambda: self.engine.time.monotonic_ns() / 1e9
-        )
-        log.unix_s = persistence.now_s
+        log = AofLog(self.engine.config, self.disk, self._in_thread, lambda: self.engine.time.monotonic_ns() / 1e9)
+        log.unix_s = self._now_s
         # A failing log normally stops the server; here it only makes the backup fail.
         log.on_fatal = lambda text: self._lose(log.trouble() or "The disk refused to sync")
         log.on_defect = lambda defect: self._lose(repr(defect))
@@ -128,9 +130,9 @@ class Backup:
             log.open(self._path(increment.name), 0)
             self._log = log
             temporary = self._path(base.name + b".tmp")
-            self.child = persistence.snapshots.writers.start(
+            self.child = self._snapshots.writers.start(
                 "Backup",
-                persistence.snapshots.content(is_log_base=True),
+                self._snapshots.content(is_log_base=True),
                 lambda label: temporary,
                 self._put_base_in_place,
             )
@@ -164,7 +166,7 @@ class Backup:
             else:
                 self._fail(child.message)
         ttl_s = self.engine.config.int("backup-sealed-ttl")
-        if self.state == SEALED and 0 < ttl_s <= self.persistence.now_s() - self.sealed_s and self._step is None:
+        if self.state == SEALED and 0 < ttl_s <= self._now_s() - self.sealed_s and self._step is None:
             self.engine.log("notice", "The sealed backup is deleted after backup-sealed-ttl")
             self.clean_up(lambda problem: None)
 
@@ -198,7 +200,7 @@ class Backup:
         def ended(problem: OSError | None) -> None:
             if problem is None:
                 self.state = SEALED
-                self.sealed_s = self.persistence.now_s()
+                self.sealed_s = self._now_s()
                 self.engine.log("notice", f"The backup in {self._folder} is sealed")
             else:
                 self._fail(problem.strerror or str(problem))
@@ -238,7 +240,7 @@ class Backup:
 
         step = FileStep(work, ended)
         self._step = step
-        self.persistence.in_thread(step.run, lambda problem: step.follow())
+        self._in_thread(step.run, lambda problem: step.follow())
 
     def settle(self) -> None:
         """Wait for the work in the thread."""

@@ -26,7 +26,7 @@ Three operations write segments, one at a time:
     checkpoint  a rewrite (rewriting.py) of only the changed keys: a new tail begins, a view (keyspace/view.py) writes
                 them as they were at that moment, and a manifest replaces the old base and tail
     merge       copies the needed records of some segments to a new one; a manifest replaces them by it
-    spill       writes the changed keys at once and commits nothing, for code that cannot wait: loading, a script
+    spill       writes the changed keys and commits nothing: during a load or a script, and while files are held
 
 Invariants:
 
@@ -53,7 +53,7 @@ from an RDB file has only changed keys, so its first checkpoint converts it.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from typing import Final
 
@@ -61,7 +61,7 @@ from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.dispatch.gates import GATE_DISK
-from miniredis.formats.manifest import SWAPS_SUFFIX, Manifest, ManifestEntry
+from miniredis.formats.manifest import SWAPS_SUFFIX, ManifestEntry
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments import merging, uses
 from miniredis.keyspace.segments.backing import TableBacking
@@ -74,9 +74,9 @@ from miniredis.persistence.aof_files import USES_SUFFIX, AofFiles
 from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate
 from miniredis.persistence.checkpoints.reserve import Reserve, is_full_disk
 from miniredis.persistence.checkpoints.segment_files import SegmentFiles, append, entry_of, file_of
-from miniredis.persistence.checkpoints.task import Task
 from miniredis.persistence.checkpoints.writer import CheckpointWriter
 from miniredis.persistence.snapshots import Snapshots
+from miniredis.persistence.task import Task
 
 MIN_DATA_BYTES: Final = 1 << 20
 #: A last close leaves a shorter tail to the next start.
@@ -87,20 +87,27 @@ RETRY_MS: Final = 1000
 #: The bytes that one step of the background cools.
 COOLED_BYTES: Final = 1 << 14
 FULL_DISK: Final = b"OOM command not allowed when the disk is full. Deleting keys frees room."
+HOLD_OVERRIDDEN: Final = (
+    "Append only files are replaced although auto-aof-rewrite-percentage is 0, because room is short. A copy of them "
+    "that is being made now will not load"
+)
 
-#: Writes a manifest with these segments, and calls back with the error.
-Commit = Callable[[list[ManifestEntry], Callable[[OSError | None], None]], None]
+#: The steps of a merge, which return the segments for the next manifest.
+Merge = Generator[object, None, list[ManifestEntry]]
 
 
 class Checkpoints:
-    """Decides when one server writes segments.  `advance` is called when there may be something to do."""
+    """Decides when one server writes segments.  rewriting.py runs the operations."""
 
-    def __init__(self, snapshots: Snapshots, files: AofFiles, advance: Callable[[], None]) -> None:
+    def __init__(self, snapshots: Snapshots, files: AofFiles) -> None:
         self._engine: Engine = snapshots.engine
         engine = self._engine
         self._snapshots = snapshots
         self._files = files
-        self._advance = advance
+        #: Called when there may be something to do.
+        self.advance: Callable[[], None] = lambda: None
+        #: Blocks until no operation is writing segments.
+        self.finish_writing: Callable[[], None] = lambda: None
         self.store = SegmentStore(engine.keyspace)
         self.store.monotonic_ns = engine.time.monotonic_ns
         self.segments = SegmentFiles(engine, files, self.store)
@@ -108,8 +115,6 @@ class Checkpoints:
         self.reserve = Reserve(engine, files, lambda work, done: snapshots.writers.in_thread(work, done))
         self._job = engine.scheduler.job("a checkpoint")
         self._cooling = engine.scheduler.job("cooling values")
-        self._writer: CheckpointWriter | None = None
-        self._merge: Task | None = None
         #: Set for a server whose files are only read.
         self.is_passive = False
         #: Set after the last close.
@@ -128,6 +133,8 @@ class Checkpoints:
         self._retry_ms = 0
         #: Whether a checkpoint or a merge may still need the room of the spent reserve.
         self._needs_room = False
+        #: Set from a lack of room until the merges after the next checkpoint have ended; see `holds_files`.
+        self._overrides_hold = False
         self._tail = 0
         self._tail_ms = 0
         self._checked = 0
@@ -177,7 +184,7 @@ class Checkpoints:
     # -- periodic work
 
     def wake(self) -> None:
-        self._job.start(lambda end_ns: self._advance())
+        self._job.start(lambda end_ns: self.advance())
 
     def review(self, is_busy: bool) -> None:
         """Measure, cool, delete what is unused, and let writers go on.  `is_busy`: a rewrite or a merge is running."""
@@ -243,6 +250,25 @@ class Checkpoints:
 
     # -- checkpoints
 
+    def holds_files(self, tail: int) -> bool:
+        """Whether the manifest and its files must stay, because a backup may be copying them.
+
+        Redis's recipe asks for that by auto-aof-rewrite-percentage 0.  Only a lack of room overrides it.
+        """
+        config = self._engine.config
+        if config.int("auto-aof-rewrite-percentage") > 0 or self.is_closing or self.lacks_files:
+            return False
+        if (self.reserve.is_spent or 0 < config.int("maxdisk") < tail) and not self._overrides_hold:
+            self._overrides_hold = True
+            self._engine.log("warning", HOLD_OVERRIDDEN)
+        return not self._overrides_hold
+
+    def _is_pressed(self) -> bool:
+        """Whether changed values must go to disk.  A failure is tried again, so that it cannot outlast its cause."""
+        store = self.store
+        is_full = store.unsaved > store.limit > 0 and store.is_over_limit()
+        return not self.is_passive and (store.pressure() >= CHECKPOINT_PRESSURE or is_full or bool(self.failure))
+
     def is_due(self, tail: int) -> bool:
         """Whether a checkpoint is worth its cost; `tail` has the bytes of the commands since the last."""
         store, config, now_ms = self.store, self._engine.config, self._engine.keyspace.now_ms
@@ -251,7 +277,7 @@ class Checkpoints:
         backings = [backing for _, backing in store.current()]
         if self.is_passive:
             return False
-        if store.pressure() >= CHECKPOINT_PRESSURE or (store.unsaved > store.limit > 0 and store.is_over_limit()):
+        if self._is_pressed():
             return True
         if self.lacks_files or any(backing.segments and not backing.segments[-1].is_committed for backing in backings):
             return True
@@ -283,22 +309,11 @@ class Checkpoints:
     def begin(self) -> CheckpointWriter:
         """Write the keys as they are now."""
         self._written_before = self.segments.written_bytes
-        form = self._form(self._engine.keyspace)
-        self._writer = CheckpointWriter(self._snapshots, self._files, self.segments, form, self._written)
-        return self._writer
+        return CheckpointWriter(self._snapshots, self._files, self.segments, self._form(self._engine.keyspace))
 
-    def _written(self) -> None:
-        writer, self._writer = self._writer, None
-        assert writer is not None
-        self.failure = writer.message
-        self.lacks_files = self.lacks_files and writer.problem is not None
-        self.on_write_error(writer.problem)
+    def note_written(self) -> None:
+        self.failure = ""
         self._merges_until = 3 * self.segments.written_bytes - 2 * self._written_before + 1
-        self.wake()
-
-    def committed(self, manifest: Manifest) -> None:
-        self.segments.after_commit(manifest)
-        self.wake()
 
     # -- spills
 
@@ -311,9 +326,7 @@ class Checkpoints:
         """Move the changed values of a keyspace to disk, and block meanwhile.  If that fails, they stay in memory."""
         if self._engine.keyspace.now_ms < self._retry_ms:
             return
-        if self._writer is not None:
-            self._writer.wait()
-        self.finish_merge()
+        self.finish_writing()
         form = self._form(keyspace)
         view = KeyspaceView(form, lambda: False, 0)
 
@@ -324,14 +337,19 @@ class Checkpoints:
 
         def ended(problem: Exception | None) -> None:
             view.close()
-            self.failure = self._note_failure("Values cannot be moved to disk", problem)
+            self.note_spilled(problem)
 
-        self._start(self.segments.write(steps(), form.output, is_merge=False, cools=True), ended).finish()
+        in_thread = self._snapshots.writers.in_thread
+        task = Task(self._engine, in_thread, in_thread, ended)
+        task.run(self.segments.write(steps(), form.output, is_merge=False, cools=True))
 
-    def _start(self, steps: Iterator[object], on_end: Callable[[Exception | None], None]) -> Task:
-        return Task(self._engine, self._snapshots.writers.in_thread, steps, on_end)
+    def is_spill_due(self) -> bool:
+        return self._engine.keyspace.now_ms >= self._retry_ms and self._is_pressed()
 
-    def _note_failure(self, what: str, problem: Exception | None) -> str:
+    def note_spilled(self, problem: Exception | None) -> None:
+        self.failure = self.note_failure("Values cannot be moved to disk", problem)
+
+    def note_failure(self, what: str, problem: Exception | None) -> str:
         if problem is None:
             return ""
         self._engine.log("warning", f"{what}: {problem}")
@@ -341,31 +359,23 @@ class Checkpoints:
 
     # -- merges
 
-    def is_merging(self) -> bool:
-        return self._merge is not None
-
     def prefers_merge(self) -> bool:
         return self.segments.written_bytes < self._merges_until
 
-    def finish_merge(self) -> None:
-        if self._merge is not None:
-            self._merge.finish()
-
-    def begin_merge(self, commit: Commit) -> bool:
-        """Start the next merge, if one is due."""
+    def next_merge(self) -> Merge | None:
+        """None if no merge is due."""
         if not self.is_passive and self._engine.keyspace.now_ms >= self._retry_ms:
             size = 0 if self.reserve.is_spent else segment_bytes(self.store.data_bytes())
             for database, backing in self.store.current():
                 if merged := merging.choose(backing, size, self.reserve.is_spent, self.compacts_up_to):
-                    self._merge = self._start(self._merge_steps(database.table, backing, merged, commit), self._merged)
-                    return True
+                    return self._merge_steps(database.table, backing, merged)
             self._needs_room = False
+            if all(each.is_committed or each.is_replaced for each in self.store.segments.values()):
+                self._overrides_hold = self._overrides_hold and self.reserve.is_spent
         self.compacts_up_to = -1
-        return False
+        return None
 
-    def _merge_steps(
-        self, table: Table, backing: TableBacking, merged: list[Segment], commit: Commit
-    ) -> Iterator[object]:
+    def _merge_steps(self, table: Table, backing: TableBacking, merged: list[Segment]) -> Merge:
         output, before = Output(2 * segment_bytes(self.store.data_bytes())), len(backing.segments)
         yield from self.segments.write(
             merging.copy_needed(table, backing, merged, output), output, is_merge=True, cools=False
@@ -380,12 +390,7 @@ class Checkpoints:
             last = entries.pop()
             added.append(ManifestEntry(last.name, self.segments.new_entry(b"").sequence, last.kind, last.size))
         self.merges += 1
-        commit(entries + added, self._merged)
-
-    def _merged(self, problem: Exception | None) -> None:
-        self._merge = None
-        self._note_failure("Segments cannot be merged", problem)
-        self.wake()
+        return entries + added
 
     # -- start and end
 
@@ -414,7 +419,7 @@ class Checkpoints:
 
     def load_all(self) -> str:
         """Bring all values into memory and stop using segments; return the reason if that is not possible."""
-        store = self.store
+        store, self.failure = self.store, ""
         if not store.backings:
             return ""
         if store.limit:
@@ -433,6 +438,26 @@ class Checkpoints:
             store.drop(backing)
         self.segments.leave()
         return ""
+
+    def check_invariants(self, is_logged: bool) -> None:
+        """Those that need no pass over keys.  `is_logged`: the manifest describes the present data."""
+        in_use = {file_of(segment).name: segment for segment in self.store.segments.values()}
+        listed = {entry.name for entry in self._files.manifest.segments}
+        assert in_use.keys() == self._files.segments_in_use, "a segment in use could be deleted as a stray"
+        sequences = [entry.sequence for entry in self._files.manifest.segments + self._files.manifest.increments]
+        assert sequences == sorted(set(sequences)), "Redis would refuse the order of the manifest"
+        for name, segment in in_use.items():
+            assert segment.readers >= 0 and 0 <= segment.dead_bytes <= segment.total_bytes, name
+            if is_logged:
+                assert segment.is_committed == (name in listed), f"is_committed is wrong for {name!r}"
+                assert name not in listed or self.segments.is_listed(segment), f"{name!r} could be deleted too early"
+        for _, backing in self.store.current():
+            numbers = [segment.file.number for segment in backing.segments]
+            assert numbers == sorted(set(numbers)), "an older record would win at the next start"
+            assert min(backing.live_bytes, backing.changed_bytes, backing.cold_weight, backing.warm_weight) >= 0
+            for segment in backing.segments:
+                assert self.store.segments.get(segment.slot) is segment, "keys refer to a forgotten segment"
+                assert not segment.is_replaced, "keys refer to a replaced segment"
 
     def close(self) -> None:
         self._job.cancel()

@@ -17,9 +17,9 @@ from miniredis.keyspace.segments.output import NewSegment, Output
 from miniredis.keyspace.segments.segment import Segment, SegmentFile, key_list_of
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.aof_files import AofFiles
-from miniredis.persistence.checkpoints.task import in_background
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import LoadedFile
+from miniredis.persistence.task import in_background
 
 #: The size of the pieces of text that are passed to the writing thread.
 PIECE_BYTES: Final = 1 << 20

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
-from collections.abc import Callable, Iterator
-from contextlib import suppress
+from collections.abc import Generator, Iterator
 
 from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.formats.aof import checksum_record, encode_command
@@ -16,8 +15,8 @@ from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
 from miniredis.keyspace.snapshot_forms import RdbForm
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.checkpoints.segment_files import SegmentFiles, append, entry_of, file_of
-from miniredis.persistence.checkpoints.task import Task, in_background
 from miniredis.persistence.snapshots import Snapshots
+from miniredis.persistence.task import in_background
 from miniredis.persistence.writers import new_label
 
 
@@ -32,65 +31,44 @@ def swaps(places: dict[int, int]) -> bytes:
 
 
 class CheckpointWriter:
-    """Has the interface of a `Child`.  Its moment is that of its creation."""
+    """Holds the data of the moment of its creation, until `close`."""
 
-    def __init__(
-        self,
-        snapshots: Snapshots,
-        files: AofFiles,
-        segments: SegmentFiles,
-        form: CheckpointForm,
-        on_end: Callable[[], None],
-    ) -> None:
+    def __init__(self, snapshots: Snapshots, files: AofFiles, segments: SegmentFiles, form: CheckpointForm) -> None:
         engine = snapshots.engine
         self._files = files
         self._segments = segments
         self._form = form
-        self._on_end = on_end
         # The state of a log (log_state.py) knows the base, but no segment: so each checkpoint's base is unique.
         aux = [*snapshots.aux(is_log_base=True), (b"checkpoint", os.urandom(8).hex().encode())]
         self._base = RdbForm(engine.keyspace, aux, snapshots.functions.sources(), 0, form.compress, checksum=True)
         self._snapshot = forkless_snapshots(engine).begin(form)
-        #: After a success: the segments of this moment, for the manifest.
-        self.entries: list[ManifestEntry] = []
-        self._outcome: bool | None = None
         self.label = new_label()
-        self.started_s = engine.keyspace.now_ms // 1000
-        self.message = ""
-        self.problem: Exception | None = None
-        self.copied_bytes = 0
-        self._task = Task(engine, snapshots.writers.in_thread, self._steps(), self._ended)
 
-    def keys(self) -> int:
-        return self._snapshot.view.keys
+    def copied_bytes(self) -> int:
+        return self._snapshot.peak_bytes
 
-    def poll(self) -> bool | None:
-        return self._outcome
-
-    def wait(self) -> bool:
-        self._task.finish()
-        return bool(self._outcome)
-
-    def kill(self) -> None:
-        """The segments that are complete stay in use, and the next checkpoint lists them."""
+    def close(self) -> None:
+        """`write_segments` then fails, unless it has all keys already."""
         self._snapshot.close()
-        self._task.finish()
-        with suppress(OSError):
-            self._files.disk.unlink(self._files.temporary_path(self.label))
 
-    def _steps(self) -> Iterator[object]:
+    def write_segments(self) -> Iterator[object]:
+        yield None  # the work belongs in a time slice
         yield from self._segments.write(self._walk(), self._form.output, is_merge=False, cools=False)
+        self.close()
+
+    def write_base(self, path: str) -> Generator[object, None, list[ManifestEntry]]:
+        """Returns the segments of this moment, for the manifest."""
         backings = self._form.backings
-        self.entries = [entry_of(segment) for backing in backings.values() for segment in backing.segments]
-        self.entries.sort(key=lambda entry: entry.sequence)
+        entries = [entry_of(segment) for backing in backings.values() for segment in backing.segments]
+        entries.sort(key=lambda entry: entry.sequence)
         base, sink = self._base, RdbSink(self._form.compress)
         yield from base.head(sink)
         yield from base.tail(sink)
-        texts = {self._files.temporary_path(self.label): base.frame(sink.take()) + base.finish()}
+        texts = {path: base.frame(sink.take()) + base.finish()}
         if text := swaps({index: backing.database for index, backing in backings.items()}):
             entry = self._segments.new_entry(SWAPS_SUFFIX)
             entry.size = len(text)
-            self.entries.append(entry)
+            entries.append(entry)
             texts[self._files.path(entry.name)] = text
 
         files = [file_of(segment) for backing in backings.values() for segment in backing.segments]
@@ -98,10 +76,11 @@ class CheckpointWriter:
         def write() -> None:
             for file in files:
                 file.put_back()
-            for path, text in texts.items():
-                append(self._files.disk, path, [text], syncs=True)
+            for each, text in texts.items():
+                append(self._files.disk, each, [text], syncs=True)
 
         yield from in_background(write)
+        return entries
 
     def _walk(self) -> Iterator[object]:
         """The snapshot takes steps by itself too, while this task waits for the disk."""
@@ -111,11 +90,3 @@ class CheckpointWriter:
                 raise OSError(errno.EIO, snapshot.failure)
             snapshot.step()
             yield None
-
-    def _ended(self, problem: Exception | None) -> None:
-        self._snapshot.close()
-        self.copied_bytes = self._snapshot.peak_bytes
-        self._outcome = problem is None
-        if problem is not None:
-            self.problem, self.message = problem.with_traceback(None), f"{type(problem).__name__}: {problem}"
-        self._on_end()

@@ -123,7 +123,7 @@ def test_replies_and_files_are_those_of_a_fully_loaded_server(begin, seed):
             expected, found = [run(client, lines) for client in clients]
             assert found == expected, lines
         before = loaded(server)
-        assert server.persistence.is_log_current()
+        assert server.persistence.live.is_log_current()
         assert server.persistence.snapshots.save()
         assert loaded(server) == before
         assert (

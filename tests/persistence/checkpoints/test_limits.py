@@ -61,7 +61,7 @@ def store(server, numbers):
 
 
 def close(server):
-    server.persistence.finish_checkpoints()
+    server.persistence.rewriter.finish_checkpoints()
     assert server.persistence.stop(save=False)
 
 

@@ -81,12 +81,12 @@ def test_replies_and_files_are_those_of_a_server_in_memory(begin, monkeypatch, s
             for _ in range(random.choice([1, 1, 9])):
                 server.step(random)
         elif draw < 0.975:
-            persistence.is_rewrite_scheduled = True
-            persistence.advance()
+            persistence.rewriter.is_scheduled = True
+            persistence.rewriter.advance()
         elif draw < 0.98:
             persistence.checkpoints.spill(server.engine.keyspace)
         elif draw < 0.983:
-            persistence.kill_rewrite()
+            persistence.rewriter.cancel()
         elif draw < 0.993:
             check_counts(server)
             persistence.snapshots.poll()

@@ -262,7 +262,7 @@ def merge(run: Run) -> None:
     run.write("DEL a", "INCR b")
     choices = iter([True])
     with patch("miniredis.keyspace.segments.merging.choose", lambda backing, *_: backing.segments[: next(choices, 0)]):
-        run.persistence.finish_checkpoints()
+        run.persistence.rewriter.finish_checkpoints()
     demand(run.persistence.checkpoints.merges)
     run.write()
 

@@ -119,11 +119,11 @@ def test_indexes_are_complete_when_the_start_ends(start: Start, files: str) -> N
 def test_the_start_indexes_in_steps_and_scans_the_keys_once_for_all_indexes(start: Start) -> None:
     written(start, "snapshot")
     server = start()
-    loading = server.persistence.plan_load()
+    loading = server.persistence.startup.plan_load()
     steps = 0
     while not loading.step():
         steps += 1
-    server.persistence.finish_load()
+    server.persistence.startup.finish_load()
     assert DOCUMENTS - 5 < steps < DOCUMENTS + 10
 
 

@@ -73,7 +73,7 @@ class GraphFile:
     def hold_back(self, entry: Entry) -> None:
         """While the server starts, let the vectors of new fields wait if their graph is saved."""
         persistence = self._engine.parts.find(Persistence)
-        if persistence is None or persistence.loading is None:
+        if persistence is None or persistence.startup.loading is None:
             return
         for name, field in _graph_fields(entry):
             if self._saved is None:

@@ -94,7 +94,7 @@ class TermFile:
         """While the server starts, let a new index wait for the end of the loading if it is saved."""
         persistence = self._engine.parts.find(Persistence)
         # With SKIPINITIALSCAN in a log, only the writes after it say which keys are documents.
-        if persistence is None or persistence.loading is None or entry.definition.skip_initial_scan:
+        if persistence is None or persistence.startup.loading is None or entry.definition.skip_initial_scan:
             return
         if self._saved is None:
             content = persistence.snapshots.index_files.read(self)

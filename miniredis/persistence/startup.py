@@ -1,0 +1,220 @@
+"""Loads the data at the start, and then opens the log that continues it.
+
+plan_load -> Loading.step... -> finish_load
+"""
+
+from __future__ import annotations
+
+import os
+from typing import Final
+
+from miniredis import operating_system
+from miniredis.dispatch.executor import Engine
+from miniredis.formats.first_release import END_OF_FIRST_RELEASE
+from miniredis.formats.manifest import ManifestEntry
+from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
+from miniredis.persistence.live_log import LiveLog
+from miniredis.persistence.loading import LoadedFile, LoadError, Loading, crc_of_tail, inaccessible
+from miniredis.persistence.rewriting import Rewriter
+from miniredis.persistence.set_aside import SetAside
+from miniredis.persistence.start_files import StartFiles
+
+NEEDS_LOG: Final = "hot-memory and maxdisk need appendonly yes"
+
+
+class Startup:
+    def __init__(self, live: LiveLog, rewriter: Rewriter) -> None:
+        self.engine: Engine = live.engine
+        self.disk = live.disk
+        self.live = live
+        self.rewriter = rewriter
+        self.files = live.files
+        self.snapshots = live.snapshots
+        self.checkpoints = live.checkpoints
+        self.history = rewriter.history
+        self.start_files = StartFiles(self.engine, self.disk, self.files, self.snapshots)
+        #: The load while it runs, and after its end.
+        self.loading: Loading | None = None
+        self.loaded: Loading | None = None
+        self.is_reloading = False
+
+    def plan_load(self) -> Loading:
+        """Decide which files to load.  Raises LoadError if that is impossible."""
+        try:
+            if self.engine.config.flag("appendonly"):
+                self.live.claim_files()
+            elif self.checkpoints.has_limits():
+                raise LoadError(NEEDS_LOG)
+            files = self.start_files.choose()
+            if self.checkpoints.store.limit:  # the load will write segments into the log's directory
+                self._set_aside_unread()
+            loading = Loading(self.engine, self.disk, files)
+        except OSError as problem:
+            raise inaccessible(problem, self.files.folder()) from None
+        loading.functions = self.snapshots.functions
+        if self.checkpoints.is_passive:  # its files may be links to those of a writer, which deletes them at any time
+            self.checkpoints.segments.max_open = 3 * operating_system.spare_descriptors()
+            for file in files:
+                file.is_shared = file.name.endswith((".base.rdb", ".base.aof"))
+        if (
+            self.checkpoints.is_wanted()
+            and not self.start_files.is_preloaded
+            and any(each.is_segment() for each in files)
+        ):
+            self.checkpoints.open_gate()
+            loading.load_segment = self.checkpoints.segments.load
+        for name in self.snapshots.delete_strays():
+            self.engine.log("notice", f"Removed {name}, which an interrupted snapshot left")
+        if self.engine.config.flag("appendonly") or any(file.is_log for file in files):
+            self.engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
+        self.loading = loading
+        return loading
+
+    def finish_load(self) -> None:
+        """Finish loading: log a summary and open the append-only file.  Raises LoadError if that fails."""
+        engine = self.engine
+        loading = self.loading
+        assert loading is not None
+        self.loading = None
+        self.loaded = loading
+        if not engine.role.is_replica:
+            engine.keyspace.set_expire_policy(EXPIRE_DELETE)
+        engine.effects.clear()
+        engine.storage.dirty_at_save = engine.effects.dirty
+        for file in loading.files[:1]:
+            self.snapshots.note_known(file.path)
+        if loading.files and loading.files[0].is_log and not engine.config.flag("appendonly"):
+            engine.storage.dirty_at_save -= max(loading.keys, 1)  # no RDB file contains these keys
+        if engine.role.replication is not None and len(loading.files) == 1 and not loading.files[0].is_log:
+            engine.role.replication.take_origin(loading.aux)
+        elif engine.role.replication is not None:
+            engine.role.replication.take_logged_position(loading.sync_position)
+        if loading.files:
+            seconds = (engine.time.wall_ms() - loading.began_ms) / 1000
+            source = "append only file" if loading.files[0].is_log else "disk"
+            engine.log("notice", f"Done loading RDB, keys loaded: {loading.keys}, keys expired: {loading.expired}.")
+            engine.log("notice", f"DB loaded from {source}: {seconds:.3f} seconds")
+        if loading.skipped_empty:
+            engine.log("warning", f"{loading.skipped_empty} empty keys were left out")
+        if engine.config.flag("appendonly"):
+            try:
+                self._open_log(loading.files)
+                if loading.is_unmarked_first_release and self.live.log is not None:
+                    self.live.log.append(0, END_OF_FIRST_RELEASE, None)
+            except OSError as problem:
+                raise inaccessible(problem, self.files.folder()) from None
+        self.checkpoints.load_uses()
+        if not self.checkpoints.is_passive:
+            engine.config.follow(["aof-history-seconds", "appendonly"], self.history.warn_without_log)
+
+    def _set_aside_unread(self) -> None:
+        start = self.start_files
+        if start.has_unread_log or (start.is_preloaded and self.files.has_files()):
+            self.engine.log("warning", f"The append only files that were there are in {self.files.set_aside()} now")
+            self.disk.make_folder(self.files.folder())
+            start.has_unread_log = False
+
+    def _open_log(self, loaded: list[LoadedFile]) -> None:
+        files = self.files
+        self.live.claim_files()  # CONFIG SET may have turned the log on during the load
+        if self.start_files.is_preloaded:
+            loaded = []  # these files are not our log: start a new one with its own base
+            if not self.checkpoints.store.segments:
+                self._set_aside_unread()
+        if loaded and loaded[0].copy_path:
+            base = self._base_from_snapshot(loaded[0].copy_path)
+            manifest = files.with_base(base, files.manifest.next_increment_sequence())
+            self.history.before_commit(manifest, continues=False)()
+            files.save(manifest)
+        files.begin_folder()
+        if not self.checkpoints.is_passive:
+            files.sync_after_kill()
+        for name in files.delete_strays():
+            self.engine.log("notice", f"Removed {name}, which an interrupted rewrite left")
+        if strays := files.unread_strays():
+            place = files.folder() if files.may_lack_lines() else files.move_aside(strays)
+            self.engine.log("warning", f"Not in the manifest, not loaded, and kept in {place}: {', '.join(strays)}")
+        self.rewriter.complete_interrupted()
+        if files.manifest.is_empty():
+            base = files.next_base(self.engine.config.flag("aof-use-rdb-preamble"))
+            temporary = files.temporary_path(os.getpid())
+            self.snapshots.write(temporary, is_log_base=True)
+            self.disk.rename(temporary, files.path(base.name))
+            manifest = files.manifest.copy()
+            base.size = self.disk.size(files.path(base.name))
+            manifest.base = base
+            files.save(manifest)
+        log = self.live.new_log()
+        if files.manifest.increments:
+            last = loaded[-1]
+            crc = last.uncovered_crc
+            if crc < 0 and last.uncovered > 0:
+                crc = crc_of_tail(self.disk, last)
+            log.open(last.path, last.size, last.uncovered, max(crc, 0))
+            self.live.older_size = sum([file.size for file in loaded[:-1]])
+        else:
+            entry = files.next_increment()
+            path = files.path(entry.name)
+            log.open(path, 0)
+            files.save(files.with_increment(entry))
+            self.live.older_size = self.live.base_size()
+        self.live.size_after_rewrite = self.live.older_size + log.size
+        self.live.use_log(log)
+        files.note_known()
+        self.live.note_snapshot()
+
+    def _base_from_snapshot(self, copy: str) -> ManifestEntry:
+        """Move the copy of the loaded RDB file to the log's directory, as its base."""
+        files, disk = self.files, self.disk
+        if self.start_files.has_unread_log:
+            kept = files.set_aside()
+            self.engine.log("warning", f"The older append only files are in {kept} now")
+            disk.make_folder(files.folder())
+            copy = os.path.join(kept, os.path.basename(copy))
+        base = files.next_base(is_rdb=True)
+        files.begin_folder()
+        disk.rename(copy, files.path(base.name))
+        base.size = disk.size(files.path(base.name))
+        return base
+
+    def load_again(self) -> None:
+        """Replace all data by that of the log's files.
+
+        Raises LoadError or OSError if that fails; the old data is then restored.
+        """
+        engine, log = self.engine, self.live.log
+        self.rewriter.settle()
+        if self.live.is_writing_first_base():
+            raise LoadError("the first append only file is not complete yet")
+        if log is not None:
+            log.write_out()
+        elif not self.rewriter.is_running():
+            self.files.choose_folder()
+            if not self.disk.exists(self.files.manifest_path()):
+                raise LoadError(f"there is no {self.files.manifest_path()}")
+            self.files.open()
+        if self.files.manifest.is_empty():
+            raise LoadError(f"{self.files.manifest_path()} names no files")
+        loading = Loading(engine, self.disk, self.files.to_load())
+        loading.functions = self.snapshots.functions
+        policy = EXPIRE_HIDE if engine.role.is_replica else EXPIRE_DELETE
+        own = SetAside(engine, self.snapshots.functions)
+        # Commands that are loaded from the log must not be written to it again.
+        sinks, engine.delivery.log_sinks = engine.delivery.log_sinks, []
+        engine.delivery.refresh_listening()
+        engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
+        self.is_reloading = True
+        try:
+            while not loading.step():
+                pass
+        except LoadError:
+            own.give_back()
+            raise
+        else:
+            own.drop()
+        finally:
+            self.is_reloading = False
+            loading.close()
+            engine.keyspace.set_expire_policy(policy)
+            engine.delivery.log_sinks = sinks
+            engine.delivery.refresh_listening()
