@@ -133,9 +133,6 @@ class Context:
         """Record that `key` was modified, with the keyspace event `name` of class `kind`."""
         effects = self.effects
         effects.dirty += 1
-        backing = self.db.table.backing
-        if backing is not None:  # a module may have looked the value up in an earlier turn
-            backing.note_change(key)
         if effects.listening:
             effects.changed_event(self.db.index, kind, name, key)
 
@@ -148,6 +145,13 @@ class Context:
         """Record that `key` was modified, without an event."""
         if self.effects.listening:
             self.effects.touch(self.db.index, key)
+
+    def changed_quietly(self, key: bytes, count: int) -> None:
+        """Record a change of `key` that has no event and breaks no WATCH, and add `count` as `dirty` does."""
+        effects = self.effects
+        effects.dirty += count
+        if effects.listening:
+            effects.note_change(self.db.index, key)
 
     def dirty(self, count: int) -> None:
         """Add `count` to the number of changes, which decides whether to replay the command and when to save."""

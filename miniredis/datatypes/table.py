@@ -99,6 +99,9 @@ class Backing:
     def note_change(self, key: bytes) -> None:
         """A key in memory has changed."""
 
+    def note_seen(self, key: bytes, group: bytes, consumer: bytes) -> None:
+        """A consumer of a stream was seen now.  That is no change: an empty poll must not write the stream again."""
+
     def unloaded_memory(self, table: Table) -> int:
         """The bytes that the cold values count toward maxmemory."""
         return 0
@@ -231,11 +234,6 @@ class Table:
         return True
 
     # -- values on disk
-
-    def note_change(self, key: bytes) -> None:
-        """Code that changes a value in place must call this, unless it counts the change in `effects.dirty`."""
-        if self.backing is not None:
-            self.backing.note_change(key)
 
     def address(self, key: bytes) -> bytes | None:
         """The address of a value on disk; None for any other key."""

@@ -60,8 +60,13 @@ class Delivery:
         records_all = len(self.event_sinks) > 0 or self._effects.keeps_removed
         records_all = records_all or not self._waiting.is_empty() or not self.watching.is_empty()
         self._effects.muted = NOTIFY_KEY_MISS | NOTIFY_NEW
+        lists_keys = False
         for sink in self.event_sinks:
             self._effects.muted &= sink.unwanted_classes()
+            lists_keys = lists_keys or sink.needs_changed_keys()
+        if lists_keys != self._effects.lists_keys:
+            self._effects.lists_keys = lists_keys
+            self._effects.changed_keys = []
         self._effects.choose_records(records_all, len(self.log_sinks) > 0)
         self.only_sink = self.log_sinks[0] if len(self.log_sinks) == 1 and not records_all else None
 
@@ -103,7 +108,7 @@ class Delivery:
         if effects.concerns_follower and self.follower is not None:
             self._timer.interrupt()
             self.follower.on_effects(effects, session.id)
-        if effects.records_all and (effects.events or effects.flushed or effects.swapped):
+        if effects.records_all and (effects.events or effects.changed_keys or effects.flushed or effects.swapped):
             self._timer.interrupt()
             if not self.watching.is_empty():
                 self.watching.on_effects(effects)

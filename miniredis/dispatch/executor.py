@@ -140,7 +140,7 @@ class Engine(Server):
         self.held_keys = HeldKeys(self.admission, self.clients.waiting)
         self.memory_limit = MemoryLimit(
             self.own_session(ClientConnection()), keyspace, config, self.memory, self.clients, self.admission,
-            self.delivery, self.role, self.stats, self.timer,
+            self.delivery, self.role, self.stats,
         )  # fmt: skip
         self.admission.acl_rule = self.acl
         self.admission.memory_rule = self.memory_limit

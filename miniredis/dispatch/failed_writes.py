@@ -115,6 +115,7 @@ class FailedWrites:
         if not command.flags & WRITE and (not is_dirty or effects.replay is not None):
             return
         effects.dirty += 1
+        effects.may_lack_keys = True
         for key in self._replay_keys(ctx, command, argv):
             effects.touch(ctx.db.index, key)
 

@@ -23,7 +23,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.commands.declaration import DENYOOM, WRITE, Command
+from miniredis.commands.declaration import DENYOOM, Command
 from miniredis.config.config import Config
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.admission import Admission
@@ -34,7 +34,6 @@ from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
 from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import EventSink
-from miniredis.dispatch.stats.call_timer import CallTimer
 from miniredis.dispatch.stats.memory_usage import MemoryUsage
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.keyspace.effects import Effects
@@ -66,7 +65,6 @@ class MemoryLimit(Rule):
         delivery: Delivery,
         role: ServerRole,
         stats: ServerStatistics,
-        timer: CallTimer,
     ) -> None:
         self._keyspace = keyspace
         self._config = config
@@ -76,7 +74,6 @@ class MemoryLimit(Rule):
         self._delivery = delivery
         self._role = role
         self._stats = stats
-        self._timer = timer
         #: Evictions are delivered as this session's work, so that no client takes them for its own changes.
         self._session = session
         self.eviction = Eviction(keyspace)
@@ -121,10 +118,8 @@ class MemoryLimit(Rule):
         sinks = self._delivery.event_sinks
         if wanted and self._modifications not in sinks:
             sinks.append(self._modifications)
-            self._timer.on_call.append(self._modifications.after_call)
         elif not wanted and self._modifications in sinks:
             sinks.remove(self._modifications)
-            self._timer.on_call.remove(self._modifications.after_call)
         self._delivery.refresh_listening()
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
@@ -190,24 +185,19 @@ class ModifiedKeys(EventSink):
 
     def __init__(self, keyspace: Keyspace) -> None:
         self._keyspace = keyspace
-        self._dirty: int = 0
-
-    def after_call(self, session: Session, command: Command, argv: list[bytes]) -> None:
-        """Record changes of consumer groups and of a stream's settings, which do not count as such for WATCH."""
-        database = session.context.db
-        has_changed = self._dirty != database.effects.dirty
-        self._dirty = database.effects.dirty
-        if has_changed and command.group == "stream" and command.flags & WRITE and database.access is not None:
-            for position in command.key_positions(argv):
-                if database.table.contains(argv[position]):
-                    database.access.modified(argv[position])
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
-        for event in effects.events:
-            if event.modified and event.name != b"restore":  # that key is new, and may have been given an idle time
-                database = self._keyspace.databases[event.db_index]
-                if database.access is not None and database.table.contains(event.key):
-                    database.access.modified(event.key)
+        # Such a key is new, and may have been given an idle time.
+        restored = [event.key for event in effects.events if event.name == b"restore"]
+        # Redis also counts what breaks a WATCH without a change.
+        touched = [(event.db_index, event.key) for event in effects.events if event.modified and event.kind == 0]
+        for db_index, key in effects.changed_keys + touched:
+            database = self._keyspace.databases[db_index]
+            if database.access is not None and key not in restored and database.table.contains(key):
+                database.access.modified(key)
+
+    def needs_changed_keys(self) -> bool:
+        return True
 
     def unwanted_classes(self) -> int:
         return -1

@@ -59,6 +59,10 @@ class EventSink:
     def on_effects(self, effects: Effects, client_id: int) -> None:
         """Process the effects of this client's command; `effects` is valid only during the call."""
 
+    def needs_changed_keys(self) -> bool:
+        """Whether this sink reads `effects.changed_keys`."""
+        return False
+
     def unwanted_classes(self) -> int:
         """NOTIFY_ classes whose events this sink ignores unless a key was modified."""
         return 0

@@ -2,8 +2,10 @@
 
 Commands and the keyspace fill one record; the engine passes it to its listeners and clears it.  Events and touched keys
 are recorded only while something listens, so that otherwise a write costs one addition and one comparison.  If search
-indexes are the only listener, only changes of their documents are recorded.  While maxmemory is set, the keys of values
-that changed in place are passed to the memory count, which needs no events.
+indexes are the only listener, only changes of their documents are recorded.
+
+`note_change` is the one answer to the question which keys have changed.  Events are no such answer: as in Redis, some
+changes have no event and break no WATCH (XACK), and some commands break a WATCH without a change (an LTRIM of nothing).
 """
 
 from __future__ import annotations
@@ -51,7 +53,7 @@ GROUP_DESTROYED: Final = b"xgroup-destroy"
 
 @mypyc_attr(acyclic=True)
 class Event:
-    """A keyspace event; `modified` says whether the key changed."""
+    """A keyspace event; `modified` says whether it breaks a WATCH and invalidates the caches of clients."""
 
     __slots__ = ("db_index", "fields", "key", "kind", "modified", "name", "removed")
 
@@ -89,13 +91,20 @@ def _no_panic(defect: BaseException) -> None:
     """A keyspace without an engine has no log."""
 
 
+class KeyStorage:
+    """Keeps saved copies of keys.  It hears of a change at once, since a snapshot may begin within a command."""
+
+    def key_changed(self, db_index: int, key: bytes) -> None:
+        raise NotImplementedError
+
+
 class Effects:
     """The effects of one command, transaction, script or module command."""
 
     def __init__(self) -> None:
         #: Number of changes so far; never reset, so that differences give those of a nested command.
         self.dirty: int = 0
-        #: Whether any events and touched keys are recorded.
+        #: Whether any events or changed keys are needed.
         self.listening = False
         #: Whether all of them are, and not only changes of `followed` documents.
         self.records_all = False
@@ -118,6 +127,13 @@ class Effects:
         #: `records_all`, `replaying` or `concerns_follower`: the engine must deliver the effects.
         self.active = False
         self.events: list[Event] = []
+        #: Whether `changed_keys` is recorded; implies `records_all`.
+        self.lists_keys = False
+        #: The database and the name of each key that has changed, perhaps repeatedly; `flushed` and `swapped` add more.
+        self.changed_keys: list[tuple[int, bytes]] = []
+        self._storage: KeyStorage | None = None
+        #: Whether `dirty` may count a change whose key is not named: after a user's module was loaded, or a defect.
+        self.may_lack_keys = False
         #: Deletions to replay before the command.
         self.removals: list[Removal] = []
         #: Commands to replay instead of the client's; None: replay the client's.
@@ -135,12 +151,24 @@ class Effects:
     def choose_records(self, records_all: bool, replaying: bool) -> None:
         """Set what is recorded from now on, beside the changes of `followed` documents."""
         self.records_all = records_all
-        self.listening = records_all or self.followed is not None
+        self.listening = records_all or self.followed is not None or self._storage is not None
         self.replaying = replaying
         self.active = records_all or replaying or self.concerns_follower
 
+    def set_storage(self, storage: KeyStorage | None) -> None:
+        self._storage = storage
+        self.choose_records(self.records_all, self.replaying)
+
+    def note_change(self, db_index: int, key: bytes) -> None:
+        """Record that a key was stored or deleted, or that its value or expiry has changed."""
+        if self._storage is not None:
+            self._storage.key_changed(db_index, key)
+        if self.lists_keys:
+            self.changed_keys.append((db_index, key))
+
     def changed_event(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
-        """Record an event for a modified key; call only while `listening`."""
+        """Record a changed key with its event; call only while `listening`."""
+        self.note_change(db_index, key)
         if self.followed is not None and _may_write_document(kind, name) and self._follows(db_index, key):
             self._alert_follower()
         elif not self.records_all:
@@ -186,6 +214,11 @@ class Effects:
         if self.listening:
             self.changed_event(db_index, 0, b"", key)
 
+    def invalidate(self, db_index: int, key: bytes) -> None:
+        """Break WATCH and the caches of clients for a key that has not changed, where Redis does."""
+        if self.records_all:
+            self.events.append(Event(db_index, 0, b"", key, modified=True))
+
     def note_flush(self, db_index: int) -> None:
         """Record that all keys of a database were deleted or replaced."""
         if self.listening:
@@ -207,6 +240,7 @@ class Effects:
     def note_removal(self, db_index: int, kind: int, name: bytes, key: bytes, verb: bytes) -> None:
         """Record an expired or evicted key: replicas delete it before they run the command."""
         if self.records_all:
+            self.note_change(db_index, key)
             self.events.append(Event(db_index, kind, name, key, modified=True))
         if self.replaying:
             self.removals.append(Removal(db_index, [verb, key]))
@@ -243,6 +277,8 @@ class Effects:
         self.replay = None
         if self.events:
             self.events = []
+        if self.lists_keys:
+            self.changed_keys.clear()
         if self.removals:
             self.removals = []
         if self.concerns_follower:

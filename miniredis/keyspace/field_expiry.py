@@ -98,7 +98,6 @@ def _report(database: Database, key: bytes, value: Value, due: list[bytes]) -> i
         database.volatile_keys.remove(key)
     if not due:
         return 0
-    database.table.note_change(key)
     kind = _KINDS[value.type_name()]
     effects = database.effects
     if kind.is_field:

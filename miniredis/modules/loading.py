@@ -279,6 +279,7 @@ class LoadedModules(ModuleServers):
         register_types(values, module.types, module.name)
         undoing.append(lambda: unregister_types(values, module.types))
         if loaded.built_in is None:
+            engine.effects.may_lack_keys = True
             for value_class in module.types:
                 values.forms.measures[value_class] = Measure(engine.time.monotonic_ns)
                 undoing.append(partial(values.forms.measures.pop, value_class))

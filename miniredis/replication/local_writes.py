@@ -53,23 +53,24 @@ class LocalWrites(EventSink):
         self.exist = False
         self._expiring.clear()
 
+    def needs_changed_keys(self) -> bool:
+        return True
+
     def on_effects(self, effects: Effects, client_id: int) -> None:
         session = self._engine.clients.sessions.get(client_id)
         if session is None:
             return  # the server's own work, such as loading or `expire`
         expiring = self._expiring
-        for event in effects.events:
-            if not event.modified:
-                continue
-            if not session.is_primary and self._expires(event.db_index, event.key):
-                expiring[event.db_index, event.key] = None
+        for db_index, key in effects.changed_keys:
+            if not session.is_primary and self._expires(db_index, key):
+                expiring[db_index, key] = None
             elif expiring:
-                expiring.pop((event.db_index, event.key), None)
+                expiring.pop((db_index, key), None)
         for first, second in effects.swapped:
             other = {first: second, second: first}
             self._expiring = OrderedDict.fromkeys((other.get(index, index), key) for index, key in self._expiring)
         if not session.is_primary and not self.exist:
-            self.exist = bool(effects.flushed or effects.swapped) or any(event.modified for event in effects.events)
+            self.exist = bool(effects.flushed or effects.swapped or effects.changed_keys)
 
     def _expires(self, db_index: int, key: bytes) -> bool:
         database = self._engine.keyspace.databases[db_index]

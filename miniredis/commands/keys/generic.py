@@ -144,6 +144,7 @@ def _rename(ctx: Context, argv: list[bytes], only_new: bool) -> bool:
             other = db.lookup_write(other_key)
             if isinstance(other, Value):
                 other.follow_rename(key, new_key)
+                ctx.changed_quietly(other_key, 0)
     _transfer(db, key, db, new_key, value)
     ctx.changed(NOTIFY_GENERIC, b"rename_from", key)
     ctx.touch(new_key)

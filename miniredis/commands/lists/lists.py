@@ -293,5 +293,5 @@ def ltrim(ctx: Context, argv: list[bytes]) -> object:
             ctx.remove_empty(key)
     else:
         ctx.notify(NOTIFY_LIST, b"ltrim", key)
-        ctx.touch(key)
+        ctx.effects.invalidate(ctx.db.index, key)
     return OK

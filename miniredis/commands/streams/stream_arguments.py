@@ -234,10 +234,13 @@ def active_consumer(ctx: Context, key: bytes, group_name: bytes, group: Consumer
     consumer = group.consumers.get(name)
     if consumer is None:
         consumer = group.consumer(name, ctx.now_ms)
-        ctx.dirty(1)
+        ctx.changed_quietly(key, 1)
         ctx.notify(NOTIFY_STREAM, b"xgroup-createconsumer", key)
         ctx.replay_as([b"XGROUP", b"CREATECONSUMER", key, group_name, name])
     consumer.seen_ms = ctx.now_ms
+    backing = ctx.db.table.backing
+    if backing is not None:
+        backing.note_seen(key, group_name, name)
     return consumer
 
 

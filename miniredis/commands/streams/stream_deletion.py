@@ -44,7 +44,8 @@ class Deletion:
 
     def notify(self, ctx: Context, key: bytes) -> None:
         """Report the changes, if there were any."""
-        ctx.dirty(self.acknowledged)
+        if self.acknowledged > 0:
+            ctx.changed_quietly(key, self.acknowledged)
         if self.deleted > 0:
             ctx.changed(NOTIFY_STREAM, b"xdel", key)
             ctx.dirty(self.deleted - 1)

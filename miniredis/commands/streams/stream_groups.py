@@ -112,7 +112,7 @@ def xgroup_create(ctx: Context, argv: list[bytes]) -> object:
     if argv[3] in stream.groups:
         raise ReplyError(b"BUSYGROUP Consumer Group name already exists")
     stream.add_group(argv[3], ConsumerGroup(last_id, min(entries_read, stream.entries_added)))
-    ctx.dirty(1)
+    ctx.changed_quietly(key, 1)
     ctx.notify(NOTIFY_STREAM, b"xgroup-create", key)
     return OK
 
@@ -133,7 +133,7 @@ def xgroup_setid(ctx: Context, argv: list[bytes]) -> object:
     found = named_group(stream, argv)
     found.last_id = stream.last_id if argv[4] == b"$" else parse_any_id(argv[4])
     found.entries_read = min(entries_read, stream.entries_added)
-    ctx.dirty(1)
+    ctx.changed_quietly(key, 1)
     ctx.notify(NOTIFY_STREAM, b"xgroup-setid", key)
     return OK
 
@@ -153,7 +153,7 @@ def xgroup_destroy(ctx: Context, argv: list[bytes]) -> object:
     stream = stream_of_group(ctx, key)
     if not stream.remove_group(argv[3]):
         return 0
-    ctx.dirty(1)
+    ctx.changed_quietly(key, 1)
     ctx.notify(NOTIFY_STREAM, GROUP_DESTROYED, key)
     return 1
 
@@ -173,7 +173,7 @@ def xgroup_createconsumer(ctx: Context, argv: list[bytes]) -> object:
     if argv[4] in found.consumers:
         return 0
     found.consumer(argv[4], ctx.now_ms)
-    ctx.dirty(1)
+    ctx.changed_quietly(key, 1)
     ctx.notify(NOTIFY_STREAM, b"xgroup-createconsumer", key)
     return 1
 
@@ -192,7 +192,7 @@ def xgroup_delconsumer(ctx: Context, argv: list[bytes]) -> object:
     pending = named_group(stream_of_group(ctx, key), argv).remove_consumer(argv[4])
     if pending < 0:
         return 0
-    ctx.dirty(1)
+    ctx.changed_quietly(key, 1)
     ctx.notify(NOTIFY_STREAM, b"xgroup-delconsumer", key)
     return pending
 
@@ -223,7 +223,7 @@ def xack(ctx: Context, argv: list[bytes]) -> object:
         if found.acknowledge(entry_id):
             acknowledged += 1
     if acknowledged > 0:
-        ctx.dirty(acknowledged)
+        ctx.changed_quietly(argv[1], acknowledged)
     return acknowledged
 
 
@@ -356,7 +356,7 @@ def deliveries_after(pending: Pending, just_id: bool) -> int:
 
 def drop_pending(ctx: Context, argv: list[bytes], found: ConsumerGroup, pending: Pending) -> None:
     """Remove an entry that was deleted from the stream from the pending lists."""
-    ctx.dirty(1)
+    ctx.changed_quietly(argv[1], 1)
     found.acknowledge(pending.id)
     ctx.replay_as([b"XACK", argv[1], argv[2], format_id(pending.id)])
 
@@ -372,7 +372,7 @@ def take_over(
 ) -> None:
     found.give(pending.id, consumer, delivered_ms, times)
     consumer.active_ms = ctx.now_ms
-    ctx.dirty(1)
+    ctx.changed_quietly(argv[1], 1)
     replay_claim(ctx, argv[1], argv[2], found, consumer.name, pending.id, delivered_ms, times)
 
 
@@ -431,7 +431,7 @@ def xclaim(ctx: Context, argv: list[bytes]) -> object:
         moved = False  # the replayed XCLAIM contains the last ID of the group
         replies.append(format_id(entry_id) if claim.just_id else entry_reply(entry))
     if moved:
-        ctx.dirty(1)
+        ctx.changed_quietly(argv[1], 1)
         replay_group_position(ctx, key, argv[2], found)
     return replies
 

@@ -50,7 +50,7 @@ def xcfgset(ctx: Context, argv: list[bytes]) -> object:
     if seconds < 0 and most < 0:
         raise error(b"At least one parameter must be specified")
     if stream.set_remembered(seconds, most):
-        ctx.dirty(1)
+        ctx.changed_quietly(argv[1], 1)
     return OK
 
 
@@ -83,5 +83,5 @@ def xidmprecord(ctx: Context, argv: list[bytes]) -> object:
         if known > 0:
             raise error(b"IID already exists for this producer with a different stream ID")
     stream.needed_producers().record(producer, message, entry_id, ctx.now_ms)
-    ctx.dirty(1)
+    ctx.changed_quietly(argv[1], 1)
     return OK

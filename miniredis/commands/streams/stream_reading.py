@@ -312,7 +312,7 @@ class Reading:
         consumer = active_consumer(ctx, key, self.group_name, found, self.consumer_name)
         if after != NEW:
             self.min_idle_ms = -1  # as in Redis, CLAIM applies only to the streams before this one
-            self._history(ctx, stream, found, consumer, after, reply)
+            self._history(ctx, key, stream, found, consumer, after, reply)
             return
         if self.min_idle_ms >= 0:
             self._claim(ctx, key, stream, found, consumer, reply)
@@ -320,8 +320,9 @@ class Reading:
             self._give(ctx, key, stream, found, consumer, reply)
 
     def _history(
-        self, ctx: Context, stream: StreamValue, found: ConsumerGroup, consumer: Consumer, after: int, reply: ReadReply
-    ) -> None:
+        self, ctx: Context, key: bytes, stream: StreamValue, found: ConsumerGroup, consumer: Consumer, after: int,
+        reply: ReadReply,
+    ) -> None:  # fmt: skip
         """Reply the consumer's pending entries after an ID; deleted ones have no fields."""
         for pending in consumer.pending.range(after + 1, MAX_ID, reply.room()):
             if reply.room() == 0:
@@ -332,6 +333,7 @@ class Reading:
             else:
                 reply.add([entry], with_deliveries=False)
                 found.give_again(pending, ctx.now_ms)
+                ctx.changed_quietly(key, 0)  # as in Redis, this delivery is not replayed
 
     # Claiming entries that other consumers have not acknowledged in time.
 
@@ -370,7 +372,7 @@ class Reading:
             return
         now_ms = ctx.now_ms
         reply.add_claimed(entry, now_ms - pending.delivered_ms, pending.deliveries)
-        ctx.dirty(1)
+        ctx.changed_quietly(key, 1)
         pending.count_delivery()
         found.give(pending.id, consumer, now_ms, pending.deliveries)
         consumer.active_ms = now_ms
@@ -384,7 +386,7 @@ class Reading:
         entries = reply.add(stream.range(found.last_id + 1, MAX_ID, reply.room()), self.min_idle_ms >= 0)
         if not entries:
             return
-        ctx.dirty(1)
+        ctx.changed_quietly(key, 1)
         for entry in entries:
             stream.advance(found, entry.id)
             if not self.no_ack:

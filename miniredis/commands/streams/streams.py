@@ -176,6 +176,7 @@ def find_message(ctx: Context, stream: StreamValue, addition: Addition, argv: li
         known = max(known, 1)  # Redis replays the client's command unchanged if it has added nothing
     if known > 0 and producers is not None:
         producers.duplicates += 1
+        ctx.changed_quietly(argv[1], 0)
     return known
 
 
@@ -351,6 +352,6 @@ def xsetid(ctx: Context, argv: list[bytes]) -> object:
             found.entries_read = min(found.entries_read, entries_added)
     if max_deleted_id > 0:
         stream.max_deleted_id = max_deleted_id
-    ctx.dirty(1)
+    ctx.changed_quietly(key, 1)
     ctx.notify(NOTIFY_STREAM, b"xsetid", key)
     return OK

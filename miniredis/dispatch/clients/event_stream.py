@@ -119,7 +119,6 @@ class EventStream:
             largest = trimmable[sizes.index(max(sizes))]
             stream = streams[largest]
             stream.trim_to_length(stream.size() * 7 // 8, approximate=False, limit=0)
-            largest.table.note_change(self._key)
             total -= max(sizes) - stream.memory()
             commands.append(Replay(largest.index, [b"XTRIM", self._key, b"MAXLEN", b"%d" % stream.size()], None))
         # Clients can make the streams grow too, so measure them again even if there is more room.
@@ -144,7 +143,6 @@ class EventStream:
             return None
         self._has_warned = False
         database.kept.set(key, value=True)
-        database.table.note_change(key)
         return stream
 
     def _warn(self, reason: str) -> None:

@@ -18,14 +18,15 @@ class _KeyChanges(EventSink):
     """Counts the changes of a key."""
 
     def __init__(self, db_index: int, key: bytes) -> None:
-        self._db_index = db_index
-        self._key = key
+        self._place = (db_index, key)
         self.count: int = 0
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
-        for event in effects.events:
-            if event.modified and event.key == self._key and event.db_index == self._db_index:
-                self.count += 1
+        if self._place in effects.changed_keys:
+            self.count += 1
+
+    def needs_changed_keys(self) -> bool:
+        return True
 
     def unwanted_classes(self) -> int:
         return -1

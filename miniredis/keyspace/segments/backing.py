@@ -8,11 +8,13 @@ from typing import Final, cast
 from mypy_extensions import i64
 
 from miniredis.datatypes.records import ADDRESS_BYTES, ColdValue
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Backing, Table, UnreadableValue
 from miniredis.datatypes.value import Value
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.keyspace.database import Database
+from miniredis.keyspace.effects import KeyStorage
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.key_list import (
     CHANGED,
@@ -47,7 +49,12 @@ def stamp_flag(database: Database) -> int:
     return 0 if database.access is None else HAS_COUNTER if database.access.counts else HAS_TIME
 
 
-class Backings:
+def _changes_unreported(value: Value) -> bool:
+    """Whether any use may change the value.  What expires in a collection or a stream expires in its record too."""
+    return value.changes_on_read() and not value.has_expiries() and not isinstance(value, StreamValue)
+
+
+class Backings(KeyStorage):
     """The state that the backings of one server share; store.py adds the limit of memory."""
 
     def __init__(self, keyspace: Keyspace) -> None:
@@ -58,9 +65,7 @@ class Backings:
         #: hot-memory, or 0.
         self.limit: int = 0
         self.has_lent = False
-        #: Whether the running command may change values without counting that.
-        self.expects_change = False
-        #: Whether it may change their encodings, as a write without any effect can.
+        #: Whether the running command may give a value another encoding, which a record keeps although it is no change.
         self.may_convert = False
         self._dirty_at_loan: int = 0
         self.lookups: int = 0
@@ -70,14 +75,20 @@ class Backings:
         #: The clock for `statistics.disk_ns`.
         self.monotonic_ns: Callable[[], int] = int
 
+    def key_changed(self, db_index: int, key: bytes) -> None:
+        backing = self.keyspace.databases[db_index].table.backing
+        if backing is not None:
+            backing.note_change(key)
+
     def begin_loans(self) -> None:
         self.has_lent = True
         self._dirty_at_loan = self.keyspace.effects.dirty
 
     def settle(self, is_between_commands: bool) -> None:
-        """Count all lent values as changed if anything has changed since the first was lent."""
+        """End the loans.  If a change may not have named its key, all lent values count as changed."""
         if self.has_lent:
-            has_changes = self.expects_change or self._dirty_at_loan != self.keyspace.effects.dirty
+            effects = self.keyspace.effects
+            has_changes = effects.may_lack_keys and self._dirty_at_loan != effects.dirty
             if self.may_convert and not has_changes:
                 for index in range(self.keyspace.statistics.used_databases):
                     table = self.keyspace.databases[index].table
@@ -111,6 +122,8 @@ class TableBacking(Backing):
         self.recent = Table()
         #: The keys whose values were handed to code that may change them in place.
         self._lent: set[bytes] = set()
+        #: Stream -> (group, consumer) -> when it was seen, if that is later than the record of the stream says.
+        self._seen: dict[bytes, dict[tuple[bytes, bytes], int]] = {}
         #: A key that is known to be in `recent`.
         self._latest: bytes | None = None
         self.cold_weight: i64 = 0
@@ -144,7 +157,11 @@ class TableBacking(Backing):
             if data is None:
                 data = segment.file.read(offset_at(address, LOCATION), size)
             if len(data) == size and crc64(data) & CHECKSUM_MASK == checksum_at(address, LOCATION):
-                return segment.kinds[address[LOCATION]].decode(shared.keyspace.values, data)
+                value = segment.kinds[address[LOCATION]].decode(shared.keyspace.values, data)
+                if self._seen and isinstance(value, StreamValue):
+                    for (group, consumer), seen_ms in self._seen.get(key, {}).items():
+                        value.groups[group].consumers[consumer].seen_ms = seen_ms
+                return value
             reason = WRONG_CHECKSUM
         except MemoryError:
             reason = NO_MEMORY
@@ -199,8 +216,8 @@ class TableBacking(Backing):
             if not shared.has_lent:
                 shared.begin_loans()
             self._lent.add(key)
-            if isinstance(value, Value) and value.changes_on_read() and not value.has_expiries():
-                shared.expects_change = True
+            if isinstance(value, Value) and _changes_unreported(value):
+                self.note_change(key)
         return value
 
     def take_back(self, key: bytes) -> None:
@@ -227,10 +244,16 @@ class TableBacking(Backing):
         if key is not self._latest and (self.changed.contains(key) or self.warm.contains(key)):
             self.note_write(key, None)
 
+    def note_seen(self, key: bytes, group: bytes, consumer: bytes) -> None:
+        if not self.recent.contains(key):
+            self._seen.setdefault(key, {})[group, consumer] = self.shared.keyspace.now_ms
+
     def note_write(self, key: bytes, address: bytes | None) -> None:
         self._latest = key
         if not self.recent.set(key, b""):
             return
+        if self._seen:
+            self._seen.pop(key, None)
         if address is not None:
             self.cold_weight -= weight_at(address, LOCATION)
         else:

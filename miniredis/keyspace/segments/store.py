@@ -78,6 +78,7 @@ class SegmentStore(Backings):
         backing.changed.set_all(keys, [b""] * len(keys))
         database.table.backing = backing
         self.backings.append(backing)
+        self.keyspace.effects.set_storage(self)
         return backing
 
     def current(self) -> list[tuple[Database, TableBacking]]:
@@ -100,6 +101,8 @@ class SegmentStore(Backings):
     def drop(self, backing: TableBacking) -> None:
         """Forget a backing whose segments are no longer needed."""
         self.backings.remove(backing)
+        if not self.backings:
+            self.keyspace.effects.set_storage(None)
         for segment in backing.segments:
             segment.is_replaced = True
         self._passing.clear()

@@ -140,6 +140,7 @@ def cf_compact(ctx: Context, argv: list[bytes]) -> object:
         raise plain_error(b"Cuckoo filter was not found")
     found.compact(goes_on=True)
     ctx.db.put(argv[1], found)
+    ctx.changed_quietly(argv[1], 0)
     if not engine_of(ctx).role.is_replica or ctx.client.is_replaying:
         ctx.dirty(1)  # later items find room, or none, by the same layers everywhere
     return OK

@@ -32,11 +32,14 @@ def live_rules(ctx: Context, key: bytes, series: Series) -> list[Rule]:
 
 def clean(ctx: Context, key: bytes, series: Series) -> None:
     """Remove the rules and the source that are no longer in effect."""
+    before = (series.name, series.source, len(series.rules))
     series.name = key
     if series.source:
         series.source = live_source(ctx, key, series)
     if series.rules:
         series.rules = live_rules(ctx, key, series)
+    if before != (key, series.source, len(series.rules)):
+        ctx.changed_quietly(key, 0)
 
 
 def compact(ctx: Context, series: Series, time_ms: int, value: float) -> None:

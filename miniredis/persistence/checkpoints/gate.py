@@ -110,7 +110,6 @@ class DiskGate(Rule):
             store.settle(is_between_commands=True)
         flags = command.flags
         store.may_convert = flags & WRITE != 0
-        store.expects_change = store.may_convert and command.group == "stream"  # when a consumer was seen
         if flags & DENYOOM and self.refusal and not session.gates & GATE_PRIMARY_LINK and not engine.delivery.nesting:
             raise ReplyError(self.refusal)
         if store.unsaved_limit == 0:
