@@ -95,6 +95,7 @@ class ClientCapacity:
         self.config = config
         self.log = log
         self.limit = limit or FileLimit()
+        self._reserved = RESERVED
 
     def begin(self) -> None:
         """Raise the limit for maxclients, or lower maxclients.  Raises `TooFewFiles`."""
@@ -108,6 +109,16 @@ class ClientCapacity:
         self.config.assign("maxclients", b"%d" % most)
         self.config.on_change("maxclients", self._changed)
 
+    def reserve(self, count: int, connected: int) -> bool:
+        """Set further descriptors aside for files, if need be by lowering maxclients; False if clients have them."""
+        clients = self.config.int("maxclients")
+        self.limit.raise_to(clients + self._reserved + count)
+        if not _holds(self.limit.current(), min(connected + count, clients) + self._reserved + count):
+            return False
+        self._reserved += count
+        self.config.assign("maxclients", b"%d" % self._make_room(clients))
+        return True
+
     def _changed(self) -> None:
         """Handle CONFIG SET maxclients.  Raises `Refused`."""
         wanted = self.config.int("maxclients")
@@ -120,7 +131,7 @@ class ClientCapacity:
     def _make_room(self, clients: int) -> int:
         """Raise the limit for `clients`, and return how many clients it allows, at most `clients`."""
         before = self.limit.current()
-        wanted = clients + RESERVED
+        wanted = clients + self._reserved
         if _holds(before, wanted):
             return clients
         refusal = self.limit.raise_to(wanted)
@@ -128,7 +139,7 @@ class ClientCapacity:
         if _holds(now, wanted):
             self.log("notice", f"Increased maximum number of open files to {now} (it was originally set to {before}).")
             return clients
-        most = now - RESERVED
+        most = now - self._reserved
         if most >= 1:
             self.log(
                 "warning", f"You requested maxclients of {clients} requiring at least {wanted} max file descriptors."

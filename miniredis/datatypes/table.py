@@ -69,6 +69,10 @@ class UnreadableValue(ReplyError):
     """A value on disk cannot be read; the message names its key and its file."""
 
 
+class UnavailableValue(UnreadableValue):
+    """The system has failed to read a value, or has no memory for it.  A later attempt may succeed."""
+
+
 class Backing:
     """Keeps the values of a database's table on disk; see keyspace/segments/backing.py."""
 

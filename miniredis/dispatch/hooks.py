@@ -130,6 +130,8 @@ class StorageHooks:
         self.is_behind: Callable[[], bool] = bool
         #: If `has_readers`: runs a function in a thread that reads from the disk, and calls back in a later turn.
         self.in_reader: Callable[[Callable[[], None], Callable[[OSError | None], None]], None] = _no_reader
+        #: Sets so many descriptors aside for files that stay open, and returns whether clients can spare them.
+        self.reserve_descriptors: Callable[[int], bool] = bool
         #: The commands that wait for values from the disk.
         self.fetching: int = 0
         self.has_readers = False

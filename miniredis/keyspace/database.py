@@ -14,7 +14,7 @@ from mypy_extensions import i64
 from miniredis.datatypes.flat_forms import FlatForms
 from miniredis.datatypes.key_index import KeyIndex
 from miniredis.datatypes.records import ADDED, DUE, IS_DUE, REPLACED_OBJECT, ColdValue
-from miniredis.datatypes.table import Table
+from miniredis.datatypes.table import Table, UnavailableValue, UnreadableValue
 from miniredis.datatypes.value import Collection, Value
 from miniredis.keyspace.clock import KeyspaceClock, Statistics
 from miniredis.keyspace.effects import (
@@ -187,13 +187,19 @@ class Database:
         return backing.stand_in(value.address) if backing is not None and isinstance(value, ColdValue) else value
 
     def complete_key_index(self) -> KeyIndex | None:
-        """`key_index`, after it has seen the values that the start has left on disk."""
+        """`key_index`, after it has seen the values that the start has left on disk.  Raises UnavailableValue."""
         backing = self.table.backing
-        while backing is not None and backing.unindexed:
-            key = backing.unindexed.pop()
-            value = self.table.peek_readable(key)
-            if isinstance(value, Value):
-                self._index(key, value)
+        if backing is not None and backing.unindexed:
+            for key in list(backing.unindexed):
+                try:
+                    value = self.table.peek(key)
+                except UnavailableValue:
+                    raise
+                except UnreadableValue:
+                    continue  # one damaged value must not fail all queries
+                if isinstance(value, Value):
+                    self._index(key, value)
+                backing.unindexed.remove(key)
         return self.key_index
 
     def _index(self, key: bytes, value: Value) -> None:

@@ -12,7 +12,7 @@ from random import Random
 from typing import Final, cast
 
 from miniredis.datatypes.records import BY_EXPIRY, ColdValue
-from miniredis.datatypes.table import UnreadableValue
+from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 from miniredis.datatypes.value import Value
 from miniredis.keyspace.database import EXPIRE_DELETE, Database
 from miniredis.keyspace.field_expiry import delete_due_fields
@@ -28,12 +28,17 @@ STALE_WEIGHT: Final = 0.05
 HASH_SAMPLE: Final = 200
 #: Fields of one hash that are deleted, and replayed in one HDEL, between two checks of the time.
 FIELDS_AT_ONCE: Final = 80
+#: A value that the disk has failed to deliver is tried again after this time.
+RETRY_MS: Final = 1000
 
 
 def _expire_fields(database: Database, key: bytes, time_is_left: Callable[[], bool]) -> bool:
     """Delete the expired items of a key and note when the next one is due; False if the time ran out first."""
     try:
         value = database.table.get(key)
+    except UnavailableValue:
+        database.volatile_keys.reschedule(key, database.clock.now_ms + RETRY_MS)
+        return True
     except UnreadableValue:
         value = None
     if isinstance(value, Value) and value.has_expiries():

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from typing import Final
 
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
@@ -99,7 +100,11 @@ class LocalWrites(EventSink):
         if database.is_expired(key):
             database.expire_now(key)
             return True
-        value = database.table.get(key)
+        try:
+            value = database.table.get(key)
+        except UnreadableValue:
+            self._expiring[db_index, key] = None
+            return False
         deleted = 0
         if isinstance(value, Value) and value.has_expiries():
             deleted = delete_due_fields(database, key, value, FIELDS_AT_ONCE)

@@ -27,8 +27,8 @@ def encoding_name(value: object) -> bytes:
 
 
 def _examine(ctx: Context, key: bytes) -> object:
-    """Return the value without recording a use of the key; counts a hit or a miss, without a key-miss event."""
-    value = ctx.db.peek(key)
+    """As `Database.examine`, but without a key-miss event."""
+    value = ctx.db.glance(key)
     if value is None:
         ctx.keyspace.statistics.misses += 1
     else:
@@ -51,7 +51,7 @@ group.container("OBJECT", since="2.2.3", summary="A container for commands that 
 )
 def object_encoding(ctx: Context, argv: list[bytes]) -> object:
     value = _examine(ctx, argv[2])
-    return None if value is None else encoding_name(value)
+    return None if value is None else encoding_name(ctx.db.peek(argv[2]))
 
 
 @group.command(

@@ -9,7 +9,7 @@ from mypy_extensions import i64
 
 from miniredis.datatypes.records import ADDRESS_BYTES, ColdValue
 from miniredis.datatypes.streams.streams import StreamValue
-from miniredis.datatypes.table import Backing, Table, UnreadableValue
+from miniredis.datatypes.table import Backing, Table, UnavailableValue, UnreadableValue
 from miniredis.datatypes.value import Value
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
@@ -152,7 +152,7 @@ class TableBacking(Backing):
 
     def _decode(self, key: bytes, address: bytes, data: bytes | None) -> object:
         segment, shared = self.segment_of(address), self.shared
-        size = size_at(address, LOCATION)
+        size, may_pass = size_at(address, LOCATION), False
         try:
             if data is None:
                 data = segment.file.read(offset_at(address, LOCATION), size)
@@ -164,15 +164,16 @@ class TableBacking(Backing):
                 return value
             reason = WRONG_CHECKSUM
         except MemoryError:
-            reason = NO_MEMORY
+            reason, may_pass = NO_MEMORY, True
         except OSError as failure:
-            reason = failure.strerror or str(failure)
+            reason, may_pass = failure.strerror or str(failure), True
         except FormatError as problem:
             reason = str(problem)
         shared.failures += 1
         shared.last_failure = segment.failure(key, reason)
         code = b"OOM " if reason == NO_MEMORY else b"ERR "
-        raise UnreadableValue(code + " ".join(shared.last_failure.splitlines()).encode("utf-8", "backslashreplace"))
+        message = code + " ".join(shared.last_failure.splitlines()).encode("utf-8", "backslashreplace")
+        raise UnavailableValue(message) if may_pass else UnreadableValue(message)
 
     def warm_up(self, table: Table, key: bytes, address: bytes, data: bytes | None, is_use: bool) -> object:
         """Load a cold key, whose bytes may have been read already.  Raises UnreadableValue."""

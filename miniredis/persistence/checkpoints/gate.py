@@ -42,7 +42,7 @@ FUTILE_LOOKS: Final = 16
 #: These commands name keys whose values they do not read; so does SET with at most an expiry.
 WITHOUT_VALUES: Final = frozenset({
     b"del", b"unlink", b"exists", b"type", b"ttl", b"pttl", b"expiretime", b"pexpiretime", b"watch", b"mset", b"setex",
-    b"psetex",
+    b"psetex", b"memory|usage", b"object|idletime", b"object|freq", b"object|refcount",
 })  # fmt: skip
 _EXPIRY_WORDS: Final = (b"EX", b"PX", b"EXAT", b"PXAT")
 

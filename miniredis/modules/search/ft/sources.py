@@ -7,7 +7,7 @@ from array import array
 from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
-from miniredis.datatypes.table import UnreadableValue
+from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 from miniredis.datatypes.vectors.vector_bytes import packed_floats
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.field_expiry import settle_fields
@@ -333,6 +333,8 @@ def source_to_index(database: Database, definition: Definition, key: bytes) -> S
     lends = len(definition.shared_fields) > 0 and not definition.on_json
     try:
         value = database.table.get(key) if lends and database.table.address(key) is None else database.table.peek(key)
+    except UnavailableValue:
+        raise  # the indexer tries again
     except UnreadableValue:
         return None
     if value is None or database.is_foreign(key) or (database.table.expiring() > 0 and database.is_expired(key)):

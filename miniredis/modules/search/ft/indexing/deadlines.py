@@ -1,19 +1,25 @@
 """When the documents of an index, or their fields, expire.
 
 The server deletes expired data some time later, and a replica only when its primary says so.  Queries must not find it
-meanwhile, so they first index again the keys whose time has come.
+meanwhile, so they first index again the keys whose time has come.  They do the same for the keys that the disk has
+failed to deliver.
 """
 
 from __future__ import annotations
 
 import math
+from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 from miniredis.keyspace.database import Database
 from miniredis.modules.json.value import JsonValue
 from miniredis.modules.search.base.schema import Definition
+
+#: The pause before keys that could not be read are tried again, so that queries get their turn while the error lasts.
+RETRY_MS: Final = 10
 
 
 class Deadlines:
@@ -29,6 +35,8 @@ class Deadlines:
         #: Whether a key has expired before the last query began, and is not indexed again yet.
         self.has_due = False
         self._query_ms: float = 0.0
+        self._unread: set[bytes] = set()
+        self._retry_ms: int = 0
 
     def memory(self) -> int:
         return self._keys.memory() if self._keys.size() > 0 else 0
@@ -54,7 +62,13 @@ class Deadlines:
         """Whether a key or a field that is still in the index has expired."""
         return self._keys.count_below(float(now_ms), inclusive=True) > 0
 
+    def note_unread(self, key: bytes, now_ms: int) -> None:
+        self._unread.add(key)
+        self._retry_ms = now_ms + RETRY_MS + len(self._unread) // 10
+
     def begin_query(self, now_ms: int) -> None:
+        while self._unread and now_ms >= self._retry_ms:
+            self._keys.put(self._unread.pop(), 0.0)
         if self._keys.size() > 0:
             self._query_ms = float(now_ms)
             self._look()
@@ -70,7 +84,12 @@ class Deadlines:
 
     def _next_ms(self, database: Database, key: bytes) -> int:
         """When a document or the next of its fields expires; -1: never."""
-        value = database.table.peek_readable(key)
+        try:
+            value = database.table.peek(key)
+        except UnreadableValue as problem:
+            if isinstance(problem, UnavailableValue):
+                self.note_unread(key, database.clock.now_ms)
+            return -1
         if self._definition.on_json:
             return database.expiry(key) if isinstance(value, JsonValue) else -1
         if not isinstance(value, HashValue):

@@ -13,6 +13,7 @@ from collections import OrderedDict
 from struct import Struct
 from typing import Final
 
+from miniredis.datatypes.table import UnavailableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.postponing.footprint import Call
 from miniredis.dispatch.postponing.read_locks import Phase, ReadLock
@@ -272,7 +273,8 @@ class Indexer:
         """Whether a key is neither in the index nor fit for it, as one that had expired before its deletion."""
         if entry.long_document is not None or entry.current_index.documents.find(key) is not None:
             return False
-        return source_to_index(self.engine.keyspace.databases[0], entry.definition, key) is None
+        database = self.engine.keyspace.databases[0]
+        return database.table.address(key) is None and source_to_index(database, entry.definition, key) is None
 
     def expiry_changed(self, key: bytes) -> None:
         database = self.engine.keyspace.databases[0]
@@ -349,6 +351,9 @@ class Indexer:
     def _drop_failed(self, entry: Entry, key: bytes, defect: Exception) -> None:
         entry.long_document = None
         entry.current_index.remove(key)
+        if isinstance(defect, UnavailableValue):
+            entry.deadlines.note_unread(key, self.engine.keyspace.now_ms)
+            return
         entry.current_index.count_failure(b"Internal error; see the log", key)
         self.engine.log.defect(f"a document could not be indexed: {key!r}", defect)
 
