@@ -26,6 +26,7 @@ PACKAGE = ROOT / "miniredis"
 #: A package imports only from those before it.
 ORDER = (
     "operating_system",
+    "data_folder",
     "embedded",
     "lua",
     "native",

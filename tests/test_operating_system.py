@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from miniredis import operating_system
+from miniredis.data_folder.disk import Disk
 from miniredis.server.hub_loop import BROKEN, READABLE, WRITABLE
 
 
@@ -105,6 +106,7 @@ def test_a_written_file_is_synced_before_it_gets_its_name_and_its_folder_after(t
     monkeypatch.setattr(
         "miniredis.operating_system.files.sync_file", lambda fd: synced.append((os.fstat(fd).st_ino, path.read_bytes()))
     )
-    operating_system.write_file(str(path), b"new", is_private=is_private)
+    monkeypatch.delattr(os, "fdatasync", raising=False)
+    Disk().replace(str(path), b"new", is_private=is_private)
     assert synced == [(path.stat().st_ino, b"old"), (tmp_path.stat().st_ino, b"new")]
     assert path.stat().st_mode & 0o777 == mode

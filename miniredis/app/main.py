@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 from miniredis import operating_system
 from miniredis.app.programs.subcommands import SUBCOMMANDS, complaint_about
+from miniredis.data_folder.disk import Disk
 
 if TYPE_CHECKING:
     from miniredis.app.process import ServerProcess
@@ -131,7 +132,7 @@ def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None 
     if pidfile:
         pidfile = os.path.abspath(pidfile)
         try:
-            operating_system.write_file(pidfile, b"%d\n" % os.getpid(), is_lasting=False)
+            Disk().replace(pidfile, b"%d\n" % os.getpid(), is_lasting=False, is_shared=True)
         except OSError as problem:
             process.server.log("warning", f"Failed to write PID file {pidfile}: {problem.strerror}")
     try:

@@ -33,13 +33,13 @@ from miniredis.app.services.ordered import OrderedService
 from miniredis.app.supervisor import Supervisor
 from miniredis.config.reader import ConfigError
 from miniredis.config.rewriter import rewrite
+from miniredis.data_folder.folder import Folder
 from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.environment import is_failed_allocation
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.hooks import ShutdownRequest
-from miniredis.embedded.folder import Folder
 from miniredis.modules.loading import LoadedModules
-from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS, LockMode, write_file
+from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS, LockMode
 from miniredis.operating_system.allocator import Allocator, release_code_pages
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.resp.errors import ReplyError, error
@@ -206,7 +206,7 @@ class ServerProcess(OrderedService):
     def _rewrite_config(self, with_defaults: bool = False) -> None:
         path = self.start.config_file
         text = rewrite(read_file(path), self.config, find_files, with_defaults)
-        write_file(path, text)
+        self.server.disk.replace(path, text, is_shared=True)
 
     def _choose_port(self) -> None:
         """With port-file, and no port configured, choose a free port."""
@@ -285,7 +285,9 @@ class ServerProcess(OrderedService):
         path = self.config.string("port-file")
         if path:
             try:
-                write_file(path, b"%d\n" % (self.server.tcp_port() or self.server.tls_port()), is_lasting=False)
+                self.server.disk.replace(
+                    path, b"%d\n" % (self.server.tcp_port() or self.server.tls_port()), is_lasting=False, is_shared=True
+                )
             except OSError as problem:
                 # Another program waits for this file.
                 self.server.log("warning", f"Failed to write the port file {path}: {problem.strerror}")

@@ -29,11 +29,11 @@ from miniredis.app.services.upkeep import GC_THRESHOLDS as GC_THRESHOLDS
 from miniredis.app.services.upkeep import UpkeepService
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.acl.protected_mode import PROTECTED, TOO_MANY_CLIENTS, refusal  # noqa: F401 (released names)
 from miniredis.dispatch.environment import Microseconds, TimeSource
 from miniredis.operating_system.free_memory import available_bytes
 from miniredis.persistence.child import Child, may_fork, start_silent_child
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.service import PersistenceService
 from miniredis.persistence.start_files import follow_folder
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
@@ -77,6 +77,8 @@ class MiniRedisService(OrderedService):
         """`source`, `random` and `disk` are for tests: a controlled clock, a seeded random source, a failing disk."""
         self.config = config
         self.reactor = reactor
+        #: Writes the configuration, the users, nodes.conf and the state of a group.
+        self.disk = disk or Disk()
         self._log = Logger(namespace="miniredis")
         source = source or TimeSource(
             _read_wall_us, monotonic_ns, reactor.callLater, real_time.clock.sleep, real_time.clock.thread_time_ns
@@ -87,7 +89,9 @@ class MiniRedisService(OrderedService):
         engine.log.write_event = self.log_event
         engine.platform = describe_platform()
         engine.process.on_fatal = self._failed
-        keep_users_in_file(engine.acl, config.string("aclfile"), bool(config.lines("user") or config.lines("role")))
+        keep_users_in_file(
+            engine.acl, config.string("aclfile"), bool(config.lines("user") or config.lines("role")), disk
+        )
         #: Called when the server cannot continue: its data cannot be loaded, or cannot be saved as configured.
         self.on_fatal: Callable[[str], object] = self._stop_at_once
         #: Called when the data is loaded and the server accepts commands.
@@ -130,7 +134,7 @@ class MiniRedisService(OrderedService):
     def _new_replication(self) -> ReplicationService:
         writers, when_loaded = self.persistence.persistence.snapshots.writers, self.persistence.when_loaded
         service = ReplicationService(
-            self.engine, self.reactor, self._start_child, may_fork, available_bytes, writers, when_loaded
+            self.engine, self.reactor, self._start_child, may_fork, available_bytes, writers, when_loaded, self.disk
         )
         service.replication.history.random = SystemRandom()  # servers of tests share their seed
         service.network.wrap = self.tls.wrap_link
@@ -146,7 +150,9 @@ class MiniRedisService(OrderedService):
     def _new_cluster(self) -> ClusterService:
         from miniredis.cluster.service import ClusterService  # here, to save the memory of other servers
 
-        service = ClusterService(self.engine, self.reactor, self._failed, self.tcp_port, self.persistence.when_loaded)
+        service = ClusterService(
+            self.engine, self.reactor, self._failed, self.tcp_port, self.persistence.when_loaded, self.disk
+        )
         service.bus.wrap_answering = self.tls.wrap_bus
         service.bus.wrap = self.tls.wrap_bus_link
         return service

@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from miniredis import operating_system
 from miniredis.config.saved_text import plain_text
+from miniredis.data_folder.disk import Disk
 
 
 class NodesFileInUse(Exception):
@@ -16,8 +17,9 @@ class NodesFileInUse(Exception):
 class NodesFile:
     """The file of one node, from `lock` to `unlock`."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, disk: Disk | None = None) -> None:
         self.path = path
+        self._disk = disk or Disk()
         self._lock = -1
 
     def lock(self) -> None:
@@ -43,8 +45,7 @@ class NodesFile:
         Raises `OSError`, and `NotText` for a file that an editor has damaged.
         """
         try:
-            with open(self.path, "rb") as file:
-                data = file.read()
+            data = self._disk.read_file(self.path)
             # A crash can leave a file of zeros: return it, so that the caller reports damage instead of starting a new
             # node.
             return plain_text(data) or data
@@ -53,4 +54,4 @@ class NodesFile:
 
     def save(self, text: bytes, sync: bool) -> None:
         """Replace the file atomically.  Raises `OSError`."""
-        operating_system.write_file(self.path, text, is_lasting=sync)
+        self._disk.replace(self.path, text, is_lasting=sync)

@@ -20,6 +20,7 @@ from miniredis.cluster.protocol.nodes_file import BadNodesFile
 from miniredis.cluster.protocol.participant import TICK_MS
 from miniredis.config.saved_text import NotText
 from miniredis.config.values import Refused
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.server.listener import ListenFailed, bind_addresses
 
@@ -44,6 +45,7 @@ class ClusterService(Service):
         fatal: Callable[[str], object],
         client_port: Callable[[], int],
         when_loaded: Callable[[Callable[[], None]], None] = call,
+        disk: Disk | None = None,
     ) -> None:
         self._client_port = client_port
         self._when_loaded = when_loaded
@@ -51,7 +53,7 @@ class ClusterService(Service):
         self.engine = engine
         self.reactor = reactor
         self._fatal = fatal
-        self.file = NodesFile(config.string("cluster-config-file"))
+        self.file = NodesFile(config.string("cluster-config-file"), disk)
         self.world = EngineEnvironment(engine, SystemRandom(), self._connect, self._save)
         self.bus = Bus(reactor, config.text("cluster-secret"), self.world.now_ms, engine.log)
         self.bus.begin_turn = engine.begin_turn

@@ -94,7 +94,7 @@ class ScriptHooks:
 class IndexFile(Protocol):
     """A kind of index with a file beside the snapshot; persistence/index_files.py writes and reads it."""
 
-    #: Follows the name of the snapshot.  embedded/description.py lists it too.
+    #: Follows the name of the snapshot.  data_folder/names.py lists it too.
     suffix: str
     #: The first bytes of the file, which name its kind and version.
     magic: bytes

@@ -15,17 +15,11 @@ from typing import Any, Final
 import redis
 
 from miniredis import operating_system
-from miniredis.embedded.copies import open_to_read
-from miniredis.embedded.description import (
-    INDEX_SUFFIXES,
-    SETTINGS_FILE,
-    SNAPSHOT,
-    DamagedSettings,
-    inherited,
-    read_settings,
-    settings_text,
-)
-from miniredis.embedded.folder import LOG_FILE, Folder
+from miniredis.data_folder import names
+from miniredis.data_folder.copying import open_to_read, parts_of, pass_on_settings
+from miniredis.data_folder.folder import LOG_FILE, Folder
+from miniredis.data_folder.names import INDEX_SUFFIXES, SNAPSHOT
+from miniredis.data_folder.settings import DamagedSettings, read_settings
 from miniredis.embedded.membership import ask_for_backup
 from miniredis.operating_system import sharing
 
@@ -46,7 +40,7 @@ def back_up(client: Any, folder: Folder, target: str) -> None:
             _copy_own_snapshot(client, folder, target)
     except BaseException as problem:
         shutil.rmtree(Folder(target).private, ignore_errors=True)
-        for suffix in (".partial", *INDEX_SUFFIXES):
+        for suffix in (".partial", names.TEMPORARY, *INDEX_SUFFIXES):
             with suppress(OSError):
                 operating_system.remove_file(os.path.join(target, SNAPSHOT + suffix))
         if is_new:
@@ -60,14 +54,12 @@ def back_up(client: Any, folder: Folder, target: str) -> None:
 def _copy_own_snapshot(client: Any, folder: Folder, target: str) -> None:
     _save(client)
     with suppress(DamagedSettings):
-        if settings := inherited(read_settings(folder)):
-            Folder(target).create()
-            Folder(target).write(SETTINGS_FILE, settings_text(settings), is_lasting=True)
+        pass_on_settings(folder.disk, read_settings(folder), target)
     place = client.config_get("dir", "dbfilename")
     with open_to_read(os.path.join(place["dir"], place["dbfilename"])) as snapshot:
-        operating_system.write_file(os.path.join(target, SNAPSHOT), snapshot, is_private=True, suffix=".partial")
+        folder.disk.replace(os.path.join(target, SNAPSHOT), parts_of(snapshot), is_private=True)
     with suppress(PermissionError):
-        operating_system.sync_folder(os.path.dirname(target))
+        folder.disk.sync_folder(os.path.dirname(target))
 
 
 def _demand_unused(target: str) -> bool:

@@ -15,7 +15,7 @@ import socket
 from typing import Final, NamedTuple, TypeVar
 
 from miniredis import operating_system
-from miniredis.embedded.keywords import Directives
+from miniredis.data_folder.folder import Directives
 
 LOOPBACK: Final = "127.0.0.1"
 MAX_MESSAGE_BYTES: Final = 1 << 20

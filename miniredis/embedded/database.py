@@ -11,10 +11,10 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet
 
+from miniredis.data_folder.folder import Purpose
 from miniredis.embedded import places
 from miniredis.embedded.channel import LOOPBACK
 from miniredis.embedded.errors import OpenError
-from miniredis.embedded.folder import Purpose
 from miniredis.embedded.keywords import NO_SNAPSHOT, directives_of
 from miniredis.embedded.membership import Membership
 

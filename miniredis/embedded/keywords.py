@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
-from typing import Final, TypeAlias
+from typing import Final
 
-#: For each directive its lines, and for each line its words.  Bytes that are not UTF-8 are surrogates.
-Directives: TypeAlias = dict[str, list[list[str]]]
+from miniredis.data_folder.folder import Directives
 
 #: Directives that contradict `open`, with the reason.
 REFUSED: Final = {

@@ -13,10 +13,10 @@ from contextlib import ExitStack
 from typing import BinaryIO, Final
 
 from miniredis import operating_system
+from miniredis.data_folder.folder import Directives, Folder
 from miniredis.embedded import channel
 from miniredis.embedded.errors import OpenError
-from miniredis.embedded.folder import Folder
-from miniredis.embedded.keywords import WITHHELD, Directives
+from miniredis.embedded.keywords import WITHHELD
 from miniredis.embedded.sockets import Sockets
 from miniredis.operating_system import sharing
 

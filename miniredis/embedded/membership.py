@@ -19,11 +19,10 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis import operating_system
+from miniredis.data_folder.folder import LOG_FILE, Directives, Folder, Purpose
 from miniredis.embedded import channel
 from miniredis.embedded.channel import Greeting, Welcome, is_readable
 from miniredis.embedded.errors import OpenError, cause_of
-from miniredis.embedded.folder import LOG_FILE, Folder, Purpose
-from miniredis.embedded.keywords import Directives
 from miniredis.embedded.launch import ROOT, await_start, launch, no_fork
 from miniredis.embedded.sockets import CLIENTS, CONTROL, Sockets
 from miniredis.operating_system import Feature, LockMode, sharing

@@ -12,9 +12,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
+from miniredis.data_folder.folder import Directives, Folder, Purpose
 from miniredis.embedded.errors import OpenError, cause_of
-from miniredis.embedded.folder import Folder, Purpose
-from miniredis.embedded.keywords import Directives
 from miniredis.embedded.launch import no_fork
 from miniredis.embedded.membership import LOST, Membership
 
@@ -71,7 +70,8 @@ def _join_temporary(
     # Imported here: most programs need neither, and they take milliseconds.
     from tempfile import mkdtemp
 
-    from miniredis.embedded.copies import copy_data, has_broken_link
+    from miniredis.data_folder.copying import has_broken_link
+    from miniredis.embedded.copies import copy_data
 
     folder = Folder(os.path.realpath(mkdtemp(prefix="miniredis-")))
     try:

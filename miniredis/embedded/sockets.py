@@ -22,7 +22,7 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis import operating_system
-from miniredis.embedded.folder import SYNCED_NOTE, Folder
+from miniredis.data_folder.folder import SYNCED_NOTE, Folder
 from miniredis.operating_system import sharing
 
 CLIENTS: Final = "redis.sock"

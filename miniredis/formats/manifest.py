@@ -15,6 +15,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from miniredis.data_folder import names
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.resp.quoting import quote, split_arguments
@@ -22,10 +23,8 @@ from miniredis.resp.quoting import quote, split_arguments
 BASE: Final = b"b"
 INCREMENT: Final = b"i"
 HISTORY: Final = b"h"
-SEGMENT_SUFFIX: Final = b".seg.aof"
-SWAPS_SUFFIX: Final = b".swap.aof"
-#: Follows the name of a segment.
-KEY_LIST_SUFFIX: Final = ".keys"
+SEGMENT_SUFFIX: Final = names.SEGMENT.encode()
+SWAPS_SUFFIX: Final = names.SWAPS.encode()
 #: The other increments follow this sequence once there are segments, so that merges can add further ones before them.
 LAST_SEGMENT_SEQUENCE: Final = 1_000_000_000
 MAX_LINE: Final = 1024
@@ -110,11 +109,11 @@ def _put(entry: ManifestEntry, lines: list[bytes], with_size: bool) -> None:
         lines.append(b"#SIZE:%d\n" % entry.size)
 
 
-def guess_manifest(prefix: bytes, names: list[bytes]) -> Manifest | None:
+def guess_manifest(prefix: bytes, files: list[bytes]) -> Manifest | None:
     """The manifest for the files with these names; None unless they are one base and at most one increment."""
     pattern = re.compile(re.escape(prefix) + rb"\.([1-9][0-9]{0,17})\.(base\.rdb|base\.aof|incr\.aof)")
     manifest = Manifest()
-    for name in names:
+    for name in files:
         if segment := re.fullmatch(re.escape(prefix) + rb"\.([1-9][0-9]{0,8})-[0-9a-f]{8}\.(seg|swap)\.aof", name):
             manifest.segments.append(ManifestEntry(name, int(segment[1]), INCREMENT))
         found = pattern.fullmatch(name)

@@ -26,7 +26,6 @@ from miniredis.operating_system.files import (
     sync_data,
     sync_file,
     sync_folder,
-    write_file,
     write_text,
 )
 from miniredis.operating_system.free_memory import available_bytes
@@ -96,7 +95,6 @@ __all__ = [
     "take_standard_input",
     "HAS_BACKSLASH_PATHS",
     "is_at",
-    "write_file",
     "write_text",
     "REACTORS",
     "Feature",

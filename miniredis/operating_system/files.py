@@ -15,7 +15,7 @@ import stat
 import sys
 from contextlib import suppress
 from threading import Lock
-from typing import BinaryIO, Final
+from typing import Final
 
 if sys.platform == "win32":
     from miniredis.operating_system import win32
@@ -24,6 +24,8 @@ else:
 
 #: The errors of a file system that has no F_FULLFSYNC, such as a network share.
 NO_FULL_SYNC: Final = (errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOTTY, errno.EINVAL)
+#: The errors of a file system that cannot sync a folder.  Nothing more can be done for its names.
+NO_FOLDER_SYNC: Final = (errno.EINVAL, errno.EBADF, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOSYS)
 #: Whether users write paths with backslashes, which a configuration file must then not take for escapes.
 HAS_BACKSLASH_PATHS: Final = sys.platform == "win32"
 
@@ -129,33 +131,6 @@ def copy_permissions(path: str, descriptor: int) -> None:
         os.fchmod(descriptor, stat.S_IMODE(os.stat(path).st_mode))
 
 
-def write_file(
-    path: str, data: bytes | BinaryIO, is_lasting: bool = True, is_private: bool = False, suffix: str = ""
-) -> None:
-    """Replace a file atomically; a lasting one survives a power cut.  It keeps its mode, unless it is private.
-
-    The only writer of a file can fix the `suffix` of the temporary one, so that crashes do not leave many of them.
-    """
-    temporary = path + (suffix or f".tmp-{os.getpid()}")
-    descriptor = open_file(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600 if is_private else 0o666)
-    try:
-        with open(descriptor, "wb") as file:
-            if not is_private:
-                with suppress(OSError):
-                    copy_permissions(path, descriptor)
-            file.writelines([data] if isinstance(data, bytes) else iter(lambda: data.read(1 << 20), b""))
-            if is_lasting:
-                file.flush()
-                sync_file(file.fileno())
-        replace_file(temporary, path)
-    except OSError:
-        with suppress(OSError):
-            os.unlink(temporary)
-        raise
-    if is_lasting:
-        sync_folder(os.path.dirname(os.path.abspath(path)))
-
-
 def sync_file(descriptor: int) -> None:
     """Wait until a file is on disk; Windows requires that it is open for writing.
 
@@ -189,6 +164,9 @@ def sync_folder(path: str) -> None:
     descriptor = os.open(path, os.O_RDONLY)
     try:
         sync_file(descriptor)
+    except OSError as problem:
+        if problem.errno not in NO_FOLDER_SYNC:
+            raise
     finally:
         os.close(descriptor)
 

@@ -1,33 +1,22 @@
-"""The directory of the append-only files: its manifest, the names of the files, and which ones can be deleted.
-
-appendonlydir/
-  appendonly.aof.manifest        the list of files, in order
-  appendonly.aof.1.base.rdb      all keys at one moment (.aof: as commands)
-  appendonly.aof.1.incr.aof      later writes; the last such file is the one being written
-  appendonly.aof.snapshot        identifies the RDB file whose data the log has; see start_files.py
-  appendonly.aof.lock            names the server that writes these files; see log_lock.py
-
-With checkpoints also *.seg.aof, *.seg.aof.keys, *.swap.aof, .uses and .reserve; see checkpoints/checkpoints.py.
-"""
+"""The directory of the append-only files: its manifest, new files, and those that can be deleted."""
 
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
 from miniredis.config.config import Config
+from miniredis.data_folder import names
+from miniredis.data_folder.disk import Disk
 from miniredis.formats.aof import AFTER_LINE, MAX_ANNOTATION
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import (
     BASE,
     HISTORY,
     INCREMENT,
-    KEY_LIST_SUFFIX,
     LAST_SEGMENT_SEQUENCE,
-    SEGMENT_SUFFIX,
     SWAPS_SUFFIX,
     Manifest,
     ManifestEntry,
@@ -35,17 +24,11 @@ from miniredis.formats.manifest import (
     parse_manifest,
 )
 from miniredis.persistence import remedies
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import LoadedFile, LoadError, inaccessible
-from miniredis.persistence.log_lock import LOCK_SUFFIX, LogInUse, LogLock, is_locked
+from miniredis.persistence.log_lock import LogInUse, LogLock, is_locked
 from miniredis.persistence.log_state import LogOnDisk, fingerprint
 
-SNAPSHOT_SUFFIX: Final = ".snapshot"
-USES_SUFFIX: Final = ".uses"
-RESERVE_SUFFIX: Final = ".reserve"
-#: Release 0.4 wrote this file, which only saved time.
-KEY_MAP_SUFFIX: Final = ".keymap"
-_DISPOSABLE: Final = (KEY_LIST_SUFFIX, RESERVE_SUFFIX, KEY_MAP_SUFFIX)
+_DISPOSABLE: Final = (names.KEY_LIST, names.RESERVE, names.KEY_MAP)
 
 
 class FilesInUse(LoadError):
@@ -73,7 +56,7 @@ class AofFiles:
     # -- other servers
 
     def lock_path(self) -> str:
-        return self.path(self.prefix()) + LOCK_SUFFIX
+        return self.path(self.prefix()) + names.LOCK
 
     def claim(self) -> str:
         """Lock the files before they are changed; return the reason if the file system cannot lock them.
@@ -106,18 +89,18 @@ class AofFiles:
 
     def has_files(self) -> bool:
         return any(
-            not name.endswith((LOCK_SUFFIX, SNAPSHOT_SUFFIX, USES_SUFFIX, *_DISPOSABLE)) for name in self._names()
+            not name.endswith((names.LOCK, names.SNAPSHOT_NOTE, names.USES, *_DISPOSABLE)) for name in self._names()
         )
 
     def set_aside(self) -> str:
         """Move the files of this log to a new directory, and return its name.  Raises OSError."""
         disk, folder = self.disk, self.folder()
-        if self._of_other_logs(".manifest") or self._of_other_logs(LOCK_SUFFIX):
+        if self._of_other_logs(names.MANIFEST) or self._of_other_logs(names.LOCK):
             kept = disk.free_name(folder)
             disk.make_folder(kept)
             self.manifest = Manifest()
-            names = [os.fsdecode(self.prefix() + suffix) for suffix in (b".manifest", b"")]
-            for name in [*names, *self._strays()]:
+            prefix = os.fsdecode(self.prefix())
+            for name in [prefix + names.MANIFEST, prefix, *self._strays()]:
                 if disk.exists(os.path.join(folder, name)):
                     disk.rename(os.path.join(folder, name), os.path.join(kept, name))
             return kept
@@ -207,7 +190,7 @@ class AofFiles:
         """Record that the log has all data of this RDB file.  If the record is lost, the file is merely kept."""
         with suppress(OSError):
             text = b"%b %b\n" % (self._snapshot_identity(path), self.on_disk().state())
-            descriptor = self.disk.open_new(self.path(self.prefix()) + SNAPSHOT_SUFFIX)
+            descriptor = self.disk.open_new(self.path(self.prefix()) + names.SNAPSHOT_NOTE)
             try:
                 self.disk.write_all(descriptor, text)
             finally:
@@ -216,7 +199,9 @@ class AofFiles:
     def continues_snapshot(self, path: str) -> bool:
         """Whether this is the RDB file of `note_snapshot`, and the log has only grown since."""
         try:
-            identity, _, state = self.disk.read_file(self.path(self.prefix()) + SNAPSHOT_SUFFIX).strip().partition(b" ")
+            identity, _, state = (
+                self.disk.read_file(self.path(self.prefix()) + names.SNAPSHOT_NOTE).strip().partition(b" ")
+            )
             return identity == self._snapshot_identity(path) and self.on_disk().has_passed(state)
         except OSError:
             return False
@@ -246,20 +231,19 @@ class AofFiles:
         return self.config.text("appendfilename")
 
     def manifest_path(self) -> str:
-        return self.path(self.prefix() + b".manifest")
+        return self.path(self.prefix()) + names.MANIFEST
 
     def next_base(self, is_rdb: bool) -> ManifestEntry:
         """A new entry for a base; names are never used twice."""
-        form = b"rdb" if is_rdb else b"aof"
         sequence = max(self.manifest.next_base_sequence(), self._base_sequence + 1)
-        while not self._is_free(name := b"%b.%d.base.%b" % (self.prefix(), sequence, form)):
+        while not self._is_free(name := names.base(self.prefix(), sequence, is_rdb)):
             sequence += 1
         self._base_sequence = sequence
         return ManifestEntry(name, sequence, BASE)
 
     def next_increment(self, follows_segments: bool = False) -> ManifestEntry:
         sequence = max(self.manifest.next_increment_sequence(), LAST_SEGMENT_SEQUENCE + 1 if follows_segments else 1)
-        while not self._is_free(name := b"%b.%d.incr.aof" % (self.prefix(), sequence)):
+        while not self._is_free(name := names.increment(self.prefix(), sequence)):
             sequence += 1
         return ManifestEntry(name, sequence, INCREMENT)
 
@@ -270,7 +254,7 @@ class AofFiles:
 
     def temporary_path(self, label: int | str) -> str:
         """`label`: the process ID, or the label of a writer."""
-        return self.path(f"temp-rewriteaof-bg-{label}.aof".encode())
+        return self.path(f"{names.NEW_BASE}{label}.aof".encode())
 
     # -- the manifest
 
@@ -440,7 +424,7 @@ class AofFiles:
         manifest = self.manifest.copy()
         manifest.history = []
         paths = [self.path(entry.name) for entry in self.manifest.history]
-        paths += [path + KEY_LIST_SUFFIX for path in paths if path.endswith(SEGMENT_SUFFIX.decode())]
+        paths += [path + names.KEY_LIST for path in paths if path.endswith(names.SEGMENT)]
         write = self.writing(manifest)
 
         def work() -> None:
@@ -462,18 +446,18 @@ class AofFiles:
     def delete_strays(self) -> list[str]:
         """Delete files that an interrupted rewrite left behind, and return their names."""
         strays = self._strays()
-        segments = (SEGMENT_SUFFIX.decode(), SWAPS_SUFFIX.decode())
+        segments = (names.SEGMENT, names.SWAPS)
         has_data = [
             name for name in strays if not (_is_temporary(name) or name.endswith(segments) or self._is_empty(name))
         ]
         # A rewrite enters its increment before it writes a base.
-        is_rewrite = len(self.manifest.increments) > 1 and all(".base." in name for name in has_data)
+        is_rewrite = len(self.manifest.increments) > 1 and all(name.endswith(names.BASES) for name in has_data)
         is_interrupted = (is_rewrite or not has_data) and not self.may_lack_lines()
         found = [name for name in strays if is_interrupted or _is_temporary(name) or self._is_empty(name)]
         for name in found:
             with suppress(OSError):
                 self.disk.unlink(os.path.join(self.folder(), name))
-        return [name for name in found if not name.endswith(RESERVE_SUFFIX)]
+        return [name for name in found if not name.endswith(names.RESERVE)]
 
     def may_lack_lines(self) -> bool:
         """Whether the manifest has no checksum; files that it does not name then stay, for a corrected one."""
@@ -499,18 +483,13 @@ class AofFiles:
 
     def _strays(self) -> list[str]:
         """Files with names of this log that are not in the manifest."""
-        prefix = re.escape(os.fsdecode(self.prefix()))
         # The name of a temporary file does not say to which log it belongs.
-        is_shared = any(is_locked(path) for path in self._of_other_logs(LOCK_SUFFIX))
+        is_shared = any(is_locked(path) for path in self._of_other_logs(names.LOCK))
         process = str(os.getpid()) if is_shared else "[0-9]+"
-        pattern = re.compile(
-            rf"{prefix}\.[0-9]+\.(base\.rdb|base\.aof|incr\.aof)"
-            rf"|{prefix}\.[0-9]+-[0-9a-f]{{8}}\.(seg\.aof(\.keys)?|swap\.aof)|{prefix}\.(keymap|reserve)"
-            rf"|temp-rewriteaof-bg-{process}(-[0-9]+)?\.aof|{prefix}\.manifest\.tmp"
-        )
+        pattern = names.of_log(os.fsdecode(self.prefix()), process)
         known = {os.fsdecode(entry.name) for entry in (*self.manifest.files(), *self.manifest.history)}
         known.update(map(os.fsdecode, self.segments_in_use))
-        unknown = [name for name in self._names() if name.removesuffix(KEY_LIST_SUFFIX) not in known]
+        unknown = [name for name in self._names() if name.removesuffix(names.KEY_LIST) not in known]
         return sorted(filter(pattern.fullmatch, unknown))
 
     def _names(self) -> list[str]:
@@ -521,4 +500,4 @@ class AofFiles:
 
 
 def _is_temporary(name: str) -> bool:
-    return name.startswith("temp-") or name.endswith((".tmp", *_DISPOSABLE))
+    return name.startswith("temp-") or name.endswith((names.TEMPORARY, *_DISPOSABLE))

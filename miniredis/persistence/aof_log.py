@@ -26,10 +26,10 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis.config.config import Config
+from miniredis.data_folder.disk import Disk, InThread
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.formats.aof import MARK_BEGIN, MARK_END, MARK_TIME, checksum_record, history_line, timestamp_line
 from miniredis.formats.crc64 import crc64
-from miniredis.persistence.disk import Disk, InThread
 
 SYNC_EVERY_S: Final = 1.0
 #: Bytes after which a checksum is written; a checksum itself needs about 50 bytes.

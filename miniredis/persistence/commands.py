@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.contexts import engine_of
 from miniredis.engine_commands.debug_commands import add_subcommand
 from miniredis.formats.errors import FormatError
 from miniredis.keyspace.snapshot import LOADED, NEED_INPUT, SnapshotLoader, SnapshotWriter
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.functions import StoredFunctions
 from miniredis.persistence.loading import CHUNK, LoadError
 from miniredis.persistence.persistence import Persistence

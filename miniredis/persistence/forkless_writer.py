@@ -11,8 +11,8 @@ from contextlib import suppress
 from threading import Lock
 from typing import Final
 
+from miniredis.data_folder.disk import Disk, InThread
 from miniredis.dispatch.forkless import ForklessSnapshot
-from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.file_step import FileStep
 
 PIECE_BYTES: Final = 1 << 20

@@ -14,6 +14,7 @@ from enum import Enum, auto
 from typing import Final
 
 from miniredis.config.values import Refused
+from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.clients.pause import FOR_FIRST_BASE
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.write_refusals import LOG, refuse_writes
@@ -21,7 +22,6 @@ from miniredis.formats.manifest import SEGMENT_SUFFIX, ManifestEntry
 from miniredis.persistence.aof_files import AofFiles, FilesInUse
 from miniredis.persistence.aof_log import DISPLACED, AofLog
 from miniredis.persistence.checkpoints.checkpoints import Checkpoints
-from miniredis.persistence.disk import InThread
 from miniredis.persistence.loading import LoadError
 from miniredis.persistence.snapshots import Snapshots
 

@@ -13,6 +13,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
+from miniredis.data_folder import names
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.replay import LogReplay
 from miniredis.formats import aof
@@ -20,10 +22,8 @@ from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import FirstReleaseScan, is_first_release_base
-from miniredis.formats.manifest import SEGMENT_SUFFIX, SWAPS_SUFFIX
 from miniredis.keyspace.snapshot import LOADED, NEED_INPUT, SnapshotLoader
 from miniredis.persistence import remedies
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.functions import StoredFunctions
 
 CHUNK: Final = 1 << 20
@@ -68,7 +68,7 @@ class LoadedFile:
 
     def is_segment(self) -> bool:
         """Also true for the swaps that follow the segments."""
-        return self.is_log and self.name.endswith((SEGMENT_SUFFIX.decode(), SWAPS_SUFFIX.decode()))
+        return self.is_log and self.name.endswith((names.SEGMENT, names.SWAPS))
 
 
 class Loading:
@@ -137,7 +137,7 @@ class Loading:
 
     def _step_file(self, file: LoadedFile) -> None:
         try:
-            if self.load_segment is not None and file.name.endswith(SEGMENT_SUFFIX.decode()):
+            if self.load_segment is not None and file.name.endswith(names.SEGMENT):
                 self._step_segment(file, self.load_segment)
             elif self._descriptor < 0:
                 self._open(file)
@@ -161,13 +161,13 @@ class Loading:
         """What helps after a FormatError in this file."""
         if not file.is_log:
             return [remedies.OTHER_WRITER, remedies.without_snapshot(file.path)]
-        if file.name.endswith(SEGMENT_SUFFIX.decode()):
+        if file.name.endswith(names.SEGMENT):
             is_damaged = self._log is not None and self._log.fault != aof.NO_FAULT
             return [
                 remedies.DAMAGED_SEGMENT if is_damaged else remedies.OTHER_WRITER,
                 remedies.drop_keys(file.manifest),
             ]
-        if file.name.endswith(".base.rdb") and self.files[0].is_segment():
+        if file.name.endswith(names.RDB_BASE) and self.files[0].is_segment():
             return [remedies.OTHER_WRITER, remedies.empty_base(file.manifest)]
         fault = self._log.fault if self._log is not None else aof.NO_FAULT
         if fault == aof.NO_FAULT:
@@ -181,7 +181,7 @@ class Loading:
         """A log cannot end within its base, unless that is all of it and something is left."""
         assert self._log is not None
         if file.is_segment():
-            is_swaps = file.name.endswith(SWAPS_SUFFIX.decode())
+            is_swaps = file.name.endswith(names.SWAPS)
             return remedies.without_log(file.manifest) if is_swaps else remedies.drop_keys(file.manifest)
         kept = self._log.valid_offset if self._log.is_damaged else self._log.covered_from
         if self._place > 0 or (len(self.files) == 1 and kept > 0):
@@ -227,7 +227,7 @@ class Loading:
             self._copy = disk.open_new(file.copy_path)
         first = self._read_more()
         # The name matters too: an empty file that should be an RDB base is damaged, not an empty log.
-        if not file.is_log or first.startswith(MAGICS) or file.name.endswith(".base.rdb"):
+        if not file.is_log or first.startswith(MAGICS) or file.name.endswith(names.RDB_BASE):
             verify = self.engine.config.flag("rdbchecksum") and not self.engine.keyspace.values.skips_checksums
             # Expired keys must be loaded too if commands of a log follow: these assume the complete data.
             drops_expired = not file.is_log and not file.copy_path

@@ -14,8 +14,8 @@ from typing import Final
 from weakref import WeakSet
 
 from miniredis import operating_system
+from miniredis.data_folder import names
 
-LOCK_SUFFIX: Final = ".lock"
 MAX_HOLDER_BYTES: Final = 200
 
 
@@ -23,7 +23,7 @@ class LogInUse(Exception):
     """Another server has locked the files; the message names it."""
 
     def __init__(self, path: str, holder: str) -> None:
-        super().__init__(f"The append only files {path.removesuffix(LOCK_SUFFIX)}.* are in use by {holder}")
+        super().__init__(f"The append only files {path.removesuffix(names.LOCK)}.* are in use by {holder}")
 
 
 class LogLock:

@@ -16,10 +16,10 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import Final
 
+from miniredis.data_folder.disk import Disk
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import Manifest, ManifestEntry, parse_manifest
-from miniredis.persistence.disk import Disk
 
 #: A fingerprint covers this much at each end of a file.  The files have their checksums near the end.
 END_BYTES: Final = 4096

@@ -15,6 +15,7 @@ from functools import partial
 from typing import Final
 
 from miniredis.config.values import Refused
+from miniredis.data_folder.disk import Disk, InThread
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.write_refusals import SNAPSHOTS, refuse_writes
@@ -22,7 +23,6 @@ from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.aof_log import AofLog
 from miniredis.persistence.backups.backup import Backup
 from miniredis.persistence.checkpoints.checkpoints import Checkpoints
-from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.history.keeper import Keeper
 from miniredis.persistence.live_log import CHECK_EVERY_NS, LiveLog, LogState
 from miniredis.persistence.loading import Loading

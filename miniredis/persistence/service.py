@@ -15,11 +15,11 @@ from twisted.application.service import Service
 from twisted.logger import Logger
 from twisted.python.threadpool import ThreadPool
 
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.load_delay import LoadDelay
 from miniredis.dispatch.write_refusals import refuse_writes
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.info import provide_info
 from miniredis.persistence.loading import LoadError, Loading
 from miniredis.persistence.log_lock import LogLock

@@ -14,12 +14,12 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis import REDIS_VERSION
+from miniredis.data_folder.disk import Disk, InThread
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.rdb_versions import FORMS, server_name
 from miniredis.keyspace.snapshot import FormWriter
 from miniredis.keyspace.snapshot_forms import CommandForm, Form, RdbForm, snapshot_version
 from miniredis.persistence.child import Child, Progress
-from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.functions import StoredFunctions
 from miniredis.persistence.index_files import IndexFiles
 from miniredis.persistence.log_lock import is_locked

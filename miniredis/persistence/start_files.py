@@ -32,15 +32,15 @@ from typing import Final
 
 from miniredis.config.config import Config
 from miniredis.config.values import Refused
+from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.folder import PRIVATE_FOLDER, Folder
+from miniredis.data_folder.settings import LIMITS, NEED_LOG, DamagedSettings, read_settings, word_of
 from miniredis.dispatch.executor import Engine
-from miniredis.embedded.description import LIMITS, NEED_LOG, DamagedSettings, read_settings, word_of
-from miniredis.embedded.folder import PRIVATE_FOLDER, Folder
 from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import parse_manifest
 from miniredis.formats.rdb_file import RdbReader
 from miniredis.persistence.aof_files import AofFiles
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import LoadedFile, LoadError
 from miniredis.persistence.snapshots import LOG_STATE, Snapshots
 

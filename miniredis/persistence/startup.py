@@ -9,6 +9,7 @@ import os
 from typing import Final
 
 from miniredis import operating_system
+from miniredis.data_folder import names
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
@@ -55,7 +56,7 @@ class Startup:
         if self.checkpoints.is_passive:  # its files may be links to those of a writer, which deletes them at any time
             self.checkpoints.segments.max_open = 3 * operating_system.spare_descriptors()
             for file in files:
-                file.is_shared = file.name.endswith((".base.rdb", ".base.aof"))
+                file.is_shared = file.name.endswith(names.BASES)
         if (
             self.checkpoints.is_wanted()
             and not self.start_files.is_preloaded

@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Final
 
+from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.executor import Engine
 from miniredis.keyspace.segments.segment import DiskRead
-from miniredis.persistence.disk import InThread
 from miniredis.persistence.file_step import FileStep
 
 #: The task waits until its owner calls `resume`.

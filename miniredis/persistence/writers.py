@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from typing import Final
 
 from miniredis import operating_system
+from miniredis.data_folder.disk import Disk, InThread
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import ForklessSnapshot, forkless_snapshots
 from miniredis.keyspace.snapshot_forms import Form
 from miniredis.persistence.child import Child, Progress, may_fork, start_child
-from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.forkless_writer import ForklessWriter, SnapshotFile
 
 Writer = Child | ForklessWriter

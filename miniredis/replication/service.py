@@ -18,6 +18,7 @@ from typing import Any, Final, Protocol
 from twisted.application.service import Service
 
 from miniredis import REDIS_VERSION, operating_system
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import ForklessSnapshot, forkless_snapshots
 from miniredis.keyspace.keyspace import Keyspace
@@ -295,8 +296,11 @@ def _not_known() -> int:
 
 
 class FileStorage(Storage):
-    def __init__(self, engine: Engine, available_bytes: Callable[[], int] = _not_known) -> None:
+    def __init__(
+        self, engine: Engine, available_bytes: Callable[[], int] = _not_known, disk: Disk | None = None
+    ) -> None:
         self.engine = engine
+        self._disk = disk or Disk()
         self.available_bytes = available_bytes
         self._numbers = itertools.count()
 
@@ -310,22 +314,20 @@ class FileStorage(Storage):
         return os.path.join(config.string("dir"), f"sync-{config.int('port') or config.int('tls-port')}.state")
 
     def load_state(self) -> bytes:
-        with suppress(FileNotFoundError), open(self._state_path(), "rb") as file:
-            return file.read()
+        with suppress(FileNotFoundError):
+            return self._disk.read_file(self._state_path())
         return b""
 
     def adopt_state(self, is_ours: Callable[[bytes], bool]) -> bytes:
         folder = self.engine.config.string("dir")
-        names = [name for name in os.listdir(folder) if re.fullmatch(r"sync-[0-9]+\.state", name)]
+        names = [name for name in self._disk.list(folder) if re.fullmatch(r"sync-[0-9]+\.state", name)]
         if len(names) != 1:
             return b""
         path = os.path.join(folder, names[0])
-        with open(path, "rb") as file:
-            text = file.read()
+        text = self._disk.read_file(path)
         if not is_ours(text):
             return b""
-        operating_system.replace_file(path, self._state_path())
-        operating_system.sync_folder(folder)
+        self._disk.put_in_place(path, self._state_path())
         return text
 
     def boot_id(self) -> bytes:
@@ -334,10 +336,10 @@ class FileStorage(Storage):
     def save_state(self, text: bytes) -> None:
         path = self._state_path()
         if text:
-            operating_system.write_file(path, text, suffix=".tmp")
-        elif os.path.exists(path):
-            os.unlink(path)
-            operating_system.sync_folder(os.path.dirname(os.path.abspath(path)))
+            self._disk.replace(path, text)
+        elif self._disk.exists(path):
+            self._disk.unlink(path)
+            self._disk.sync_folder(os.path.dirname(os.path.abspath(path)))
 
     def is_memory_short(self) -> bool:
         return 0 <= self.available_bytes() < MIN_BYTES
@@ -355,12 +357,15 @@ class ReplicationService(Service):
         available_bytes: Callable[[], int] = _not_known,
         writers: Writers | None = None,
         when_loaded: Callable[[Callable[[], None]], None] = call,
+        disk: Disk | None = None,
     ) -> None:
         self._when_loaded = when_loaded
         forked = ForkedSource(engine, start_child, may_fork)
         self.source: SnapshotSource = forked if writers is None else PolicySource(forked, writers)
         self.network = TcpNetwork(engine, reactor)
-        self.replication = ServerReplication(engine, self.network, self.source, FileStorage(engine, available_bytes))
+        self.replication = ServerReplication(
+            engine, self.network, self.source, FileStorage(engine, available_bytes, disk)
+        )
         provide_info(self.replication)
 
     def tick(self) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 import os
 
-from miniredis.persistence.disk import Disk
+from miniredis.data_folder.disk import Disk
 
 
 class FullDisk(Disk):

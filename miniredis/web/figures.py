@@ -10,9 +10,9 @@ from collections.abc import Callable
 from operator import sub
 
 from miniredis import real_time
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.engine_commands.info import SECTIONS
-from miniredis.persistence.disk import Disk
 from miniredis.web.histogram import PowerHistogram
 
 #: Sections of INFO whose figures can be read directly from the engine.

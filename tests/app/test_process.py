@@ -28,11 +28,11 @@ from miniredis.app.programs.options import start_or_exit
 from miniredis.app.service import GC_THRESHOLDS
 from miniredis.app.tap import Options, makeService
 from miniredis.config.config import SetFailed
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.hooks import ShutdownRequest
 from miniredis.dispatch.postponing.queues import WaitQueue
-from miniredis.operating_system import write_file
 from miniredis.resp.errors import ReplyError
 
 Start = Callable[..., ServerProcess]
@@ -233,7 +233,7 @@ def test_a_failed_write_keeps_the_old_file(tmp_path: Path) -> None:
     target = tmp_path / "file"
     target.mkdir()
     with pytest.raises(OSError, match="Is a directory"):
-        write_file(str(target), b"x")
+        Disk().replace(str(target), b"x")
     assert [path.name for path in tmp_path.iterdir()] == ["file"]
 
 

@@ -19,9 +19,9 @@ from itertools import count, repeat
 
 from twisted.internet.testing import StringTransport
 
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.persistence.aof_log import AofLog
-from miniredis.persistence.disk import Disk
 from miniredis.replication.backlog import Backlog
 from miniredis.replication.stream import PrimaryStream
 from miniredis.server.protocol import SessionFactory

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import miniredis
-from miniredis.embedded.folder import Folder
+from miniredis.data_folder.folder import Folder
 
 #: The folder with the package under test.
 LIBRARY = str(Path(miniredis.__file__).parent.parent)

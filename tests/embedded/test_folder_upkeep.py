@@ -14,8 +14,8 @@ import pytest
 import miniredis
 from embedded.processes import eventually, kill_server, server_pid
 from miniredis.app.shell.main import main as shell
+from miniredis.data_folder.folder import Folder
 from miniredis.embedded.channel import Launch
-from miniredis.embedded.folder import Folder
 from miniredis.embedded.launch import launch
 from miniredis.embedded.membership import Membership
 from miniredis.persistence.history.restore import main as restore

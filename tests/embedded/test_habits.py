@@ -15,9 +15,10 @@ import redis
 
 import miniredis
 from miniredis.app.shell.main import main as shell
+from miniredis.data_folder import copying, disk
+from miniredis.data_folder.folder import Folder, Purpose
+from miniredis.data_folder.settings import read_settings
 from miniredis.embedded import copies
-from miniredis.embedded.description import read_settings
-from miniredis.embedded.folder import Folder, Purpose
 from miniredis.embedded.places import name_of
 from miniredis.operating_system import LockMode, sharing
 from tests.embedded.processes import eventually, is_served, kill_server, output_of
@@ -108,7 +109,7 @@ def test_reading_sees_the_log_refuses_writes_and_changes_nothing(shared: minired
 def test_a_rewrite_during_the_copy_does_not_mix_files(
     shared: miniredis.Database, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    client, open_to_read = shared.client(), copies.open_to_read
+    client, open_to_read = shared.client(), copying.open_to_read
 
     def rewrite_first(path: str) -> object:
         if not path.endswith(".incr.aof"):
@@ -118,7 +119,7 @@ def test_a_rewrite_during_the_copy_does_not_mix_files(
         eventually(lambda: not client.info("persistence")["aof_rewrite_in_progress"])
         return open_to_read(path)
 
-    monkeypatch.setattr(copies, "open_to_read", rewrite_first)
+    monkeypatch.setattr(copying, "open_to_read", rewrite_first)
     copies.copy_data(shared.path, str(tmp_path), {})
     originals = {path.name for path in Path(shared.path, "appendonlydir").iterdir() if path.suffix != ".lock"}
     assert set(os.listdir(tmp_path / "appendonlydir")) == originals
@@ -145,7 +146,8 @@ def test_readers_link_segments_and_outlast_their_deletion(temporary: Path, monke
     segments, readers = list(Path("app").glob("appendonlydir/*.seg.aof")), []
     for refused in ("", "link", "symlink"):
         if refused:
-            monkeypatch.setattr(copies, "os", SimpleNamespace(**{**vars(copies.os), refused: refuse}))
+            for module in (copying, disk):
+                monkeypatch.setattr(module, "os", SimpleNamespace(**{**vars(module.os), refused: refuse}))
         readers.append(miniredis.open("app", readonly=True))
         copy = Path(readers[-1].client().config_get("dir")["dir"])
         assert {path.samefile(copy / "appendonlydir" / path.name) for path in segments} == {refused != "symlink"}

@@ -9,7 +9,7 @@ import pytest
 
 import miniredis
 from embedded.processes import eventually, is_served, output_of, server_pid
-from miniredis.embedded.folder import Folder
+from miniredis.data_folder.folder import Folder
 from miniredis.operating_system import LockMode
 
 WITHOUT_CLOSE = "import sys, miniredis; print(miniredis.open(sys.argv[1]).client().info()['process_id'])"

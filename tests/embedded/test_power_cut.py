@@ -10,7 +10,7 @@ import pytest
 
 import miniredis
 from miniredis.app.folder_server.power_cut import BLOCK_BYTES, PowerCuts, read_note
-from miniredis.embedded.folder import Folder
+from miniredis.data_folder.folder import Folder
 from miniredis.formats.aof import encode_command
 from miniredis.persistence.loading import LoadError
 from persistence.harness import CrashingDisk, DiskServer

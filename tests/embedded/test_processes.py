@@ -26,7 +26,7 @@ from embedded.processes import (
     server_pid,
     start_program,
 )
-from miniredis.embedded.folder import Folder
+from miniredis.data_folder.folder import Folder
 from miniredis.embedded.launch import no_fork
 from miniredis.operating_system import LockMode
 

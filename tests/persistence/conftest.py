@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.persistence.disk import Disk
+from miniredis.data_folder.disk import Disk
 from persistence.harness import DiskServer
 
 

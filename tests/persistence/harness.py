@@ -9,9 +9,9 @@ from pathlib import Path
 from random import Random
 
 from miniredis.config.config import Config
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.forkless import POLL_S
 from miniredis.dispatch.gates import GATE_LOADING, GATE_SNAPSHOT
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.info import provide_info
 from miniredis.persistence.persistence import Persistence
 from miniredis.testing.memory import MemoryClient, MemoryServer

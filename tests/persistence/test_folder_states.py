@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 
 import miniredis
-from miniredis.embedded.folder import PRIVATE_FOLDER
+from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.folder import PRIVATE_FOLDER
 from miniredis.persistence.checks import check_aof
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from miniredis.app.programs.restore import main as restore_program
-from miniredis.persistence.disk import Disk
+from miniredis.data_folder.disk import Disk
 from miniredis.persistence.history import archive, restore, show
 from miniredis.persistence.history.timeline import Timeline
 from miniredis.persistence.log_lock import LogLock
@@ -199,7 +199,7 @@ def test_the_last_snapshot_matches_the_log(tmp_path: Path) -> None:
 def test_a_crash_or_error_at_each_step_of_keeping_loses_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, crashes: bool
 ) -> None:
-    monkeypatch.setattr("miniredis.persistence.moment.STEP_BYTES", 150)
+    monkeypatch.setattr("miniredis.data_folder.copying.STEP_BYTES", 150)
     story = Story(tmp_path, aof_disable_auto_gc="yes")
     story.second("SET a 1", "FLUSHALL", "SET b 2")
     story.rewrite()

@@ -18,7 +18,7 @@ import redis
 import miniredis
 from embedded.processes import ENVIRONMENT
 from miniredis.config.config import Config
-from miniredis.embedded.folder import LOG_FILE
+from miniredis.data_folder.folder import LOG_FILE
 from miniredis.testing.in_memory.memory_socket import MemorySocket
 from miniredis.testing.in_memory.memory_stage import MemoryStage
 from miniredis.testing.in_memory.sockets import memory_pool

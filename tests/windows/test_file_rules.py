@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from miniredis import operating_system
-from miniredis.operating_system import write_file
+from miniredis.data_folder.disk import Disk
 from miniredis.testing import MiniRedis
 from windows.file_rules import FileRules
 
@@ -49,7 +49,7 @@ def test_each_rule_is_enforced(rules: FileRules, tmp_path: Path) -> None:
 
 
 def test_files_are_saved_rewritten_and_backed_up(rules: FileRules, tmp_path: Path) -> None:
-    write_file(str(tmp_path / "users.acl"), b"")
+    Disk().replace(str(tmp_path / "users.acl"), b"")
     options = {"aclfile": str(tmp_path / "users.acl"), "cluster_config_file": str(tmp_path / "nodes.conf")}
     options |= {"dir": str(tmp_path), "appendonly": "yes", "cluster_enabled": "yes", "enable_debug_command": "yes"}
     lines = ["SAVE", "BGSAVE", "BGREWRITEAOF", "DEBUG RELOAD", "DEBUG LOADAOF", "ACL SAVE", "CLUSTER SAVECONFIG"]

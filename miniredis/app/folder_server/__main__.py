@@ -20,9 +20,9 @@ def main() -> None:
     sharing.become_orphan()  # before most imports: the application waits for this, and then imports redis-py
     gc.disable()  # the imports leave hardly any garbage
     from miniredis.app.main import prepare_process, run
+    from miniredis.data_folder.folder import Folder
     from miniredis.embedded import channel
     from miniredis.embedded.errors import cause_of
-    from miniredis.embedded.folder import Folder
     from miniredis.private_names import run_exit_handlers
 
     os.dup(0)  # holds the lock until the process ends; a snapshot's child closes all descriptors but 0 to 2

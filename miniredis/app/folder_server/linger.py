@@ -10,7 +10,7 @@ import os
 from collections.abc import Callable
 from contextlib import suppress
 
-from miniredis.embedded.folder import Folder, Purpose
+from miniredis.data_folder.folder import Folder, Purpose
 from miniredis.operating_system import LockMode
 
 

@@ -21,9 +21,9 @@ from miniredis import real_time
 from miniredis.app.folder_server.install import has_package
 from miniredis.app.folder_server.linger import Linger
 from miniredis.app.folder_server.settings import Settings, Unusable
+from miniredis.data_folder.folder import Directives
 from miniredis.embedded import channel
 from miniredis.embedded.channel import Greeting, Welcome, is_readable
-from miniredis.embedded.keywords import Directives
 from miniredis.persistence.backups.folder_backup import FolderBackups
 
 #: How long a connection to the loopback port may take to show the secret.

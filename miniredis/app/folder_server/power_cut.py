@@ -19,13 +19,13 @@ from contextlib import suppress
 from typing import Final, NamedTuple
 
 from miniredis import operating_system
-from miniredis.embedded.folder import SYNCED_NOTE, Folder
+from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.folder import SYNCED_NOTE, Folder
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import parse_manifest
 from miniredis.persistence.aof_log import LogEnd
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.persistence import Persistence
 
 #: A page of the system's cache.  It exceeds the `COVER_BYTES` of the log, so a write that fills one has a checksum.

@@ -20,11 +20,11 @@ from miniredis.app.folder_server.socket_watch import SocketWatch
 from miniredis.app.platform import build_warning
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start
+from miniredis.data_folder.folder import LOG_FILE, Purpose
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.embedded.channel import LOOPBACK, READY, WARNING, Launch
 from miniredis.embedded.errors import cause_of
-from miniredis.embedded.folder import LOG_FILE, Purpose
 from miniredis.embedded.keywords import NO_SNAPSHOT
 from miniredis.embedded.sockets import Sockets
 from miniredis.operating_system import LockMode, replace_file

@@ -15,10 +15,10 @@ from typing import Final
 from miniredis.app.programs.help import hint_for
 from miniredis.config.config import NAMED, Config, SetFailed
 from miniredis.config.reader import ConfigError, Line, printable
+from miniredis.data_folder.folder import LOG_FILE, Directives, Folder
+from miniredis.data_folder.settings import REMEMBERED, SETTINGS_FILE, DamagedSettings, read_settings, settings_text
 from miniredis.embedded.channel import LOOPBACK, Launch
-from miniredis.embedded.description import REMEMBERED, SETTINGS_FILE, DamagedSettings, read_settings, settings_text
-from miniredis.embedded.folder import LOG_FILE, Folder
-from miniredis.embedded.keywords import NO_SNAPSHOT, WITHHELD, Directives
+from miniredis.embedded.keywords import NO_SNAPSHOT, WITHHELD
 
 #: Where these differ from a server's defaults.
 DEFAULTS: Final[Directives] = {

@@ -12,12 +12,12 @@ from twisted.internet.task import Clock
 
 from miniredis.app.assembly import build_engine
 from miniredis.config.config import Config
+from miniredis.data_folder.disk import Disk
 from miniredis.datatypes.value import Collection
 from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.persistence.aof_log import AofLog
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.file_step import FileStep
 from miniredis.persistence.history import restore
 from miniredis.persistence.history.show import HistoryError

@@ -16,9 +16,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
+from miniredis.data_folder import names
+from miniredis.data_folder.disk import InThread
 from miniredis.formats.manifest import BASE, INCREMENT, Manifest, ManifestEntry
 from miniredis.persistence.aof_log import AofLog
-from miniredis.persistence.disk import InThread
 from miniredis.persistence.file_step import FileStep
 from miniredis.persistence.forkless_writer import ForklessWriter
 from miniredis.persistence.snapshots import Snapshots
@@ -70,12 +71,12 @@ class Backup:
 
     def files(self) -> list[bytes]:
         """Paths of the files that are complete."""
-        names: list[bytes] = []
+        found: list[bytes] = []
         if self._base is not None and self.state in (INCREMENTING, SEALED):
-            names.append(self._base.name)
+            found.append(self._base.name)
         if self._increment is not None and self.state == SEALED:
-            names += [self._increment.name, self._manifest_name]
-        return [os.fsencode(self._path(name)) for name in names]
+            found += [self._increment.name, self._manifest_name]
+        return [os.fsencode(self._path(name)) for name in found]
 
     # -- steps of a backup
 
@@ -117,10 +118,9 @@ class Backup:
             self._fail("Not enough memory for a child process")
             return
         prefix = self.engine.config.text("appendfilename")
-        form = b"rdb" if self.engine.config.flag("aof-use-rdb-preamble") else b"aof"
-        base = ManifestEntry(prefix + b".1.base." + form, 1, BASE)
-        increment = ManifestEntry(prefix + b".1.incr.aof", 1, INCREMENT)
-        self._base, self._increment, self._manifest_name = base, increment, prefix + b".manifest"
+        base = ManifestEntry(names.base(prefix, 1, self.engine.config.flag("aof-use-rdb-preamble")), 1, BASE)
+        increment = ManifestEntry(names.increment(prefix, 1), 1, INCREMENT)
+        self._base, self._increment, self._manifest_name = base, increment, prefix + names.MANIFEST.encode()
         log = AofLog(self.engine.config, self.disk, self._in_thread, lambda: self.engine.time.monotonic_ns() / 1e9)
         log.unix_s = self._now_s
         # A failing log normally stops the server; here it only makes the backup fail.

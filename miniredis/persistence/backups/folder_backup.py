@@ -11,9 +11,9 @@ from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from functools import partial
 
-from miniredis.embedded.description import INDEX_SUFFIXES, SNAPSHOT
-from miniredis.embedded.keywords import Directives
-from miniredis.persistence.moment import pass_on_settings, take_file
+from miniredis.data_folder.copying import pass_on_settings, take_file
+from miniredis.data_folder.folder import Directives
+from miniredis.data_folder.names import INDEX_SUFFIXES, SNAPSHOT
 from miniredis.persistence.persistence import Persistence
 
 

@@ -57,6 +57,7 @@ from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from typing import Final
 
+from miniredis.data_folder import names
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import forkless_snapshots
@@ -70,7 +71,7 @@ from miniredis.keyspace.segments.output import Output, segment_bytes
 from miniredis.keyspace.segments.segment import Segment
 from miniredis.keyspace.segments.store import SegmentStore, resident_bytes
 from miniredis.keyspace.view import KeyspaceView
-from miniredis.persistence.aof_files import USES_SUFFIX, AofFiles
+from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate
 from miniredis.persistence.checkpoints.reserve import Reserve, is_full_disk
 from miniredis.persistence.checkpoints.segment_files import SegmentFiles, append, entry_of, file_of
@@ -397,7 +398,7 @@ class Checkpoints:
     def _uses_path(self) -> str:
         """Empty if no policy needs the uses of keys."""
         is_needed = self.is_wanted() and self._engine.config.text("maxmemory-policy").endswith((b"-lru", b"-lfu"))
-        return self._files.path(self._files.prefix()) + USES_SUFFIX if is_needed else ""
+        return self._files.path(self._files.prefix()) + names.USES if is_needed else ""
 
     def load_uses(self) -> None:
         self._loaded_ms = self._engine.keyspace.now_ms

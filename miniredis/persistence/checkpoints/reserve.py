@@ -9,9 +9,10 @@ import errno
 from contextlib import suppress
 from typing import Final
 
+from miniredis.data_folder import names
+from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.executor import Engine
-from miniredis.persistence.aof_files import RESERVE_SUFFIX, AofFiles
-from miniredis.persistence.disk import InThread
+from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.file_step import FileStep
 
 #: The free space that a full disk needs beside the reserve before it takes new data again.
@@ -33,7 +34,7 @@ class Reserve:
         self.is_spent = False
 
     def _path(self) -> str:
-        return self._files.path(self._files.prefix()) + RESERVE_SUFFIX
+        return self._files.path(self._files.prefix()) + names.RESERVE
 
     def keep(self, needed: int) -> None:
         """Let the file have at least this size, and not much more."""

@@ -9,22 +9,21 @@ from functools import partial
 from typing import Final
 
 from miniredis import operating_system
+from miniredis.data_folder import names
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.errors import FormatError
-from miniredis.formats.manifest import INCREMENT, KEY_LIST_SUFFIX, SEGMENT_SUFFIX, Manifest, ManifestEntry
+from miniredis.formats.manifest import INCREMENT, SEGMENT_SUFFIX, Manifest, ManifestEntry
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.output import NewSegment, Output
 from miniredis.keyspace.segments.segment import Segment, SegmentFile, key_list_of
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.aof_files import AofFiles
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import LoadedFile
 from miniredis.persistence.task import in_background
 
 #: The size of the pieces of text that are passed to the writing thread.
 PIECE_BYTES: Final = 1 << 20
-#: One call of the system reads less than 2 GB.
-READ_BYTES: Final = 1 << 30
 
 
 class ReadTime:
@@ -51,8 +50,6 @@ class DiskSegment(SegmentFile):
         self.descriptor = -1
 
     def read(self, offset: int, size: int) -> bytes:
-        if size > READ_BYTES:
-            return self.read(offset, READ_BYTES) + self.read(offset + READ_BYTES, size - READ_BYTES)
         began_ns, descriptor = self._time.monotonic_ns(), self.descriptor
         disk = self._disk
         data = disk.read_at(descriptor, offset, size) if descriptor >= 0 else disk.read_part(self.path, offset, size)
@@ -66,14 +63,14 @@ class DiskSegment(SegmentFile):
         return data
 
     def read_key_list(self) -> bytes:
-        path = self.path + KEY_LIST_SUFFIX
+        path = self.path + names.KEY_LIST
         try:
             return self._disk.read_part(path, 0, self._disk.size(path))
         except FileNotFoundError:
             return b""
 
     def write_key_list(self, data: bytes) -> None:
-        disk, path = self._disk, self.path + KEY_LIST_SUFFIX
+        disk, path = self._disk, self.path + names.KEY_LIST
         with suppress(OSError):
             if disk.exists(path):
                 disk.unlink(path)  # it may be a link into another folder
@@ -104,7 +101,7 @@ class DiskSegment(SegmentFile):
     def delete(self) -> None:
         """A file that stays is removed at the next start."""
         self.close()
-        for path in (self.path + KEY_LIST_SUFFIX, self.path):
+        for path in (self.path + names.KEY_LIST, self.path):
             with suppress(OSError):
                 self._disk.unlink(path)
 

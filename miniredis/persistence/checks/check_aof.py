@@ -13,13 +13,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from miniredis.data_folder import names
+from miniredis.data_folder.disk import Disk
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import (
     BASE,
-    KEY_LIST_SUFFIX,
     SEGMENT_SUFFIX,
     SWAPS_SUFFIX,
     Manifest,
@@ -30,10 +31,9 @@ from miniredis.formats.manifest import (
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, run_program
 from miniredis.persistence.checks.segment_repair import Repair, without_damaged_blocks, without_damaged_values
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.history.archive import Archive
 from miniredis.persistence.loading import MAGICS
-from miniredis.persistence.log_lock import LOCK_SUFFIX, LogInUse, LogLock
+from miniredis.persistence.log_lock import LogInUse, LogLock
 from miniredis.persistence.remedies import IN_BASE
 from miniredis.resp.quoting import quote
 
@@ -57,7 +57,6 @@ removes or replaces is kept as FILE.unread-1.
   -h, --help         show this text
   -v, --version      show the version"""
 
-MANIFEST_SUFFIX = ".manifest"
 EMPTY_RDB = b"REDIS0010\xff"
 WRONG_CHECKSUM = " If only a checksum is wrong, --renew-checksums accepts the commands as they are."
 
@@ -101,7 +100,7 @@ def check_aof(path: str, until_s: int = -1, disk: Disk | None = None) -> AofRepo
     report = AofReport(path, disk.size(path))
     reader: AofReader | None = None
     try:
-        if disk.read_part(path, 0, CHUNK).startswith(MAGICS) or path.endswith(".base.rdb"):
+        if disk.read_part(path, 0, CHUNK).startswith(MAGICS) or path.endswith(names.RDB_BASE):
             snapshot = check_rdb(path, disk)
             report.text_start, report.has_expiries = snapshot.size, snapshot.expiring > 0
             with suppress(KeyError, ValueError):
@@ -166,13 +165,13 @@ class LogCheck:
         self._named: str = named
         self._folder: str = os.path.dirname(named)
         #: Empty for a file without a manifest.
-        self._manifest_path: str = named if named.endswith(MANIFEST_SUFFIX) else self._find_manifest()
+        self._manifest_path: str = named if named.endswith(names.MANIFEST) else self._find_manifest()
         self._manifest: Manifest = Manifest()
         self._is_manifest_kept: bool = False
 
     def _find_manifest(self) -> str:
         """The manifest of a file that is to be changed: its place in the log decides what is safe."""
-        path = _log_name(self._named) + MANIFEST_SUFFIX
+        path = _log_name(self._named) + names.MANIFEST
         with suppress(OSError, FormatError):
             entries = parse_manifest(self._disk.read_file(path), verify=False).files()
             if self._options.repairs() and self._named in map(self._path, entries):
@@ -212,7 +211,7 @@ class LogCheck:
         if options.renew:
             self._manifest = parse_manifest(self._disk.read_file(path), verify=False)
         else:
-            prefix = os.fsencode(os.path.basename(path).removesuffix(MANIFEST_SUFFIX))
+            prefix = os.fsencode(os.path.basename(path).removesuffix(names.MANIFEST))
             guessed = guess_manifest(prefix, [os.fsencode(name) for name in self._disk.list(self._folder or ".")])
             if guessed is None:
                 raise LogCheckError(f"{path}: not replaced, since the folder has not just one base and its increment")
@@ -275,7 +274,7 @@ class LogCheck:
         if not data and not self._options.force:
             raise LogCheckError(f"{path}: put it back if you can. --fix --force drops all its keys.")
         with suppress(FileNotFoundError, FormatError):
-            keys = KeyList(disk.read_file(path + KEY_LIST_SUFFIX), len(data) if entry.size < 0 else entry.size)
+            keys = KeyList(disk.read_file(path + names.KEY_LIST), len(data) if entry.size < 0 else entry.size)
             return without_damaged_values(data, keys, entry.sequence)
         if not self._options.force:
             raise LogCheckError(f"{path}: its key list is lost too. --fix --force drops all keys near the damage.")
@@ -295,7 +294,7 @@ class LogCheck:
         else:
             self._manifest.segments.remove(entry)
         if key_list:
-            disk.replace(self._path(entry) + KEY_LIST_SUFFIX, key_list, like=self._manifest_path)
+            disk.replace(self._path(entry) + names.KEY_LIST, key_list, like=self._manifest_path)
         if disk.exists(old):
             self._say(f"{old}: it is kept in {disk.keep_rest(old, 0)}")
         self._write_manifest()
@@ -308,7 +307,7 @@ class LogCheck:
     def _forget_key_list(self, path: str) -> None:
         """Also begins a new generation of the history, whose commands do not lead to the changed segment."""
         with suppress(FileNotFoundError):
-            self._disk.unlink(path + KEY_LIST_SUFFIX)
+            self._disk.unlink(path + names.KEY_LIST)
         if self._manifest_path:
             Archive(self._disk, os.path.abspath(self._manifest_path)).complete_current()
 
@@ -481,7 +480,7 @@ def run(words: Sequence[str], say: Say) -> int:
     try:
         if options.repairs():
             with suppress(OSError):  # no server can have a lock there either
-                lock.acquire(_log_name(os.path.realpath(path)) + LOCK_SUFFIX)
+                lock.acquire(_log_name(os.path.realpath(path)) + names.LOCK)
         LogCheck(path, options, say).run()
     except LogInUse as problem:
         say(f"{problem}. Nothing was changed: stop that server first.")

@@ -9,13 +9,13 @@ from io import TextIOWrapper
 from typing import NoReturn
 
 from miniredis import __version__, operating_system
+from miniredis.data_folder.disk import Disk
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import RdbReader
 from miniredis.formats.rdb_values import build_registry
 from miniredis.formats.registry import SkippedValue
-from miniredis.persistence.disk import Disk
 
 CHUNK = 1 << 20
 USAGE = "Usage: miniredis-check-rdb <file.rdb>"

@@ -21,7 +21,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
-from miniredis.embedded.description import AUX_BYTES, identity
+from miniredis.data_folder import names
+from miniredis.data_folder.copying import copy_in_steps, take_file
+from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.settings import AUX_BYTES, identity
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import (
     BASE,
@@ -32,9 +35,7 @@ from miniredis.formats.manifest import (
     ManifestEntry,
     parse_manifest,
 )
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.log_state import fingerprint
-from miniredis.persistence.moment import copy_in_steps, hold, path_in
 
 #: The manifest of a generation.
 CONTENTS: Final = "contents.manifest"
@@ -62,6 +63,17 @@ class Contents:
         return f"#KEPT:{self.first_s}:{self.last_s}:{self.next_base}\n".encode() + self.files.format(checksum=True)
 
 
+def path_in(folder: str, entry: ManifestEntry) -> str:
+    return os.path.join(folder, os.path.basename(os.fsdecode(entry.name)))
+
+
+def hold(disk: Disk, folder: str, entries: list[ManifestEntry], other: str) -> list[ManifestEntry]:
+    """Link complete files into another folder, and return entries with their sizes."""
+    for entry in entries:
+        take_file(disk, path_in(folder, entry), path_in(other, entry), links=True)
+    return [ManifestEntry(each.name, each.sequence, each.kind, disk.size(path_in(other, each))) for each in entries]
+
+
 def read_contents(disk: Disk, folder: str) -> Contents:
     """Raises FormatError too."""
     text = disk.read_file(os.path.join(folder, CONTENTS))
@@ -76,7 +88,7 @@ class Archive:
     def __init__(self, disk: Disk, manifest_path: str) -> None:
         self.disk: Disk = disk
         self.log_folder, name = os.path.split(manifest_path)
-        self.home: str = os.path.join(self.log_folder + ".history", name.removesuffix(".manifest"))
+        self.home: str = os.path.join(self.log_folder + names.HISTORY, name.removesuffix(names.MANIFEST))
         self.current: str = os.path.join(self.home, CURRENT)
 
     # -- reading
@@ -90,11 +102,11 @@ class Archive:
 
     def generations(self, place: str) -> list[str]:
         """The names of our complete generations in this folder, oldest first."""
-        names = sorted(filter(_NAME.fullmatch, self._names(place)), key=age_order)
+        found = sorted(filter(_NAME.fullmatch, self._names(place)), key=age_order)
         if place == self.home or not _OWNER.search(place):
-            return names
+            return found
         ours = set(self._elsewhere())
-        return [name for name in names if os.path.join(place, name) in ours]
+        return [name for name in found if os.path.join(place, name) in ours]
 
     def _names(self, place: str) -> list[str]:
         return self.disk.list(place) if self.disk.exists(place) else []
@@ -112,7 +124,7 @@ class Archive:
         """The whole generations that a manifest lists as history, and that are still there, oldest first."""
         found: list[Manifest] = []
         for entry in manifest.history:
-            if entry.name.endswith(b".incr.aof"):
+            if entry.name.endswith(names.INCREMENT.encode()):
                 for generation in found[-1:]:
                     generation.increments.append(ManifestEntry(entry.name, entry.sequence, INCREMENT))
             elif not entry.name.endswith((SEGMENT_SUFFIX, SWAPS_SUFFIX)):

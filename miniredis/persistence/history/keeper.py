@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator
 from threading import Lock
 from typing import Final
 
+from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.manifest import Manifest
 from miniredis.persistence.aof_files import AofFiles
-from miniredis.persistence.disk import InThread
 from miniredis.persistence.history.archive import Archive
 
 TIDY_EVERY_S: Final = 60

@@ -14,11 +14,13 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Final
 
-from miniredis.embedded.description import FILE_NAMES
-from miniredis.embedded.keywords import Directives
+from miniredis.data_folder import names
+from miniredis.data_folder.copying import pass_on_settings, take_file
+from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.folder import Directives
 from miniredis.formats.manifest import BASE, INCREMENT, Manifest, ManifestEntry
 from miniredis.persistence.checks.check_aof import check_aof
-from miniredis.persistence.disk import Disk
+from miniredis.persistence.history.archive import path_in
 from miniredis.persistence.history.show import (
     ATTEMPTS,
     PATH_HELP,
@@ -31,15 +33,13 @@ from miniredis.persistence.history.show import (
     shown_time,
 )
 from miniredis.persistence.history.timeline import Point, Timeline
-from miniredis.persistence.moment import pass_on_settings, path_in, take_file
 
 TIME_FORMS: Final = (
     '"10 minutes ago", "yesterday 14:05", "2030-01-31 14:05:00" (local, unless a zone follows) or @UNIX-SECONDS'
 )
 UNITS_S: Final = {"second": 1, "minute": 60, "hour": 3600, "hr": 3600, "day": 86400, "week": 604800}
 #: The new folder has the default names, so that a server without configuration loads it.
-LOG_FOLDER: Final = FILE_NAMES["appenddirname"]
-PREFIX: Final = FILE_NAMES["appendfilename"].encode()
+PREFIX: Final = names.PREFIX.encode()
 
 #: Gets a restored folder, its moment, the present and whether to shift expiries; returns a sentence for the user.
 ReviewExpiries = Callable[[str, int, int, bool], str]
@@ -76,18 +76,17 @@ def write_folder(disk: Disk, point: Point, new: str, settings: Directives, revie
     disk.make_folder(parent)
     temporary = tempfile.mkdtemp(".tmp", f"{name}.", parent)
     try:
-        folder = os.path.join(temporary, LOG_FOLDER)
+        folder = os.path.join(temporary, names.LOG_FOLDER)
         disk.make_folder(folder)
         manifest = Manifest()
         if (base := point.generation.base) is not None:
-            form = b"rdb" if base.name.endswith(b".rdb") else b"aof"
-            manifest.base = ManifestEntry(b"%b.1.base.%b" % (PREFIX, form), 1, BASE)
+            manifest.base = ManifestEntry(names.base(PREFIX, 1, base.name.endswith(b".rdb")), 1, BASE)
         for entry in point.generation.segments:
             own_name = b".".join([PREFIX, *entry.name.split(b".")[-3:]])
             manifest.segments.append(ManifestEntry(own_name, entry.sequence, INCREMENT))
         for _ in range(point.increment + 1):
             number = manifest.next_increment_sequence()
-            manifest.increments.append(ManifestEntry(b"%b.%d.incr.aof" % (PREFIX, number), number, INCREMENT))
+            manifest.increments.append(ManifestEntry(names.increment(PREFIX, number), number, INCREMENT))
         has_expiries = False
         for old, entry in zip(point.generation.files(), manifest.files(), strict=False):
             source, is_last = path_in(point.folder, old), entry is manifest.increments[-1]
@@ -98,7 +97,7 @@ def write_folder(disk: Disk, point: Point, new: str, settings: Directives, revie
                 raise HistoryError(f"{source} is damaged: {report.problem}")
             has_expiries = has_expiries or report.has_expiries
             entry.size = -1 if is_last else size
-        disk.replace(os.path.join(folder, PREFIX.decode() + ".manifest"), manifest.format(checksum=True))
+        disk.replace(os.path.join(folder, PREFIX.decode() + names.MANIFEST), manifest.format(checksum=True))
         pass_on_settings(disk, settings, temporary)
         review(temporary, has_expiries)
         disk.put_in_place(temporary, new)

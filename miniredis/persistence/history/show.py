@@ -11,11 +11,11 @@ from datetime import UTC, datetime
 from glob import escape, glob
 from typing import Final
 
-from miniredis.embedded.description import DamagedSettings, file_name, read_settings
-from miniredis.embedded.folder import Folder
-from miniredis.embedded.keywords import Directives
+from miniredis.data_folder import names
+from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.folder import Directives, Folder
+from miniredis.data_folder.settings import DamagedSettings, file_name, read_settings
 from miniredis.formats.errors import FormatError
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.history.timeline import Flush, Timeline
 
 PATH_HELP: Final = "the dir of a server, a folder of miniredis.open, or the manifest of an append-only file"
@@ -40,16 +40,16 @@ def find_manifest(path: str) -> str:
     if not os.path.exists(path):
         raise HistoryError(f"{path} does not exist")
     path = os.path.abspath(path)
-    if os.path.isfile(path) and path.endswith(".manifest"):
+    if os.path.isfile(path) and path.endswith(names.MANIFEST):
         return path
     if settings := settings_of(path):
         named = os.path.join(path, file_name(settings, "appenddirname"), file_name(settings, "appendfilename"))
-        if os.path.isfile(named + ".manifest"):
-            return named + ".manifest"
-    found = glob(os.path.join(escape(path), "*.manifest")) or [
+        if os.path.isfile(named + names.MANIFEST):
+            return named + names.MANIFEST
+    found = glob(os.path.join(escape(path), "*" + names.MANIFEST)) or [
         each
-        for each in glob(os.path.join(escape(path), "*", "*.manifest"))
-        if ".unread-" not in os.path.basename(os.path.dirname(each))
+        for each in glob(os.path.join(escape(path), "*", "*" + names.MANIFEST))
+        if names.UNREAD not in os.path.basename(os.path.dirname(each))
     ]
     if not found:
         raise HistoryError(f"{path} has no append-only file. A history needs appendonly yes and aof-history-seconds")

@@ -12,18 +12,18 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
-from miniredis.embedded.description import AUX_BYTES, is_written_without_log
-from miniredis.embedded.folder import Folder
+from miniredis.data_folder import names
+from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.folder import Folder
+from miniredis.data_folder.settings import AUX_BYTES, is_written_without_log
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import Manifest, parse_manifest
-from miniredis.persistence.disk import Disk
-from miniredis.persistence.history.archive import Archive, age_order, read_contents
+from miniredis.persistence.history.archive import Archive, age_order, path_in, read_contents
 from miniredis.persistence.loading import CHUNK
-from miniredis.persistence.log_lock import LOCK_SUFFIX, is_locked
+from miniredis.persistence.log_lock import is_locked
 from miniredis.persistence.log_state import fingerprint
-from miniredis.persistence.moment import path_in
 
 #: How often reading goes on with a newer manifest, because a server has replaced files.
 ROUNDS: Final = 20
@@ -107,7 +107,7 @@ class Timeline:
 
     def _is_present(self) -> bool:
         """Whether the end of the log has the present data: its server runs, or has stopped and none ran without it."""
-        if is_locked(self._manifest_path.removesuffix(".manifest") + LOCK_SUFFIX):
+        if is_locked(self._manifest_path.removesuffix(names.MANIFEST) + names.LOCK):
             return True
         disk, folder = self._disk, Folder(os.path.dirname(os.path.dirname(self._manifest_path)))
         if not self._has_ended or folder.may_be_served():

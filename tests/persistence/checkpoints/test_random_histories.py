@@ -55,7 +55,7 @@ def test_replies_and_files_are_those_of_a_server_in_memory(begin, monkeypatch, s
         """The system's answer would depend on the file system and on the machine's free memory."""
         return disk.read_at(*place) if random.random() < 0.3 else None
 
-    monkeypatch.setattr("miniredis.persistence.disk.Disk.read_cached", read_cached)
+    monkeypatch.setattr("miniredis.data_folder.disk.Disk.read_cached", read_cached)
     monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.merging.choose", choose)
     monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.segment_bytes", lambda size: 3000)
     options = {"hot_memory": "0" if seed % 2 else "20000"}

@@ -7,9 +7,9 @@ from functools import partial
 from pathlib import Path
 from unittest.mock import patch
 
+from miniredis.data_folder.disk import Disk
 from miniredis.persistence.backups.folder_backup import FolderBackups
 from miniredis.persistence.checks import check_aof
-from miniredis.persistence.disk import Disk
 from miniredis.persistence.history import restore
 from miniredis.persistence.history.archive import Archive
 from miniredis.persistence.history.timeline import Timeline

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import miniredis.persistence
-from miniredis.persistence.disk import Disk
+from miniredis.data_folder.disk import Disk
 from miniredis.persistence.history.show import HistoryError
 from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer, FaultyDisk
@@ -61,7 +61,7 @@ def test_each_call_fails_and_power_is_lost_later(tmp_path, name):
 def sync_sites():
     """The syncs in interpreted modules: compiled code has no frames.  The last test has those of growing files."""
     package = Path(miniredis.persistence.__file__).parent
-    for path in sorted(package.rglob("[a-z]*.py")):
+    for path in sorted([*package.rglob("[a-z]*.py"), *package.with_name("data_folder").glob("[a-z]*.py")]):
         module = importlib.import_module(".".join(path.with_suffix("").relative_to(package.parents[1]).parts))
         nodes = list(ast.walk(ast.parse(path.read_text()))) if module.__file__.endswith(".py") else []
         tests = [node for node in nodes if isinstance(node, ast.If) and "unsynced >=" in ast.unparse(node.test)]

@@ -1,4 +1,4 @@
-"""All file operations of persistence in one class, so that tests can simulate errors.
+"""All file operations of a server in one class, so that tests can simulate errors.
 
 All methods raise OSError.  `replace` returns after both the file and its name have reached the disk.
 """
@@ -6,15 +6,18 @@ All methods raise OSError.  `replace` returns after both the file and its name h
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
 
 from miniredis import operating_system
+from miniredis.data_folder import names
 
 #: Runs a function in a thread, then calls back in the server's thread with the OSError that it raised, or None.
 InThread = Callable[[Callable[[], None], Callable[[OSError | None], None]], None]
 PART_BYTES: Final = 1 << 16
+#: One call of the system reads less than 2 GB.
+MAX_READ_BYTES: Final = 1 << 30
 
 
 class Disk:
@@ -28,15 +31,28 @@ class Disk:
         """Open an empty file for writing and return its descriptor."""
         return operating_system.open_file(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
 
+    def open_private(self, path: str) -> int:
+        """As `open_new`, for the owner alone."""
+        return operating_system.open_file(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+
     def open_read(self, path: str) -> int:
         return operating_system.open_file(path, os.O_RDONLY)
 
     def read(self, descriptor: int, size: int) -> bytes:
-        return os.read(descriptor, size)
+        """Returns fewer bytes only at the end of the file, unlike the system on network and FUSE mounts."""
+        parts = []
+        while size > 0 and (part := os.read(descriptor, size)):
+            parts.append(part)
+            size -= len(part)
+        return b"".join(parts)
 
     def read_at(self, descriptor: int, offset: int, size: int) -> bytes:
-        """Several threads may share the descriptor."""
-        return operating_system.read_at(descriptor, size, offset)
+        """As `read`.  Several threads may share the descriptor."""
+        parts = []
+        while size > 0 and (part := operating_system.read_at(descriptor, min(size, MAX_READ_BYTES), offset)):
+            parts.append(part)
+            offset, size = offset + len(part), size - len(part)
+        return b"".join(parts)
 
     def read_cached(self, descriptor: int, offset: int, size: int) -> bytes | None:
         """As `read_at`, or None if that might wait for the disk.  Raises nothing."""
@@ -148,7 +164,7 @@ class Disk:
     def free_name(self, path: str) -> str:
         """The first unused name `PATH.unread-NUMBER`."""
         number = 1
-        while self.exists(kept := f"{path}.unread-{number}"):
+        while self.exists(kept := f"{path}{names.UNREAD}{number}"):
             number += 1
         return kept
 
@@ -170,15 +186,19 @@ class Disk:
             data = data[self.write(descriptor, data) :]
 
     @contextmanager
-    def synced_file(self, path: str, like: str = "") -> Iterator[Callable[[bytes], None]]:
+    def synced_file(
+        self, path: str, like: str = "", is_lasting: bool = True, is_private: bool = False
+    ) -> Iterator[Callable[[bytes], None]]:
         """Gives the function that writes a new file, with the mode of `like`.  In the end it is synced, or deleted."""
-        descriptor = self.open_new(path)
+        descriptor = self.open_private(path) if is_private else self.open_new(path)
         try:
             try:
-                if like:
-                    operating_system.copy_permissions(like, descriptor)
+                if like and not is_private:
+                    with suppress(OSError):  # that file is missing, or the file system has no modes
+                        operating_system.copy_permissions(like, descriptor)
                 yield lambda data: self.write_all(descriptor, data)
-                self.sync(descriptor)
+                if is_lasting:
+                    self.sync(descriptor)
             finally:
                 self.close(descriptor)
         except OSError:
@@ -186,13 +206,28 @@ class Disk:
                 self.unlink(path)
             raise
 
-    def replace(self, path: str, data: bytes, like: str = "") -> None:
-        """Write a file with this content; if that fails, an existing file stays unchanged."""
-        temporary = f"{path}.tmp"
-        with self.synced_file(temporary, like) as write:
-            write(data)
+    def replace(
+        self,
+        path: str,
+        data: bytes | Iterable[bytes],
+        like: str = "",
+        is_lasting: bool = True,
+        is_private: bool = False,
+        is_shared: bool = False,
+    ) -> None:
+        """Replace a file atomically; a lasting one survives a power cut.  It keeps its mode, unless it is private.
+
+        `is_shared`: other processes may write it too, so each needs a temporary file of its own.
+        """
+        temporary = path + names.TEMPORARY + (f"-{os.getpid()}" if is_shared else "")
+        with self.synced_file(temporary, like or path, is_lasting, is_private) as write:
+            for part in [data] if isinstance(data, bytes) else data:
+                write(part)
         try:
-            self.put_in_place(temporary, path)
+            if is_lasting:
+                self.put_in_place(temporary, path)
+            else:
+                self.rename(temporary, path)
         except OSError:
             with suppress(OSError):
                 self.unlink(temporary)

@@ -7,18 +7,13 @@ import os
 from binascii import crc32
 from typing import Final
 
-from miniredis.embedded.folder import Folder
-from miniredis.embedded.keywords import Directives
+from miniredis.data_folder.folder import Directives, Folder
+from miniredis.data_folder.names import FILE_NAMES
 
 #: In the private folder.
 SETTINGS_FILE: Final = "settings.json"
 #: The entry of that file that covers the others.  A file that was written by hand needs none.
 CHECKSUM: Final = "checksum"
-SNAPSHOT: Final = "dump.rdb"
-#: The settings that name files, and their defaults, which a backup and a restored folder have.
-FILE_NAMES: Final = {"dbfilename": SNAPSHOT, "appendfilename": "appendonly.aof", "appenddirname": "appendonlydir"}
-#: Follow the name of the snapshot.
-INDEX_SUFFIXES: Final = (".graphs", ".terms")
 #: The settings that need the append-only file.
 LIMITS: Final = ("hot-memory", "maxdisk")
 NEED_LOG: Final = (*LIMITS, "aof-history-seconds")

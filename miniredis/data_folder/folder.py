@@ -8,7 +8,7 @@
     purpose         only in a temporary folder: what it is for, and its path
     serving         exists from the start of a server to its orderly end, so it tells of a kill
     unsaved         why the last server could not save at its end, for the process that waits for that
-    *.sock          see `sockets.py`
+    *.sock          see embedded/sockets.py
 
 Without Unix sockets, `redis.port` and `control.port` have the numbers of two loopback ports, and `secret` their
 password.  The system ends a lock with its process, so files that a killed process left keep nobody out.
@@ -21,17 +21,18 @@ import json
 import os
 from contextlib import suppress
 from enum import Enum
-from typing import Final
+from typing import Final, TypeAlias
 
 from miniredis import operating_system
-from miniredis.embedded.keywords import Directives
+from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.names import FILE_NAMES
 from miniredis.operating_system import LockMode, sharing
 
 PRIVATE_FOLDER: Final = ".miniredis"
 LOG_FILE: Final = "miniredis.log"
 SYNCED_NOTE: Final = "synced"
-#: What a folder with data has, unless it has other names for them.
-DATA_FILES: Final = ("dump.rdb", "appendonlydir", "appendonly.aof")
+#: For each directive its lines, and for each line its words.  Bytes that are not UTF-8 are surrogates.
+Directives: TypeAlias = dict[str, list[list[str]]]
 
 
 class Purpose(Enum):
@@ -47,8 +48,9 @@ class Purpose(Enum):
 class Folder:
     """The folder of a database; `path` is absolute and has no symbolic links.  Methods raise `OSError`."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, disk: Disk | None = None) -> None:
         self.path = path
+        self.disk = disk or Disk()
         self.private = os.path.join(path, PRIVATE_FOLDER)
 
     def create(self) -> None:
@@ -63,7 +65,7 @@ class Folder:
     def _refuse_data_of_others(self) -> None:
         """The owner of a restored folder could not read the files that the server would put in place of theirs."""
         owner = sharing.foreign_owner(self.path)
-        if owner is not None and any(os.path.exists(os.path.join(self.path, name)) for name in DATA_FILES):
+        if owner is not None and any(os.path.exists(os.path.join(self.path, name)) for name in FILE_NAMES.values()):
             advice = "open it as that user, or read-only"
             raise PermissionError(errno.EACCES, f"The folder belongs to another user (ID {owner}); {advice}")
 
@@ -112,11 +114,11 @@ class Folder:
 
     def write(self, name: str, text: str, is_lasting: bool = False) -> None:
         """Replace a file at once; a lasting one survives a power cut.  Only the holder of the server's lock writes."""
-        operating_system.write_file(self.file(name), text.encode("ascii"), is_lasting, suffix=".tmp")
+        self.disk.replace(self.file(name), text.encode("ascii"), is_lasting=is_lasting)
 
     def remove(self, name: str) -> None:
         with suppress(FileNotFoundError):
-            operating_system.remove_file(self.file(name))
+            self.disk.unlink(self.file(name))
 
     def kept_keywords(self) -> Directives:
         """The directives of the previous server, if it ended while the database was open."""

@@ -1,0 +1,177 @@
+"""Gives another folder the files of one moment of a log.  All functions raise OSError.
+
+A base, a segment and a replaced increment never change, so a hard link holds them.  The caller syncs the folder.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import re
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, suppress
+from typing import BinaryIO, Final
+
+from miniredis import operating_system
+from miniredis.data_folder import names
+from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.folder import Directives, Folder
+from miniredis.data_folder.settings import (
+    AUX_BYTES,
+    SETTINGS_FILE,
+    file_name,
+    inherited,
+    is_written_without_log,
+    settings_text,
+    word_of,
+)
+
+#: The most that one step copies: the log's syncs may wait behind it.
+STEP_BYTES: Final = 4 << 20
+#: How often a rewrite of the log may get in the way.
+MAX_ATTEMPTS: Final = 100
+#: A link to a smaller file saves nothing.
+LINK_FROM_BYTES: Final = 4096
+_INCREMENT: Final = re.compile(rf"\.(\d+){re.escape(names.INCREMENT)}\Z")
+_SEGMENT: Final = re.compile(names.SEGMENT_OR_SWAPS)
+
+
+def copy_in_steps(disk: Disk, source: str, target: str, size: int) -> Iterator[None]:
+    """Copy the first `size` bytes of a file and sync them.  No file is open between the steps."""
+    disk.close(disk.open_new(target))
+    for offset in range(0, size, STEP_BYTES):
+        wanted = min(STEP_BYTES, size - offset)
+        part = disk.read_part(source, offset, wanted)
+        if len(part) != wanted:
+            raise OSError(0, "The file has become shorter", source)
+        descriptor = disk.open_append(target)
+        try:
+            disk.write_all(descriptor, part)
+            disk.sync(descriptor)
+        finally:
+            disk.close(descriptor)
+        yield
+
+
+def take_file(disk: Disk, source: str, target: str, links: bool, size: int = -1) -> None:
+    """Link a file if that is wanted and possible, else copy it, or its first bytes.  A segment brings its key list."""
+    if source.endswith(names.SEGMENT):
+        with suppress(FileNotFoundError):
+            take_file(disk, source + names.KEY_LIST, target + names.KEY_LIST, links)
+    if disk.exists(target):
+        disk.unlink(target)  # an earlier attempt may have linked it to the source
+    if links and _link(disk, source, target, may_refer=False):
+        return
+    for _ in copy_in_steps(disk, source, target, disk.size(source) if size < 0 else size):
+        pass
+
+
+def pass_on_settings(disk: Disk, settings: Directives, other: str) -> None:
+    if kept := inherited(settings):
+        disk.make_folder(Folder(other).private, 0o700)
+        disk.replace(Folder(other).file(SETTINGS_FILE), settings_text(kept).encode())
+
+
+def exists(path: str) -> bool:
+    """Unlike `os.path.exists`, this does not take a file that is out of reach for a missing one."""
+    try:
+        os.stat(path)
+    except FileNotFoundError:
+        return False
+    return True
+
+
+def take_moment(source: str, target: str, directives: Directives, may_refer: bool) -> None:
+    """Give `target` what a start would load, while another process may be writing `source`.  Nothing is synced."""
+    if not any(_take_files(source, target, directives, may_refer) for _ in range(MAX_ATTEMPTS)):
+        raise OSError(errno.EBUSY, "its files keep changing")
+
+
+def _take_files(source: str, target: str, directives: Directives, may_refer: bool) -> bool:
+    """False if a writer has replaced some meanwhile.  Segments stay for the next attempt, which is then quick."""
+    snapshot, prefix, log = (file_name(directives, name) for name in names.FILE_NAMES)
+    manifest_path = os.path.join(source, log, prefix + names.MANIFEST)
+    manifest = _read(manifest_path)
+    listed = set(_SEGMENT.findall(manifest.decode("latin-1")))
+    files = [name for name in _log_files(source, log) if listed.issuperset(_SEGMENT.findall(name))]
+    single = [snapshot + suffix for suffix in names.INDEX_SUFFIXES] + [prefix, snapshot]
+    held = set(filter(_SEGMENT.search, _log_files(target, log))).intersection(files)
+    for name in {*_log_files(target, log), *single} - held:
+        with suppress(FileNotFoundError):
+            operating_system.remove_file(os.path.join(target, name))
+    has_log = b"\nfile " in b"\n" + manifest and word_of(directives, "appendonly").lower() != "no"
+    if has_log and not is_written_without_log(_read(os.path.join(source, snapshot), AUX_BYTES)):
+        single.remove(snapshot)
+    if files:
+        os.makedirs(os.path.join(target, log), 0o700, exist_ok=True)
+    with ExitStack() as stack, suppress(FileNotFoundError):
+        opened = {}
+        for name in [*(name for name in single if exists(os.path.join(source, name))), *files]:
+            old, new = os.path.join(source, name), os.path.join(target, name)
+            is_fixed = _SEGMENT.search(name) or name.endswith(names.BASES) or prefix != name in single
+            if name in held or (
+                is_fixed and os.path.getsize(old) >= LINK_FROM_BYTES and _link(Disk(), old, new, may_refer)
+            ):
+                continue
+            if _SEGMENT.search(name):  # there may be more than can be open
+                with open_to_read(old) as file:
+                    _copy_file(file, new)
+            else:
+                opened[new] = stack.enter_context(open_to_read(old))
+        if _read(manifest_path) == manifest:
+            for new, file in opened.items():
+                _copy_file(file, new)
+            return True
+    return False
+
+
+def _link(disk: Disk, old: str, new: str, may_refer: bool) -> bool:
+    ways: list[Callable[[str, str], None]] = [disk.link, os.symlink] if may_refer else [disk.link]
+    for link in ways:
+        with suppress(OSError):
+            link(os.path.realpath(old), new)
+        if os.path.lexists(new):
+            return True
+    return False
+
+
+def has_broken_link(folder: str) -> bool:
+    return not all(os.path.exists(os.path.join(at, name)) for at, _, files in os.walk(folder) for name in files)
+
+
+def _read(path: str, size: int = -1) -> bytes:
+    with suppress(FileNotFoundError), open_to_read(path) as file:
+        return file.read(size)
+    return b""
+
+
+def _log_files(source: str, log: str) -> list[str]:
+    """Newer increments come first: one that has data proves that those before it are complete."""
+    files: list[str] = []
+    with suppress(FileNotFoundError), os.scandir(os.path.join(source, log)) as entries:
+        files = [entry.name for entry in entries if entry.is_file() or entry.is_symlink()]
+    needed = [
+        name
+        for name in files
+        if not name.startswith(names.NEW_BASE)
+        and not name.endswith((names.LOCK, names.TEMPORARY, names.RESERVE))
+        and names.UNREAD not in name
+    ]
+    needed.sort(key=lambda name: (int(found[1]) if (found := _INCREMENT.search(name)) else 0, name), reverse=True)
+    return [os.path.join(log, name) for name in needed]
+
+
+def open_to_read(path: str) -> BinaryIO:
+    return open(operating_system.open_file(path, os.O_RDONLY), "rb")
+
+
+def parts_of(file: BinaryIO) -> Iterator[bytes]:
+    return iter(lambda: file.read(STEP_BYTES), b"")
+
+
+def _copy_file(file: BinaryIO, path: str) -> None:
+    """Write a new file for the owner alone.  It keeps its time, by which a log recognizes its snapshot."""
+    status = os.fstat(file.fileno())
+    with open(operating_system.open_file(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as copy:
+        copy.writelines(parts_of(file))
+    os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))

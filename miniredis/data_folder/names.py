@@ -1,0 +1,61 @@
+"""The names of the files in a data folder.  folder.py lists those in its private subfolder.
+
+dump.rdb, dump.rdb.graphs, dump.rdb.terms       the snapshot, and the saved search indexes
+appendonlydir/appendonly.aof...                 the log; this start of its names is the *prefix*
+    .manifest                                   the list of its files, in order
+    .1.base.rdb, .1.base.aof                    the data of one moment
+    .1-0123abcd.seg.aof, .keys, .swap.aof       a segment, its key list, and the swaps after the segments
+    .1.incr.aof                                 later writes; the last such file is being written
+    .lock, .snapshot, .uses, .reserve           notes without data
+appendonlydir.history/                          replaced files, for aof-history-seconds
+NAME.unread-1                                   what a server has set aside, because it had not loaded it
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+SNAPSHOT: Final = "dump.rdb"
+LOG_FOLDER: Final = "appendonlydir"
+PREFIX: Final = "appendonly.aof"
+#: The settings that name files, and their defaults, which a backup and a restored folder have.
+FILE_NAMES: Final = {"dbfilename": SNAPSHOT, "appendfilename": PREFIX, "appenddirname": LOG_FOLDER}
+INDEX_SUFFIXES: Final = (".graphs", ".terms")
+
+MANIFEST: Final = ".manifest"
+RDB_BASE: Final = ".base.rdb"
+COMMAND_BASE: Final = ".base.aof"
+BASES: Final = (RDB_BASE, COMMAND_BASE)
+INCREMENT: Final = ".incr.aof"
+SEGMENT: Final = ".seg.aof"
+SWAPS: Final = ".swap.aof"
+KEY_LIST: Final = ".keys"
+LOCK: Final = ".lock"
+SNAPSHOT_NOTE: Final = ".snapshot"
+USES: Final = ".uses"
+RESERVE: Final = ".reserve"
+#: Release 0.4 wrote this file, which only saved time.
+KEY_MAP: Final = ".keymap"
+HISTORY: Final = ".history"
+UNREAD: Final = ".unread-"
+TEMPORARY: Final = ".tmp"
+NEW_BASE: Final = "temp-rewriteaof-bg-"
+
+#: Patterns for what follows the prefix.  Their groups are the sequence and the rest.
+BASE_OR_INCREMENT: Final = r"\.([0-9]+)(\.base\.rdb|\.base\.aof|\.incr\.aof)"
+SEGMENT_OR_SWAPS: Final = r"\.([0-9]+)(-[0-9a-f]{8}\.(?:seg|swap)\.aof)"
+
+
+def base(prefix: bytes, sequence: int, is_rdb: bool) -> bytes:
+    return b"%b.%d%b" % (prefix, sequence, (RDB_BASE if is_rdb else COMMAND_BASE).encode())
+
+
+def increment(prefix: bytes, sequence: int) -> bytes:
+    return b"%b.%d%b" % (prefix, sequence, INCREMENT.encode())
+
+
+def of_log(prefix: str, process: str) -> re.Pattern[str]:
+    """Matches the files that a log may leave behind.  `process` is a pattern for the writer of temporary ones."""
+    own = rf"{BASE_OR_INCREMENT}|{SEGMENT_OR_SWAPS}(\{KEY_LIST})?|\{KEY_MAP}|\{RESERVE}|\{MANIFEST}\{TEMPORARY}"
+    return re.compile(rf"{re.escape(prefix)}({own})|{NEW_BASE}{process}(-[0-9]+)?\.aof")
