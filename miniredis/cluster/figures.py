@@ -92,7 +92,7 @@ def _memory_fields(cluster: LocalNode, migrations: Migrations) -> Fields:
     return [
         ("mem_cluster_links", sum(link.unsent_bytes() for link in _links(cluster))),
         ("mem_cluster_slot_import", sum(each.session.decoder.pending_bytes() for each in migrations.imports())),
-        ("mem_cluster_slot_export", sum(each.unanswered_bytes() for each in migrations.exports())),
+        ("mem_cluster_slot_export", sum(each.buffered_bytes() for each in migrations.exports())),
     ]
 
 

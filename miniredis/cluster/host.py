@@ -84,6 +84,8 @@ class EngineEnvironment(Environment):
         self.announced: dict[bytes, set[int]] = {}
         #: Slots that an atomic slot migration is importing.
         self.importing: set[int] = set()
+        for database in engine.keyspace.databases:
+            database.imported_slots = self.importing
 
     # -- clock, log, bus and disk
 

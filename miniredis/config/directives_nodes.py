@@ -366,7 +366,7 @@ CLUSTER: Final = DirectiveGroup(
             "slot-migration-max-failover-repl-bytes",
             Memory(-1, LONG_MAX),
             "0",
-            "Bytes left to send at which a slot migration pauses writes; 0 for a few keys, -1 for no limit.",
+            "Bytes left to send at which a slot migration pauses writes; 0 for 64 kB, -1 for no limit.",
             "valkey",
         ),
         Directive(

@@ -46,6 +46,7 @@ from miniredis.dispatch.gates import (
     GATE_READ_BUDGET,
     GATE_READ_LOCKS,
     GATE_REPLICA,
+    GATE_SLOT_EXPORT,
     GATE_SLOT_READS,
     GATE_SNAPSHOT,
     GATE_STALE,
@@ -69,9 +70,12 @@ NEVER_QUEUED: Final = {b"exec", b"discard", b"multi", b"watch", b"quit", b"reset
 REFUSING: Final = GATE_WRITES_REFUSED | GATE_REPLICA | GATE_STALE | GATE_LOADING
 #: Gates whose rules may postpone a request.  The last two rules also prepare for a command that they let pass.
 POSTPONING_ORDER: Final = [
-    GATE_PAUSED, GATE_HELD_KEYS, GATE_READ_BUDGET, GATE_READ_LOCKS, GATE_INDEXING, GATE_DISK, GATE_SNAPSHOT,
+    GATE_PAUSED, GATE_HELD_KEYS, GATE_SLOT_EXPORT, GATE_READ_BUDGET, GATE_READ_LOCKS, GATE_INDEXING,
+    GATE_DISK, GATE_SNAPSHOT,
 ]  # fmt: skip
-POSTPONING: Final = GATE_PAUSED | GATE_HELD_KEYS | SLICED_READS | GATE_INDEXING | GATE_DISK | GATE_SNAPSHOT
+POSTPONING: Final = (
+    GATE_PAUSED | GATE_HELD_KEYS | GATE_SLOT_EXPORT | SLICED_READS | GATE_INDEXING | GATE_DISK | GATE_SNAPSHOT
+)
 
 
 class Admission:
@@ -169,7 +173,7 @@ class Admission:
             # `is_no_touch` stays set until the reply is written.
             self._keyspace.clock.is_no_touch = True
         if gates & GATE_IMPORT:
-            self._keyspace.show_expired(shown=True)
+            self._keyspace.show_expired(shown=True, is_for_slots=session.takes_slots)
         if gates & GATE_MULTI and command.full_name not in NEVER_QUEUED:
             if gates & GATE_LOG_REQUESTS:
                 self.rules[GATE_LOG_REQUESTS].apply(session, command, argv)

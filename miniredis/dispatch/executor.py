@@ -121,7 +121,7 @@ class Engine(Server):
         self.client_limits = ClientLimits(self.clients, config, self.stats, time, self.log)
         self.monitors = Monitors(self.timer, time)
         self.pubsub = PubSub()
-        self.notifications = KeyspaceNotifications(self.pubsub)
+        self.notifications = KeyspaceNotifications(self.pubsub, keyspace)
 
         # The way of a command.
         self.admission = Admission(keyspace)

@@ -21,6 +21,8 @@ from miniredis.dispatch.gates import GATE_SNAPSHOT
 from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
+from miniredis.keyspace.slot_form import SlotForm
+from miniredis.keyspace.slot_view import SlotView
 from miniredis.keyspace.snapshot_forms import Form
 from miniredis.keyspace.view import KeyspaceView
 
@@ -52,7 +54,11 @@ class ForklessSnapshot:
         self._first_limit: int = max(used // FIRST_LIMIT_PART, MIN_LIMIT_BYTES)
         self._limit: int = self._first_limit
         self._max_output: int = min(max(self._first_limit // 4, MIN_OUTPUT_BYTES), MAX_OUTPUT_BYTES)
-        self.view: KeyspaceView = KeyspaceView(form, snapshots.is_reading, self._first_limit // 8)
+        self.view: KeyspaceView = (
+            SlotView(form, snapshots.is_reading)
+            if isinstance(form, SlotForm)
+            else KeyspaceView(form, snapshots.is_reading, self._first_limit // 8)
+        )
         self._output: deque[bytes] = deque()
         self._output_bytes: int = 0
         #: Called after a slice in which the output has grown, ended or failed.

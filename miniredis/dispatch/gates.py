@@ -18,7 +18,7 @@ GATE_REPLY: Final = 1 << 5  # CLIENT REPLY OFF or SKIP
 GATE_NO_TOUCH: Final = 1 << 6  # lookups leave no access record
 GATE_PRIMARY_LINK: Final = 1 << 7  # commands from our primary or the append-only file: most checks do not apply
 GATE_SLOT_READS: Final = 1 << 8  # READONLY or ASKING in cluster mode
-GATE_IMPORT: Final = 1 << 9  # CLIENT IMPORT-SOURCE: sees expired keys in import-mode
+GATE_IMPORT: Final = 1 << 9  # sees expired keys: CLIENT IMPORT-SOURCE in import-mode, or a node that sends slots
 GATE_MONITOR: Final = 1 << 10  # uses MONITOR, and cannot read or write keys
 #: Gates that need work when the reply is written.
 AFTER_REPLY: Final = GATE_REPLY | GATE_TRACKING | GATE_NO_TOUCH | GATE_IMPORT | GATE_SUBSCRIBED | GATE_MONITOR
@@ -41,5 +41,6 @@ GATE_DISK: Final = 1 << 29  # values may be on disk: commands wait for them, or 
 GATE_INDEXING: Final = 1 << 30  # long documents wait for a search index: further writes may have to wait, too
 GATE_READ_LOCKS: Final = 1 << 31  # a long read is running: writes to its data have to wait
 GATE_READ_BUDGET: Final = 1 << 32  # many clients search: further searches may have to wait for a later turn
+GATE_SLOT_EXPORT: Final = 1 << 33  # the target of a slot migration is behind: writes to those slots have to wait
 #: Gates that are set while searches wait for the scheduler.
 SLICED_READS: Final = GATE_READ_LOCKS | GATE_READ_BUDGET

@@ -23,7 +23,7 @@ NO_CHECKSUM: Final = bytes(8)
 PIECE: Final = 1 << 16
 
 
-def _seal(sink: RdbSink, version: int) -> bytes:
+def seal_payload(sink: RdbSink, version: int) -> bytes:
     sink.write_bytes(version.to_bytes(2, "little"))
     return sink.take_checked()
 
@@ -50,11 +50,11 @@ def dump_value(registry: ValueRegistry, value: object, compress: bool = True, ve
         sink.write_byte(code)
         codec.save(value, sink)
         sink.write_bytes(codec.extension(value))
-        return _seal(sink, rdb_version_of(code))
+        return seal_payload(sink, rdb_version_of(code))
     sink.write_byte(registry.code_in(value, version))
     codec.save_in(value, version, sink)
     sink.write_bytes(codec.extension(value))
-    return _seal(sink, version)
+    return seal_payload(sink, version)
 
 
 def restore_value(registry: ValueRegistry, payload: bytes, version: int) -> object:
@@ -76,7 +76,7 @@ def dump_functions(codes: list[bytes]) -> bytes:
     for code in codes:
         sink.write_byte(OPCODE_FUNCTION)
         sink.write_string(code)
-    return _seal(sink, RDB_VERSION)
+    return seal_payload(sink, RDB_VERSION)
 
 
 def restore_functions(payload: bytes) -> list[bytes]:

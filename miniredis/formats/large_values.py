@@ -1,4 +1,4 @@
-"""Write one large value in steps, as RDB data or as commands, for a snapshot or a checkpoint.
+"""Write one large value in steps, as RDB data or as commands, for a snapshot, a checkpoint or a slot migration.
 
 Collections are frozen (datatypes/frozen.py), so commands may change them between the steps.  A long bitmap, and a
 stream with many pending entries, must not change while `is_live` is set.  The formats are those of the codecs;
@@ -26,6 +26,7 @@ from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.value import Collection, Value
 from miniredis.formats.codecs import array_codec, stream_codec
 from miniredis.formats.codecs.list_codec import CONTAINER_PACKED, CONTAINER_PLAIN
+from miniredis.formats.dump import seal_payload
 from miniredis.formats.long_strings import STEP_BYTES, write_long_string, write_texts
 from miniredis.formats.member_expiry import expiry_command
 from miniredis.formats.rdb_file import EXTENSION, OPCODE_AUX
@@ -40,6 +41,8 @@ STEP_ELEMENTS: Final = 256
 MAX_COPIED_BYTES: Final = 2 << 20
 #: Likewise for the pending entries and the message IDs of a stream.
 MAX_COPIED_ENTRIES: Final = 2000
+#: The size of a command with a piece of a value, unless one element is larger.
+PIECE_BYTES: Final = 256 << 10
 
 
 def large_value(registry: ValueRegistry, value: object, version: int, held: HeldBytes) -> LargeValue | None:
@@ -54,6 +57,7 @@ def large_value(registry: ValueRegistry, value: object, version: int, held: Held
     large = _large_collection(registry, value, version, held)
     if large is not None:
         large.size_bytes = size_bytes
+        large.has_pieces = True
     return large
 
 
@@ -82,12 +86,22 @@ class _String(LargeValue):
         self.is_live = isinstance(text, bytearray) and len(text) > MAX_COPIED_BYTES
         self._text: bytes | bytearray = text if self.is_live else bytes(text)
         self.size_bytes = len(text)
+        self.has_pieces = True
 
     def save(self, sink: RdbSink) -> Iterator[None]:
         return write_long_string(self._text, sink)
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
         sink.command([b"SET", key, bytes(self._text)])
+        yield
+
+    def send(self, key: bytes, version: int, sink: CommandSink) -> Iterator[None]:
+        return _append_pieces(key, self._text, sink)
+
+
+def _append_pieces(key: bytes, text: bytes | bytearray, sink: CommandSink) -> Iterator[None]:
+    for start in range(0, len(text), PIECE_BYTES):
+        sink.command([b"APPEND", key, bytes(text[start : start + PIECE_BYTES])])
         yield
 
 
@@ -162,9 +176,20 @@ class _Members(LargeValue):
 
 
 def _replay_in_groups(head: list[bytes], texts: list[bytes], width: int, sink: CommandSink) -> Iterator[None]:
-    for start in range(0, len(texts), width * ITEMS_PER_COMMAND):
-        sink.command(head + texts[start : start + width * ITEMS_PER_COMMAND])
+    start = 0
+    while start < len(texts):
+        end = _end_of_group(texts, start, width)
+        sink.command(head + texts[start:end])
+        start = end
         yield
+
+
+def _end_of_group(texts: list[bytes], start: int, width: int) -> int:
+    end, last, size = start, min(start + width * ITEMS_PER_COMMAND, len(texts)), 0
+    while end < last and size < PIECE_BYTES:
+        end += width
+        size += len(texts[end - 1])
+    return end
 
 
 class _SortedSet(LargeValue):
@@ -287,10 +312,27 @@ class _Stream(LargeValue):
             yield
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
+        yield from self._replay_entries(key, sink)
+        yield from stream_codec.replay_rest(key, self._rest, sink)
+
+    def _replay_entries(self, key: bytes, sink: CommandSink) -> Iterator[None]:
         for _ in range(self._blocks.count):
             stream_codec.replay_block(key, cast(StreamBlock, self._blocks.read()), sink)
             yield
-        yield from stream_codec.replay_rest(key, self._rest, sink)
+
+    def send(self, key: bytes, version: int, sink: CommandSink) -> Iterator[None]:
+        return self._restore_and_fill(key, version, sink)
+
+    def _restore_and_fill(self, key: bytes, version: int, sink: CommandSink) -> Iterator[None]:
+        """No command sets the times of a consumer, or makes a deleted entry pending; so RESTORE brings the groups."""
+        payload = RdbSink(compress=False)
+        payload.write_byte(self._code)
+        yield from stream_codec.save_emptied(self._rest, payload, self._code)
+        sink.command([b"RESTORE", key, b"0", seal_payload(payload, version)])
+        last = stream_codec.set_id_command(key, self._rest)
+        self.is_live = False
+        yield from self._replay_entries(key, sink)
+        sink.command(last)
 
     def close(self) -> None:
         self._blocks.close()

@@ -52,6 +52,8 @@ class LargeValue:
         self.is_live: bool = False
         #: The approximate memory that this object keeps in use if the key is deleted.
         self.size_bytes: int = 0
+        #: Whether `send` gives an exact copy on any server that has the type.
+        self.has_pieces: bool = False
 
     def save_extension(self, sink: RdbSink) -> Iterator[None]:
         """Write the aux field with `ValueCodec.extension`, if there is one."""
@@ -64,6 +66,10 @@ class LargeValue:
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
         """As `ValueCodec.replay`."""
         raise NotImplementedError
+
+    def send(self, key: bytes, version: int, sink: CommandSink) -> Iterator[None]:
+        """As `replay`, with short commands for a server that loads this RDB version."""
+        return self.replay(key, sink)
 
     def close(self) -> None:
         """Called after the last step, or instead of further ones."""

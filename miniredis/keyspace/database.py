@@ -73,6 +73,8 @@ class Database:
         self.slots: KeysBySlot | None = None
         #: Slots of other shards that may have keys here.  Commands that list, count or search keys leave them out.
         self.foreign_slots: set[int] = set()
+        #: Slots that a migration is importing.  Only the source expires or evicts their keys: its commands need them.
+        self.imported_slots: set[int] = set()
         #: Set by the first value that needs it.
         self.key_index: KeyIndex | None = None
         #: Whether events for overwritten keys are wanted.
@@ -215,6 +217,9 @@ class Database:
         """Whether the key belongs to another shard of the cluster."""
         return len(self.foreign_slots) > 0 and key_slot(key) in self.foreign_slots
 
+    def is_imported(self, key: bytes) -> bool:
+        return len(self.imported_slots) > 0 and key_slot(key) in self.imported_slots
+
     def without_foreign(self, keys: list[bytes]) -> list[bytes]:
         return [key for key in keys if not self.is_foreign(key)] if self.foreign_slots else keys
 
@@ -248,7 +253,8 @@ class Database:
         holds, as it can on a replica, it gives up after 100 draws.
         """
         draws = 0
-        while draws < 100 or self.expire_policy == EXPIRE_DELETE or self.table.expiring() < self.table.size():
+        deletes = self.expire_policy == EXPIRE_DELETE and not self.imported_slots
+        while draws < 100 or deletes or self.table.expiring() < self.table.size():
             draws += 1
             key = self.table.random_key(random)
             if key is None:
@@ -414,7 +420,7 @@ class Database:
         """Whether commands must treat `key` as expired; deletes it if the expiry policy says so."""
         if not self.is_expired(key) or self.expire_policy == EXPIRE_IGNORE:
             return False
-        if self.expire_policy == EXPIRE_DELETE:
+        if self.expire_policy == EXPIRE_DELETE and not self.is_imported(key):
             self.expire_now(key)
         return True
 

@@ -37,7 +37,7 @@ class Candidate:
 
 
 def _is_kept(database: Database, key: bytes) -> bool:
-    return database.kept.size() > 0 and database.kept.contains(key)
+    return (database.kept.size() > 0 and database.kept.contains(key)) or database.is_imported(key)
 
 
 class Eviction:
@@ -147,7 +147,7 @@ class Eviction:
 
     def _sample(self, database: Database, count: int) -> None:
         """Offer `count` random keys of a database to the pool."""
-        if database.kept.size() > 0:
+        if database.kept.size() > 0 or len(database.imported_slots) > 0:
             for _ in range(count):
                 drawn = self._draw(database)
                 if drawn is not None:

@@ -34,6 +34,9 @@ RETRY_MS: Final = 1000
 
 def _expire_fields(database: Database, key: bytes, time_is_left: Callable[[], bool]) -> bool:
     """Delete the expired items of a key and note when the next one is due; False if the time ran out first."""
+    if database.is_imported(key):
+        database.volatile_keys.reschedule(key, database.clock.now_ms + 1)
+        return True
     try:
         value = database.table.get(key)
     except UnavailableValue:
@@ -94,15 +97,20 @@ class ActiveExpiry:
     def _run_database(self, index: int, time_is_left: Callable[[], bool]) -> int:
         database = self.keyspace.databases[index]
         self._survey_keys(database)
-        total = 0
+        total = imported = 0
         while True:
-            keys = database.table.due(database.clock.now_ms, KEYS_AT_ONCE)
+            limit = KEYS_AT_ONCE + 2 * imported  # those stay, and are found again
+            keys = database.table.due(database.clock.now_ms, limit)
+            imported = 0
             for key in keys:
+                if database.is_imported(key):
+                    imported += 1
+                    continue
                 database.expire_now(key)
                 total += 1
                 if total % SAMPLE == 0 and not time_is_left():
                     return total
-            if len(keys) < KEYS_AT_ONCE:
+            if len(keys) < limit or (imported > 0 and not time_is_left()):
                 return total
 
     def _survey_keys(self, database: Database) -> None:

@@ -44,6 +44,7 @@ class Keyspace:
         #: Gets a keyspace before each step of loading a snapshot into it, and may move its values to disk.
         self.while_loading: Callable[[Keyspace], None] | None = None
         self._expire_policy: int = EXPIRE_DELETE
+        self._shows_expired = False
         self._uses: int = -1
         self._unused_since_ms: int = 0
 
@@ -88,10 +89,12 @@ class Keyspace:
             self.is_frozen = is_frozen
             self.set_expire_policy(self._expire_policy)
 
-    def show_expired(self, shown: bool) -> None:
+    def show_expired(self, shown: bool, is_for_slots: bool = False) -> None:
         """Let the commands of an importing client see expired keys, without deleting them."""
-        if self.imports and self._expire_policy == EXPIRE_DELETE:
-            self._apply_expire_policy(EXPIRE_IGNORE if shown else EXPIRE_WAIT)
+        shown = shown and (self.imports or is_for_slots) and self._expire_policy == EXPIRE_DELETE
+        if shown or self._shows_expired:
+            self._shows_expired = shown
+            self.keep_expired(shown)
 
     def keep_expired(self, kept: bool) -> None:
         """Let every command see expired keys, and delete none of them."""

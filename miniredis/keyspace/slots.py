@@ -67,6 +67,10 @@ class KeysBySlot:
         keys = self._slots[slot]
         return [] if keys is None else list(islice(keys, most))
 
+    def copy_of(self, slot: int) -> set[bytes]:
+        keys = self._slots[slot]
+        return set() if keys is None else keys.copy()
+
     def used(self) -> list[int]:
         """The slots that have keys."""
         return list(compress(range(SLOTS), self._slots))

@@ -42,8 +42,8 @@ INSPECTED_KEYS: Final = 8 * MAX_STEP_KEYS
 class _Entry:
     """A key that was taken out of the walk and is not in the output yet."""
 
-    def __init__(self, database: _DatabaseView, saved: SavedKey, value: object, sink: RdbSink) -> None:
-        self.database: _DatabaseView = database
+    def __init__(self, database: DatabaseView, saved: SavedKey, value: object, sink: RdbSink) -> None:
+        self.database: DatabaseView = database
         self.saved: SavedKey = saved
         #: Set until the entry no longer depends on the value.
         self.value: object = value
@@ -58,7 +58,7 @@ class _Entry:
         self.held_bytes: int = 0
 
 
-class _DatabaseView(TableGuard):
+class DatabaseView(TableGuard):
     """The tables that one database had."""
 
     def __init__(self, view: KeyspaceView, database: Database, form: Form) -> None:
@@ -139,8 +139,8 @@ class KeyspaceView:
         self._defect: Exception | None = None
         self.keys: int = 0
         self.total_keys: int = keyspace.total_keys()
-        self._databases: list[_DatabaseView] = [_DatabaseView(self, each, form) for each in keyspace.databases]
-        self._selected: _DatabaseView | None = None
+        self._databases: list[DatabaseView] = [self._view_of(each) for each in keyspace.databases]
+        self._selected: DatabaseView | None = None
         self._sink: RdbSink = RdbSink(form.compress)
         self._incompressible = Incompressible()
         self._scratch: RdbSink = RdbSink(form.compress, self._incompressible)
@@ -154,11 +154,17 @@ class KeyspaceView:
         #: The disk read that the next step needs; a thread can do it in advance.
         self.wanted: DiskRead | None = None
         self._is_inspecting: bool = form.inspects
-        self._steps: Iterator[None] | None = self._write_all()
+        self._steps: Iterator[None] | None = self._new_steps()
+
+    def _new_steps(self) -> Iterator[None]:
+        return self._write_all()
+
+    def _view_of(self, database: Database) -> DatabaseView:
+        return DatabaseView(self, database, self._form)
 
     # -- before changes
 
-    def before_use(self, database: _DatabaseView, table: object, key: bytes, value: object) -> None:
+    def before_use(self, database: DatabaseView, table: object, key: bytes, value: object) -> None:
         is_unread = table is database.keys.table and database.is_unread(key)
         if not is_unread and id(value) not in self._pinned:
             return
@@ -170,7 +176,7 @@ class KeyspaceView:
         if entry is not None:
             self._release(entry, takes_all_steps=True)
 
-    def keep(self, database: _DatabaseView, key: bytes, value: object) -> None:
+    def keep(self, database: DatabaseView, key: bytes, value: object) -> None:
         """Take an unread key out of the walk, with its present value or None."""
         if value is None:
             self._form.write_missing(database.keys.table, key)
@@ -289,9 +295,9 @@ class KeyspaceView:
             self._queue.appendleft(entry)
         return True
 
-    def _unread_in(self, table: Table, key: bytes) -> _DatabaseView | None:
+    def _unread_in(self, table: Table, key: bytes) -> DatabaseView | None:
         for guard in table.guards or []:
-            if isinstance(guard, _DatabaseView) and guard.view is self and guard.keys.table is table:
+            if isinstance(guard, DatabaseView) and guard.view is self and guard.keys.table is table:
                 return guard if guard.is_unread(key) else None
         return None
 
@@ -346,7 +352,7 @@ class KeyspaceView:
         yield from self._form.tail(self._sink)
         self.is_done = True
 
-    def _write_stored(self, database: _DatabaseView, stored: StoredKeys) -> Iterator[None]:
+    def _write_stored(self, database: DatabaseView, stored: StoredKeys) -> Iterator[None]:
         for piece in stored.pieces(self._form.version):
             self._select(database)
             if isinstance(piece, DiskRead):
@@ -361,7 +367,7 @@ class KeyspaceView:
                 self.keys += stored.keys
             yield
 
-    def _inspect(self, database: _DatabaseView) -> Iterator[None]:
+    def _inspect(self, database: DatabaseView) -> Iterator[None]:
         """Show the form all values that may need a newer format; `keep` shows those that change meanwhile."""
         position = database.keys.position
         table, chosen = database.keys.table, database.chosen
@@ -379,14 +385,14 @@ class KeyspaceView:
             position = end
             yield
 
-    def _select(self, database: _DatabaseView) -> None:
+    def _select(self, database: DatabaseView) -> None:
         if database is not self._selected:
             self._frame()
             self._form.select(database.index, 0 if database.was_selected else database.keys.size, database.expiries)
             self._selected = database
             database.was_selected = True
 
-    def _write_keys(self, database: _DatabaseView, count: int) -> bool:
+    def _write_keys(self, database: DatabaseView, count: int) -> bool:
         """Write about `count` more keys, or queue them; return whether that was little work."""
         self._select(database)
         sink = self._sink
@@ -414,7 +420,7 @@ class KeyspaceView:
                 self._enqueue(entry)
         return has_room and form.written(sink) - before < STEP_BYTES // 2
 
-    def _take_chosen(self, database: _DatabaseView, chosen: Table, count: int, found: list[object]) -> int:
+    def _take_chosen(self, database: DatabaseView, chosen: Table, count: int, found: list[object]) -> int:
         """Append the next keys, each followed by its value, and return the position after them."""
         keys = database.keys
         end = min(chosen.advance(keys.position, count), keys.old.advance(keys.position, count))
@@ -460,7 +466,7 @@ class KeyspaceView:
             database.end_walk()
         for each in self._keyspace.databases:
             for guard in each.table.guards or []:
-                if isinstance(guard, _DatabaseView) and guard.view is self:
+                if isinstance(guard, DatabaseView) and guard.view is self:
                     remove_guard(each.table, guard)
         self._databases = []
         self._steps = self._selected = self._current = None

@@ -101,7 +101,7 @@ class ModuleEvents(EventSink):
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
         for event in effects.events:
-            if event.kind:
+            if event.kind and not self._server.engine.keyspace.databases[event.db_index].is_foreign(event.key):
                 for listener in self.listeners:
                     self._server.guarded(lambda: listener(event.db_index, event.kind, event.name, event.key))  # noqa: B023
 

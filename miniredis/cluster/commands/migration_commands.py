@@ -163,7 +163,7 @@ SILENCE: Final = Preencoded(b"")
     summary="Internal command between nodes for slot migrations.",
     syntax="ESTABLISH SOURCE node-id NAME name SLOTSRANGE start-slot end-slot [start-slot end-slot ...] | FINISH name"
     " | REQUEST NODE node-id NAME name SLOTSRANGE start-slot end-slot [start-slot end-slot ...]"
-    " | ACK [state offset] | SNAPSHOT-EOF | PAUSED | FAILOVER-GRANTED | CONF option value"
+    " | ACK [state offset] | SNAPSHOT-EOF | PAUSED | FAILOVER-GRANTED | CONF option value | CAPA STREAM"
     " | SYNC task-id start-slot end-slot [start-slot end-slot ...] | RDBCHANNEL task-id",
     reply="status",
     tips="nondeterministic_output",
@@ -189,6 +189,8 @@ def syncslots(ctx: Context, argv: list[bytes]) -> object:
         node, slots = _parse_slot_request(cluster, words[2], words[6:])
         _refuse_busy(cluster, slots)
         migrations.begin_export(node, slots, words[4])
+        return OK
+    if words == [b"CAPA", b"STREAM"]:  # releases up to 0.5 refuse this, and get whole values
         return OK
     if kind == b"FINISH" and count in (2, 4) and ctx.may_block:
         return migrations.finish(session, *words[1:])

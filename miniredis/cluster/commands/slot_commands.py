@@ -149,6 +149,9 @@ def flushslot(ctx: Context, argv: list[bytes]) -> object:
         verb = b"UNLINK" if argv[3].upper() == b"ASYNC" else b"DEL"
     elif len(argv) != 3:
         raise syntax_error() if len(argv) == 4 else subcommand_syntax_error(argv[1], b"CLUSTER")
+    for job in cluster.migrations.imports():
+        if slot in job.slots and job.session is not ctx.client:
+            job.fail(b"The slot was flushed")
     ctx.replay_nothing()
     while cluster.world.remove_keys(slot, 1000, verb):
         pass

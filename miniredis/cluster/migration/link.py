@@ -23,6 +23,8 @@ MAX_KEPT: Final = 64
 #: The maximum number of unused connections to one server: for MIGRATE, and for a user, who may have several requests.
 MAX_OF_MIGRATE: Final = 1
 MAX_OF_USER: Final = 16
+#: The most bytes that one turn of the reactor sends; Twisted's 128 kB are too few for a busy server with long turns.
+SEND_BYTES: Final = 1 << 20
 
 #: The key of a reusable connection: the server, and the user if the connection is logged in.
 Address = tuple[bytes | int, ...]
@@ -47,12 +49,15 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
         self._timeout_s = 0.0
 
     def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[Replies]:
+        return self.ask_encoded(b"".join(map(encode_command, commands)), len(commands), timeout_s)
+
+    def ask_encoded(self, data: bytes, count: int, timeout_s: float) -> Deferred[Replies]:
         if self.has_ended:
             return fail(NotSent())
         deferred = self._deferred = Deferred()
         self._timeout_s = timeout_s
         self.set_timeout(timeout_s)
-        request = Request(b"".join(map(encode_command, commands)), len(commands), self._answered)
+        request = Request(data, count, self._answered)
         self.asked_bytes = len(request.data)
         self.request(request)
         request.data = b""  # the transport has a copy, and values may be large
@@ -70,11 +75,9 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
         self.transport.registerProducer(self, streaming=True)
         self.clock.callLater(0, self.dataReceived, b"")  # for data that waits in the parser
 
-    def send(self, commands: list[list[bytes]]) -> int:
-        data = b"".join(map(encode_command, commands))
+    def send_encoded(self, data: bytes) -> None:
         if not self.has_ended:
             self.write(data)
-        return len(data)
 
     def pauseProducing(self) -> None:
         self.is_full = True
@@ -108,6 +111,7 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
 
     def connectionMade(self) -> None:
         super().connectionMade()
+        self.transport.SEND_LIMIT = SEND_BYTES
         self._connecting.callback(self)
 
     def connection_failed(self, reason: Failure) -> None:

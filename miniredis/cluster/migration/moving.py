@@ -24,6 +24,7 @@ from miniredis.formats.dump import dump_value
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import shown_key
 from miniredis.formats.rdb_versions import RDB_VERSION, rdb_version_of
+from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ReplyError, error, syntax_error
 from miniredis.resp.replies import OK, Status
 
@@ -78,6 +79,10 @@ class Target(ABC):
     def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[Replies]:
         """Send commands; the Deferred returns one reply for each, or fails with `NotSent`."""
 
+    def ask_encoded(self, data: bytes, count: int, timeout_s: float) -> Deferred[Replies]:
+        """As `ask`, for `count` encoded commands.  Only slot migrations use this."""
+        raise NotImplementedError
+
     def listen(self, listener: Listener) -> None:
         """From now on requests are sent with `send`, and `listener` gets everything that is received.
 
@@ -87,6 +92,11 @@ class Target(ABC):
 
     def send(self, commands: list[list[bytes]]) -> int:
         """Send requests without waiting for replies; return their size in bytes."""
+        data = b"".join(map(encode_command, commands))
+        self.send_encoded(data)
+        return len(data)
+
+    def send_encoded(self, data: bytes) -> None:
         raise NotImplementedError
 
     @abstractmethod

@@ -6,6 +6,7 @@ then pauses writes and reports the end of the changes (STREAM-EOF); from that mo
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from typing import Final
 
@@ -33,7 +34,6 @@ class Channel(Listener):
         self.is_closed = False
         self._take = take
         self._end = end
-        link.listen(self)
 
     def receive(self, word: object) -> None:
         if self.is_closed:
@@ -67,7 +67,8 @@ class RedisFetch:
         self._keys: Channel | None = None
         self._job: Import | None = None
         self._has_keys = False
-        self._waiting: list[list[bytes]] = []
+        self._waiting: deque[list[bytes]] = deque()
+        self._catching_up = self.engine.scheduler.job("applying the changes of imported slots")
         self._applied = 0
         self._timer: DelayedCall | None = None
         self._is_over = False
@@ -118,6 +119,7 @@ class RedisFetch:
             link.close()
             return
         self._changes = Channel(link, self._take_change, self.fail)
+        link.listen(self._changes)
         source = self.cluster.view.find(task.source_id)
         assert source is not None  # establish() has checked it
         port = source.port_by(self.engine.config.flag("tls-cluster"))
@@ -136,6 +138,7 @@ class RedisFetch:
             link.close()
             return
         self._keys = Channel(link, self._take_key, self.fail)
+        link.listen(self._keys)
 
     # -- received commands
 
@@ -148,15 +151,23 @@ class RedisFetch:
         self._has_keys = True
         # Both streams start in database 0.
         self._session.context.db = self.engine.keyspace.databases[0]
-        waiting, self._waiting = self._waiting, []
-        for each in waiting:
-            self._take_change(each)
+        self._catching_up.start(self._catch_up, is_urgent=True)
+
+    def _catch_up(self, end_ns: int) -> float | None:
+        while self._waiting and not self._is_over:
+            self._apply_change(self._waiting.popleft())
+            if self.engine.time.monotonic_ns() >= end_ns:
+                return 0.0
         self._acknowledge()
+        return None
 
     def _take_change(self, argv: list[bytes]) -> None:
-        if not self._has_keys:
-            self._waiting.append(argv)
-        elif argv == [*SYNCSLOTS, b"STREAM-EOF"]:
+        self._waiting.append(argv)
+        if self._has_keys:  # one for each that arrives, so that the queue cannot grow
+            self._apply_change(self._waiting.popleft())
+
+    def _apply_change(self, argv: list[bytes]) -> None:
+        if argv == [*SYNCSLOTS, b"STREAM-EOF"]:
             assert self._job is not None
             self._count_bytes()
             self._job.finish()
@@ -170,8 +181,10 @@ class RedisFetch:
             return  # information such as the sizes of slots
         self.engine.begin_turn()
         reply = self.engine.execute(self._session, argv)
-        if isinstance(reply, ReplyError):
-            self.fail(b"A command of the source fails here: " + argv[0] + b": " + reply.message)
+        self.engine.keyspace.show_expired(shown=False)
+        for each in reply if isinstance(reply, list) else [reply]:
+            if isinstance(each, ReplyError):
+                self.fail(b"A command of the source fails here: " + argv[0] + b": " + each.message)
 
     def _acknowledge(self) -> None:
         if self._changes is not None and not self._is_over:

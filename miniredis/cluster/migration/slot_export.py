@@ -12,7 +12,7 @@ from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.migration.migration import DEPOSED, SYNCSLOTS, Migration, MigrationState
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
 from miniredis.cluster.migration.node_login import ANSWER_S
-from miniredis.cluster.migration.slot_feed import SlotFeed
+from miniredis.cluster.migration.slot_stream import SlotStream
 from miniredis.cluster.migration.target_format import QUESTIONS, format_of, kind_of, modules_of
 from miniredis.cluster.ownership.inquiries import is_refused, keeps_no_record, record_question
 from miniredis.cluster.ownership.record import Kind, Transfer, mask_of, parse_record
@@ -24,7 +24,7 @@ NO_LINKS: Final = b"this server cannot connect to others"
 
 
 class Delivery:
-    """Sends the keys of an export in the protocol of another server (slot_senders.py)."""
+    """Sends the keys of an export in the protocol of its target (slot_senders.py)."""
 
     def begin(self) -> None:
         raise NotImplementedError
@@ -37,8 +37,8 @@ class Delivery:
 class Exports:
     """The functions of `Migrations` that an export calls."""
 
-    def valkey_sender(self, export: Export, link: Target) -> Delivery:
-        """Send to a Valkey; it has accepted ESTABLISH on this connection."""
+    def sender_for(self, export: Export, link: Target) -> Delivery:
+        """Send to a miniredis or a Valkey; it has accepted ESTABLISH on this connection."""
         raise NotImplementedError
 
     def resume_writes(self) -> None:
@@ -47,10 +47,7 @@ class Exports:
 
 
 class Export(Migration):
-    """The source's side of a migration.
-
-    It sends to another miniredis itself; a `SlotSender` sends to other servers (slot_senders.py).
-    """
+    """The source's side of a migration: it connects, and hands the slots over when its `sender` has sent them."""
 
     operation = b"EXPORT"
 
@@ -58,11 +55,12 @@ class Export(Migration):
         Migration.__init__(self, cluster, name, cluster.view.myself.id, target.id, ranges)
         self.node = target
         self.engine = cluster.engine
-        self.feed = SlotFeed(cluster, self.slots, self._flushed)
+        self.stream = SlotStream(self.engine, sorted(self.slots), self.fail)
+        self._sent_libraries: set[bytes] = set()
         self.sender: Delivery | None = None
         self._exports = exports
         self.target: Target | None = None
-        self._kind = b""  # the target's kind of server
+        self.kind = b""  # the target's kind of server
         #: The target's shard, if it keeps a slot record.
         self._shard_id = b""
         #: Our offer, once it is in the record; whether the target was told of it; whether its answer is lost.
@@ -84,7 +82,7 @@ class Export(Migration):
         node = self.node
         # Connections to other nodes use TLS if the bus does.
         port = node.port_by(self.engine.config.flag("tls-cluster"))
-        links.connect(node.ip, port, ANSWER_S).addCallbacks(self._request_version, self._broken)
+        links.connect(node.ip, port, ANSWER_S).addCallbacks(self._request_version, self.broken)
 
     def _request_version(self, target: Target) -> None:
         """Ask for the target's version first: a Redis closes the connection after an unknown subcommand."""
@@ -93,7 +91,7 @@ class Export(Migration):
             return
         self.target = target
         asked = target.ask([*self.cluster.login.commands(self.node), record_question([]), *QUESTIONS], ANSWER_S)
-        asked.addCallbacks(self._choose_protocol, self._broken)
+        asked.addCallbacks(self._choose_protocol, self.broken)
 
     def _choose_protocol(self, replies: Replies) -> None:
         """Continue in the protocol of the target."""
@@ -101,63 +99,69 @@ class Export(Migration):
         if self.is_over or self.target is None:
             return
         record, *replies = replies[-len(QUESTIONS) - 1 :]
-        self._kind, _ = kind_of(replies[0])
-        if self._kind in (b"redis", b"valkey"):
-            self.feed.form = format_of(replies)
+        self.kind, _ = kind_of(replies[0])
+        if self.kind in (b"redis", b"valkey"):
+            self.stream.receiver.version = format_of(replies)
         elif isinstance(record, bytes):
             self._shard_id = parse_record(record).shard_id
         elif isinstance(record, ReplyError) and not keeps_no_record(record) and not is_refused(record):
             self.fail(b"The target refused: " + record.message)
             return
-        if self._kind == b"redis":
-            self.feed.modules = modules_of(replies[1])
+        if self.kind == b"redis":
+            self.stream.receiver.modules = modules_of(replies[1])
         if self.sender is not None:
             # The target has requested the slots itself.
             self.sender.begin()
             return
         bounds = [b"%d" % slot for each in self.ranges for slot in each]
-        if self._kind == b"redis":
+        if self.kind == b"redis":
             # A Redis accepts slots only if it requests them itself.
             asked = self.target.ask([[b"CLUSTER", b"MIGRATION", b"IMPORT", *bounds]], ANSWER_S)
-            self._task_named = asked.addCallbacks(self._will_fetch, self._broken)
+            self._task_named = asked.addCallbacks(self._will_fetch, self.broken)
             return
         words = [b"ESTABLISH", b"SOURCE", self.source_id, b"NAME", self.name, b"SLOTSRANGE", *bounds]
-        self._ask([[*SYNCSLOTS, *words]])
+        optional = self.new_libraries() if self.kind == b"valkey" else [[*SYNCSLOTS, b"CAPA", b"STREAM"]]
+        self.target.ask([*optional, [*SYNCSLOTS, *words]], ANSWER_S).addCallbacks(self._established, self.broken)
 
-    def _ask(self, commands: list[list[bytes]]) -> None:
+    def _established(self, replies: Replies) -> None:
+        if not self.is_accepted(replies[-1:]):
+            return
         assert self.target is not None
-        answered = self.target.ask(commands, ANSWER_S)
-        self.engine.stats.counters.slot_export_bytes += self.target.asked_bytes
-        answered.addCallbacks(self._answered, self._broken)
+        if self.kind == b"valkey":
+            self.warn_of_libraries(replies[:-1])
+        else:
+            self.stream.receiver.needs_whole_values = isinstance(replies[0], ReplyError)
+        self.sender = self._exports.sender_for(self, self.target)
+        self.sender.begin()
 
-    def unanswered_bytes(self) -> int:
-        """The size of the last request, which may still be unsent."""
-        return self.target.asked_bytes if self.target is not None else 0
-
-    def acknowledged(self) -> None:
-        self.acked_s = self._now_ms() // 1000
-
-    def _answered(self, replies: Replies) -> None:
+    def is_accepted(self, replies: Replies) -> bool:
+        """Whether the export goes on after these replies of the target."""
         self.engine.begin_turn()
         self.acknowledged()
-        if not self.is_running():
-            return
         for reply in replies:
             if isinstance(reply, ReplyError):
                 self.fail(b"The target refused: " + reply.message)
-                return
-        if self.is_granted:
-            self._target_owns_slots(replies[-1])
-            return
-        if self._kind == b"valkey":
-            assert self.target is not None
-            self.sender = self._exports.valkey_sender(self, self.target)
-            self.sender.begin()
-            return
-        if self.state == MigrationState.CONNECTING:
-            self.feed.begin()
-            self.enter(MigrationState.SNAPSHOTTING)
-        self._send_some()
+        return self.is_running()
+
+    def new_libraries(self) -> list[list[bytes]]:
+        """Commands for the libraries of functions that the target has not got from us yet."""
+        functions = self.engine.scripting.functions
+        sent, self._sent_libraries = self._sent_libraries, set(functions.dump_libraries() if functions else ())
+        return [[b"FUNCTION", b"LOAD", b"REPLACE", code] for code in sorted(self._sent_libraries - sent)]
+
+    def warn_of_libraries(self, replies: Replies) -> None:
+        """Slots also move to a node without Lua, or with another library that has a function of the same name."""
+        for reply in replies:
+            if isinstance(reply, ReplyError):
+                reason = reply.message.decode(errors="replace")
+                self.engine.log("warning", f"The target of a slot migration refused a library of functions: {reason}")
+
+    def buffered_bytes(self) -> int:
+        """Includes the last request, which may still be unsent."""
+        return self.stream.buffered_bytes() + (self.target.asked_bytes if self.target is not None else 0)
+
+    def acknowledged(self) -> None:
+        self.acked_s = self._now_ms() // 1000
 
     def _will_fetch(self, replies: Replies) -> None:
         """A Redis has created an import task; it connects to us now (`Migrations.serve`)."""
@@ -170,7 +174,7 @@ class Export(Migration):
 
     def choose_format(self) -> None:
         """The target waits for the keys: find out their format and send them."""
-        if self.sender is not None and self.feed.modules is not None:
+        if self.sender is not None and self.stream.receiver.modules is not None:
             self.sender.begin()
         elif not self.is_over:
             self.begin()
@@ -182,16 +186,6 @@ class Export(Migration):
 
     def longest_pause_ms(self) -> int:
         return self.engine.config.int("cluster-slot-migration-write-pause-timeout")
-
-    def _send_some(self) -> None:
-        feed = self.feed
-        feed.gather()
-        if self.state == MigrationState.SNAPSHOTTING and feed.is_nearly_done():
-            self.pause()
-        if feed.is_empty():
-            self.grant(self._send_finish)
-        else:
-            self._ask(feed.take(is_asking=True))
 
     def grant(self, tell_target: Callable[[], None]) -> None:
         """All keys are sent: offer the slots, and tell the target when the offer is committed."""
@@ -215,17 +209,21 @@ class Export(Migration):
         offer = self.offer = Transfer(Kind.OFFER, self.mask, self._shard_id or self.node.shard_id, self.node.id, name)
         ownership.in_handover |= self.mask
         ownership.write(record.adding(offer))
-        self.feed.end()
+        self.stream.end()
         self.enter(MigrationState.FAILOVER_GRANTED)
         self._exports.resume_writes()  # the offer holds the commands on these slots
         ownership.when_committed(committed)
 
-    def _send_finish(self) -> None:
-        assert self.offer is not None
+    def send_finish(self) -> None:
+        assert self.offer is not None and self.target is not None
         receipt = [self.offer.name, self.cluster.view.myself.shard_id] if self.offer.name else []
-        self._ask([[*SYNCSLOTS, b"FINISH", self.name, *receipt]])
+        asked = self.target.ask([[*SYNCSLOTS, b"FINISH", self.name, *receipt]], ANSWER_S)
+        asked.addCallbacks(self._finished, self.broken)
 
-    def _target_owns_slots(self, reply: object) -> None:
+    def _finished(self, replies: Replies) -> None:
+        if not self.is_accepted(replies):
+            return
+        [reply] = replies
         view = self.cluster.view
         epoch = reply if isinstance(reply, int) else 0
         self.node.config_epoch = max(self.node.config_epoch, epoch)
@@ -257,10 +255,7 @@ class Export(Migration):
         elif self.node.has_failed or self.node.is_replica:
             self.fail(b"The target has failed or is no primary any more")
 
-    def _flushed(self) -> None:
-        self.fail(b"The database was flushed")
-
-    def _broken(self, failure: Failure) -> None:
+    def broken(self, failure: Failure) -> None:
         failure.trap(NotConnected, NotSent)
         self.engine.begin_turn()
         self.fail(b"The connection to the target broke")
@@ -289,11 +284,11 @@ class Export(Migration):
     def _disconnect(self, state: MigrationState) -> None:
         if self.offer is not None:
             self.cluster.ownership.in_handover &= ~self.mask
-        self.feed.end()
+        self.stream.end()
         if self.sender is not None:
             self.sender.close()
         target = self.target
-        if target is not None and self._kind == b"redis" and state != MigrationState.SUCCESS:
+        if target is not None and self.kind == b"redis" and state != MigrationState.SUCCESS:
             self._cancel_import(target)
         elif target is not None:
             target.close()

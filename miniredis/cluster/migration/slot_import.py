@@ -11,6 +11,7 @@ from miniredis.cluster.migration.migration import DEPOSED, Migration, MigrationS
 from miniredis.cluster.ownership.record import Transfer
 from miniredis.cluster.protocol.ranges import Ranges, slots_in
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.gates import GATE_IMPORT
 from miniredis.resp.errors import error
 
 SHORTEST_STALL_MS = 1000
@@ -59,7 +60,9 @@ class Import(Migration):
         self._is_taken = False
         self._tick_ms = cluster.world.now_ms()
         self._has_stalled = False
-        session.takes_slots = True
+        # The source has checked its commands, and decides when a key has expired.
+        session.takes_slots = session.is_replaying = True
+        session.gates |= GATE_IMPORT
         cluster.engine.clients.limit_arguments(session)
         self.enter(MigrationState.RECEIVE_SNAPSHOT)
 
@@ -127,7 +130,9 @@ class Import(Migration):
         self.cluster.engine.stats.counters.slot_import_bytes += self.received_bytes()
         self.cluster.world.importing -= self.slots
         self.cluster.world.routes_changed()
-        self.session.takes_slots = False
+        self.session.takes_slots = self.session.is_replaying = False
+        self.session.gates &= ~GATE_IMPORT
+        self.cluster.engine.keyspace.show_expired(shown=False)
         self.cluster.engine.clients.limit_arguments(self.session)
         if self.on_valkey is not None or state != MigrationState.SUCCESS:
             # Keys that are still on their way must not replace those of a later import.

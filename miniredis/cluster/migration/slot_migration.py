@@ -1,11 +1,10 @@
 """Atomic slot migration: slots move to another node with all their keys at once.
 
-      source: connecting --established--> copying --few keys left--> paused --all sent--> handing over --> success
+      source: connecting --established--> copying --little is left--> paused --all sent--> handing over --> success
       target: established --receives keys, hidden from clients--> finished: a new epoch, it owns the slots
 
-The source serves the slots until the end.  Keys to send are in a queue, slot after slot, and every key that is written
-meanwhile is added again; its value is read when it is sent.  When few keys are left, or the changed ones are no larger
-than slot-migration-max-failover-repl-bytes, writes are paused until the target has them all.  After an error up to then
+The source serves the slots until the end.  It sends a snapshot of each slot and the commands that follow it
+(slot_stream.py).  When few bytes are left, writes are paused until the target has them all.  After an error up to then
 the source keeps the slots, and the target deletes the received keys.  ownership/ownership.py explains the handover.
 """
 
@@ -14,13 +13,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
+from miniredis.cluster.host import DROP_SLICE
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.migration.migration import Migration, MigrationState
 from miniredis.cluster.migration.moving import Target, TargetLinks
 from miniredis.cluster.migration.slot_export import NO_LINKS, Export, Exports
-from miniredis.cluster.migration.slot_feed import BATCH
 from miniredis.cluster.migration.slot_import import Import, ImportRequest
-from miniredis.cluster.migration.slot_senders import RedisSender, ValkeySender
+from miniredis.cluster.migration.slot_senders import MiniredisSender, RedisSender, SlotSender, ValkeySender
 from miniredis.cluster.ownership.record import Kind, Transfer, mask_of
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.ranges import ranges_of
@@ -62,8 +61,8 @@ class Migrations(Exports):
     def imports(self) -> list[Import]:
         return [each for each in self.log if isinstance(each, Import) and not each.is_over]
 
-    def valkey_sender(self, export: Export, link: Target) -> ValkeySender:
-        return ValkeySender(export, link)
+    def sender_for(self, export: Export, link: Target) -> SlotSender:
+        return ValkeySender(export, link) if export.kind == b"valkey" else MiniredisSender(export, link)
 
     def resume_writes(self) -> None:
         if not any(each.state == MigrationState.FAILOVER_PAUSED for each in self.exports()):
@@ -122,7 +121,7 @@ class Migrations(Exports):
         if mask & (record.owned | record.slots(Kind.IMPORTING)):
             raise error(b"An earlier migration of these slots has not ended")
         for slot in slots:
-            while self.cluster.world.remove_keys(slot, BATCH):
+            while self.cluster.world.remove_keys(slot, DROP_SLICE):
                 pass
         job = Import(self.cluster, name, source_id, ranges_of(slots), session)
         self.cluster.world.importing |= slots

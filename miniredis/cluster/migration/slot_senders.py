@@ -1,6 +1,7 @@
-"""Send slots to nodes of Valkey 9 and Redis 8.4, in their protocols.
+"""Sends the stream of an export (slot_stream.py) in the protocols of miniredis, Valkey 9 and Redis 8.4.
 
-Both receive the keys as a stream of commands without replies, and both decide when they are ready:
+A miniredis replies to each command, and takes the slots on FINISH.  The others send no replies, and both decide when
+they are ready:
 
     Valkey: we connect.          ESTABLISH | keys | SNAPSHOT-EOF | (REQUEST-PAUSE) changes, writes pause | PAUSED
                                  | (REQUEST-FAILOVER) FAILOVER-GRANTED
@@ -15,11 +16,11 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.cluster.migration.migration import SYNCSLOTS, MigrationState
-from miniredis.cluster.migration.moving import Listener, Target
+from miniredis.cluster.migration.moving import Listener, Replies, Target
+from miniredis.cluster.migration.node_login import ANSWER_S
 from miniredis.cluster.migration.slot_export import Delivery, Export
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.environment import DelayedCall
-from miniredis.formats.errors import FormatError
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ReplyError
 
@@ -28,6 +29,11 @@ IDLE_S: Final = 0.002
 ACK_MS: Final = 1000
 #: The maximum of unsent output for a node that connected to us.
 MAX_UNSENT: Final = 1 << 20
+#: The limits of what is sent at once.
+REQUEST_BYTES: Final = 1 << 20
+REQUEST_COMMANDS: Final = 2000
+#: Writes are paused for this many last bytes, unless slot-migration-max-failover-repl-bytes says otherwise.
+LAST_BYTES: Final = 64 << 10
 
 
 class SlotSender(Delivery):
@@ -36,14 +42,11 @@ class SlotSender(Delivery):
     def __init__(self, export: Export) -> None:
         self.export = export
         self.engine = export.engine
-        self.is_ready = False  # the target has received the snapshot, and waits for the pause of writes
-        self.has_announced_end = False  # the target knows that writes are paused and all changes are sent
-        self._is_snapshot_sent = False
+        self.stream = export.stream
         self._next: DelayedCall | None = None
-        self._selected = -1
 
     def begin(self) -> None:
-        self.export.feed.begin()
+        self.stream.begin()
         self.export.enter(MigrationState.SNAPSHOTTING)
         self.proceed()
 
@@ -51,57 +54,131 @@ class SlotSender(Delivery):
         """Run the next step, and schedule the one after it."""
         self._next = None
         export = self.export
-        if not export.is_running():
-            return
-        try:
-            delay_s = self._step()
-        except FormatError as problem:
-            export.fail(b"The target cannot take a key: " + str(problem).encode())
-            return
-        if export.is_running():
+        self.engine.begin_turn()
+        if export.is_running() and export.offer is None:
+            self.stream.prepare(REQUEST_BYTES)
+        delay_s = self.step() if export.is_running() else None
+        if export.is_running() and delay_s is not None:
             self._next = self.engine.time.call_later(delay_s, self.proceed)
 
-    def _step(self) -> float:
-        """Run a step; return the delay before the next one in seconds."""
+    def step(self) -> float | None:
+        """Return the delay before the next step in seconds, or None if a reply starts it."""
+        raise NotImplementedError
+
+    def take(self) -> tuple[bytes, int]:
+        data, count = self.stream.take(REQUEST_BYTES, REQUEST_COMMANDS)
+        self.engine.stats.counters.slot_export_bytes += len(data)
+        return data, count
+
+    def is_nearly_done(self) -> bool:
+        """Whether so little is left to send that writes can be paused until it has arrived."""
+        most = self.engine.config.int("slot-migration-max-failover-repl-bytes")
+        return self.stream.has_all_keys if most < 0 else self.stream.has_at_most(most or LAST_BYTES)
+
+    def close(self) -> None:
+        if self._next is not None and self._next.active():
+            self._next.cancel()
+        self._next = None
+
+
+class MiniredisSender(SlotSender):
+    """Sends one request at a time; the snapshot goes on while the target runs it."""
+
+    def __init__(self, export: Export, link: Target) -> None:
+        super().__init__(export)
+        self.link = link
+
+    def step(self) -> float | None:
         export = self.export
-        feed = export.feed
+        if libraries := export.new_libraries():
+            self.link.ask(libraries, ANSWER_S).addCallbacks(self._loaded, export.broken)
+            return None
+        if self.is_nearly_done() and (export.paused_ms < 0 or not self.engine.pause.is_on()):
+            export.pause()
+        if self.stream.has_at_most(0):
+            export.grant(export.send_finish)
+            return None
+        data, count = self.take()
+        if count == 0:
+            return IDLE_S
+        self.link.ask_encoded(data, count, ANSWER_S).addCallbacks(self._answered, export.broken)
+        return None
+
+    def _loaded(self, replies: Replies) -> None:
+        self.export.warn_of_libraries(replies)
+        self.proceed()
+
+    def _answered(self, replies: Replies) -> None:
+        if self.export.is_accepted(replies):
+            self.proceed()
+
+
+class ForeignSender(SlotSender):
+    """What the protocols of Valkey and Redis have in common."""
+
+    def __init__(self, export: Export) -> None:
+        super().__init__(export)
+        self.is_ready = False  # the target has received the snapshot, and waits for the pause of writes
+        self.has_announced_end = False  # the target knows that writes are paused and all changes are sent
+        self._is_snapshot_sent = False
+        self._progress_ms = self.engine.time.wall_ms()
+        self._announced_epoch = -1
+
+    def step(self) -> float | None:
+        export, stream = self.export, self.stream
         now_ms = self.engine.time.wall_ms()
-        if export.has_lost_slots():
-            if export.is_granted:
-                export.succeed()
-            else:
-                export.fail(b"The slots are another node's")
-            return 0
-        if export.paused_ms >= 0 and now_ms - export.paused_ms >= export.longest_pause_ms():
-            export.fail(b"The target has not taken the slots in time")
-            return 0
-        if now_ms // 1000 - export.acked_s > self.engine.config.int("repl-timeout"):
-            export.fail(b"The target has not answered for too long")
-            return 0
+        if export.has_lost_slots() and export.is_granted:
+            export.succeed()
+            return None
+        if problem := self._problem(now_ms):
+            export.fail(problem)
+            return None
         self.keep_alive(now_ms)
         if export.offer is not None or self.is_full():
             return IDLE_S
-        feed.gather()
-        commands = feed.take(is_asking=False, selected=self._selected)
-        if commands:
-            self._select(commands)
-            self.engine.stats.counters.slot_export_bytes += self.send(commands)
-        if not self._is_snapshot_sent and feed.has_sent_all_once():
-            self._is_snapshot_sent = True
-            self._selected = -1
-            self.snapshot_sent()
-        if self.is_ready and export.paused_ms < 0 and feed.is_nearly_done():
+        self._progress_ms = now_ms
+        is_nearly_done = self.is_nearly_done()
+        if export.paused_ms < 0 and self._knows_our_epoch() and self.is_ready and is_nearly_done:
             export.pause()
-        if export.paused_ms >= 0 and feed.is_empty() and not self.has_announced_end:
-            self.has_announced_end = True
+        data = b"".join([*map(encode_command, export.new_libraries()), self.take()[0]])
+        if not export.is_running():
+            return None
+        if data:
+            self.send(data)
+        if not self._is_snapshot_sent and is_nearly_done:
+            self._is_snapshot_sent = True
+            self.snapshot_sent()
+        if export.paused_ms >= 0 and stream.has_at_most(0):
             self.all_sent()
-        return 0 if commands else IDLE_S
+            self.has_announced_end = True
+        return 0 if data else IDLE_S
 
-    def _select(self, commands: list[list[bytes]]) -> None:
-        for argv in reversed(commands):
-            if argv[0] == b"SELECT":
-                self._selected = int(argv[1])
-                return
+    def _problem(self, now_ms: int) -> bytes:
+        export = self.export
+        if export.has_lost_slots():
+            return b"The slots are another node's"
+        if export.paused_ms >= 0 and now_ms - export.paused_ms >= export.longest_pause_ms():
+            return b"The target has not taken the slots in time"
+        if now_ms // 1000 - export.acked_s > self.engine.config.int("repl-timeout"):
+            return b"The target has not answered for too long"
+        if export.offer is None and self.stream.is_behind() and now_ms - self._progress_ms > ANSWER_S * 1000:
+            return b"Writes have waited too long for the target"
+        return b""
+
+    def _knows_our_epoch(self) -> bool:
+        """Whether the target will claim the slots with a higher epoch than ours.  Otherwise its claim would lose.
+
+        Nodes that have just met change their epochs until all differ.
+        """
+        node, cluster = self.export.node, self.export.cluster
+        epoch = cluster.view.myself.config_epoch
+        if node.ping_sent_ms:
+            return False
+        if epoch == self._announced_epoch and epoch != node.config_epoch:
+            return True
+        self._announced_epoch = epoch
+        cluster.participant.ping(node)
+        return False
 
     def hung_up(self) -> None:
         """Handle a connection that the target has closed: it has the slots, or an error occurred."""
@@ -114,19 +191,12 @@ class SlotSender(Delivery):
         else:
             export.fail(b"The target has closed the connection; its log may say why")
 
-    def close(self) -> None:
-        """The export has ended."""
-        if self._next is not None and self._next.active():
-            self._next.cancel()
-        self._next = None
-
     # -- in the protocol of the target
 
     def is_full(self) -> bool:
         raise NotImplementedError
 
-    def send(self, commands: list[list[bytes]]) -> int:
-        """Send commands; return their size in bytes."""
+    def send(self, data: bytes) -> None:
         raise NotImplementedError
 
     def keep_alive(self, now_ms: int) -> None:
@@ -141,13 +211,14 @@ class SlotSender(Delivery):
         raise NotImplementedError
 
 
-class ValkeySender(SlotSender, Listener):
+class ValkeySender(ForeignSender, Listener):
     """`link`: the connection on which ESTABLISH was accepted."""
 
     def __init__(self, export: Export, link: Target) -> None:
         super().__init__(export)
         self.link = link
         self._sent_ms = 0
+        self._wants_slots = False
 
     def begin(self) -> None:
         self.link.listen(self)
@@ -159,8 +230,8 @@ class ValkeySender(SlotSender, Listener):
     def is_full(self) -> bool:
         return self.link.is_full
 
-    def send(self, commands: list[list[bytes]]) -> int:
-        return self.link.send(commands)
+    def send(self, data: bytes) -> None:
+        self.link.send_encoded(data)
 
     def keep_alive(self, now_ms: int) -> None:
         if now_ms - self._sent_ms >= ACK_MS:
@@ -171,7 +242,10 @@ class ValkeySender(SlotSender, Listener):
         self._send(b"SNAPSHOT-EOF")
 
     def all_sent(self) -> None:
-        self._send(b"PAUSED")
+        if not self.has_announced_end:
+            self._send(b"PAUSED")
+        elif self._wants_slots:
+            self.export.grant(lambda: self._send(b"FAILOVER-GRANTED"))
 
     def receive(self, word: object) -> None:
         export = self.export
@@ -184,11 +258,8 @@ class ValkeySender(SlotSender, Listener):
         request = word[-1] if isinstance(word, list) and len(word) == len(SYNCSLOTS) + 1 else b""
         if request == b"REQUEST-PAUSE":
             self.is_ready = True
-        elif request == b"REQUEST-FAILOVER" and self.has_announced_end and export.paused_ms >= 0:
-            if not export.feed.is_empty():
-                export.fail(b"The target has not taken the slots in time")
-            elif export.offer is None and export.is_running():
-                export.grant(lambda: self._send(b"FAILOVER-GRANTED"))
+        elif request == b"REQUEST-FAILOVER":
+            self._wants_slots = True
 
     def lost(self) -> None:
         self.engine.begin_turn()
@@ -199,7 +270,7 @@ class ValkeySender(SlotSender, Listener):
         self.link.close()
 
 
-class RedisSender(SlotSender):
+class RedisSender(ForeignSender):
     """`main`: the connection that requested the slots; the one for the keys follows."""
 
     def __init__(self, export: Export, main: Session) -> None:
@@ -223,22 +294,22 @@ class RedisSender(SlotSender):
     def is_full(self) -> bool:
         return bool(self.session.out) or self.session.connection.unsent_bytes() > MAX_UNSENT
 
-    def send(self, commands: list[list[bytes]]) -> int:
-        data = b"".join([encode_command(argv) for argv in commands])
+    def send(self, data: bytes) -> None:
         if self.session is self.main:
             self._sent_bytes += len(data)
         self.session.push(data)
-        return len(data)
+        if self.session is not self.main:
+            self.export.acknowledged()  # a Redis sends no ACK during the snapshot, but it has read what came before
 
     def snapshot_sent(self) -> None:
-        self.send([[*SYNCSLOTS, b"SNAPSHOT-EOF"]])
+        self.send(encode_command([*SYNCSLOTS, b"SNAPSHOT-EOF"]))
         self.session = self.main
 
     def all_sent(self) -> None:
         self.export.grant(self._end_stream)
 
     def _end_stream(self) -> None:
-        self.send([[*SYNCSLOTS, b"STREAM-EOF"]])
+        self.send(encode_command([*SYNCSLOTS, b"STREAM-EOF"]))
 
     def acknowledged(self, offset: int) -> None:
         """Handle the number of bytes that the target has applied on the first connection."""

@@ -75,7 +75,7 @@ class EventStream:
         for event in events:
             if event.kind & self.classes and event.key != self._key and self._pattern.matches(event.key):
                 database = self._keyspace.databases[event.db_index]
-                for entry in entries_of(event):
+                for entry in [] if database.is_foreign(event.key) else entries_of(event):
                     self._add(database, entry, commands)
         for db_index, name in dict.fromkeys([(command.db_index, command.argv[0]) for command in commands]):
             self._keyspace.effects.changed_event(db_index, NOTIFY_STREAM, name.lower(), self._key)

@@ -26,6 +26,7 @@ from miniredis.keyspace.effects import (
     Effects,
     Event,
 )
+from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.glob import Glob
@@ -229,9 +230,13 @@ def deliver(subscribers: Subscribers | None, items: list[bytes]) -> int:
 
 
 class KeyspaceNotifications(EventSink):
-    """Publishes keyspace events of the classes in notify-keyspace-events."""
+    """Publishes keyspace events of the classes in notify-keyspace-events.
 
-    def __init__(self, pubsub: PubSub) -> None:
+    The copies that a slot migration makes or leaves behind have no events: the owner of the slot announces its keys.
+    """
+
+    def __init__(self, pubsub: PubSub, keyspace: Keyspace) -> None:
+        self._keyspace = keyspace
         self.pubsub = pubsub
         self.classes: int = 0
 
@@ -243,7 +248,7 @@ class KeyspaceNotifications(EventSink):
             return
         classes = self.classes
         for event in effects.events:
-            if event.kind & classes:
+            if event.kind & classes and not self._keyspace.databases[event.db_index].is_foreign(event.key):
                 if classes & NOTIFY_KEYSPACE:
                     self.pubsub.publish(b"__keyspace@%d__:%b" % (event.db_index, event.key), event.name)
                 if classes & NOTIFY_KEYEVENT:

@@ -138,6 +138,19 @@ def save_rest(value: StreamValue, sink: RdbSink, code: int) -> Iterator[None]:
     _write_id(sink, value.last_id)
     _write_id(sink, value.first_id)
     _write_id(sink, value.max_deleted_id)
+    yield from _save_after_ids(value, sink, code)
+
+
+def save_emptied(value: StreamValue, sink: RdbSink, code: int) -> Iterator[None]:
+    """Write the stream without its entries and IDs, so that XADD can add the entries again."""
+    sink.write_length(0)  # nodes
+    sink.write_length(0)  # entries
+    for _ in range(3):
+        _write_id(sink, 0)
+    yield from _save_after_ids(value, sink, code)
+
+
+def _save_after_ids(value: StreamValue, sink: RdbSink, code: int) -> Iterator[None]:
     sink.write_length(value.entries_added)
     sink.write_length(len(value.groups))
     for name, group in value.groups.items():
@@ -152,14 +165,17 @@ def replay_block(key: bytes, block: StreamBlock, sink: CommandSink) -> None:
             sink.command([b"XADD", key, format_id(entry.id), *entry.items])
 
 
+def set_id_command(key: bytes, value: StreamValue) -> list[bytes]:
+    added, deleted = b"%d" % value.entries_added, format_id(value.max_deleted_id)
+    return [b"XSETID", key, format_id(value.last_id), b"ENTRIESADDED", added, b"MAXDELETEDID", deleted]
+
+
 def replay_rest(key: bytes, value: StreamValue, sink: CommandSink) -> Iterator[None]:
     """Send the commands that follow those of the entries, in steps."""
     if value.size() == 0:
         # An empty stream is created by adding an entry that is deleted at once.
         sink.command([b"XADD", key, b"MAXLEN", b"0", format_id(max(value.last_id, 1)), b"x", b"y"])
-    added = b"%d" % value.entries_added
-    deleted = format_id(value.max_deleted_id)
-    sink.command([b"XSETID", key, format_id(value.last_id), b"ENTRIESADDED", added, b"MAXDELETEDID", deleted])
+    sink.command(set_id_command(key, value))
     for name, group in value.groups.items():
         read = b"%d" % group.entries_read
         sink.command([b"XGROUP", b"CREATE", key, name, format_id(group.last_id), b"ENTRIESREAD", read])

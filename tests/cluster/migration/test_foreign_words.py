@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.cluster.migration.slot_feed import SlotFeed
 from miniredis.cluster.migration.slot_senders import ValkeySender
+from miniredis.cluster.migration.slot_stream import SlotStream
 from miniredis.dispatch.hooks import ModuleList
 from miniredis.dispatch.replay import LogReplay
 from miniredis.formats.aof import AofReader
@@ -307,16 +307,19 @@ def test_an_export_fails_when_another_node_owns_the_slots(monkeypatch: pytest.Mo
     assert pair.message(pair.source) == b"The slots are another node's"
 
 
-def test_large_values_are_sent_one_at_a_time() -> None:
+def test_large_values_are_sent_in_pieces() -> None:
     pair = Pair(VALKEY, 0)
     for number in range(5):
         pair.source.call("SET", KEY % number, "v" * 2_000_000)
-    feed = SlotFeed(pair.source.cluster, {0}, lambda: None)
-    feed.begin()
-    feed.gather()
-    assert [len(feed.take(False, 0)) for _ in range(5)] == [1] * 5
-    feed.end()
-    assert feed.is_empty()
+    stream = SlotStream(pair.source.engine, [0], pytest.fail)
+    stream.begin()
+    sizes = []
+    while not stream.has_at_most(0):
+        stream.prepare(1)
+        assert stream.buffered_bytes() < 1_500_000
+        sizes.append(len(stream.take(1, 1)[0]))
+    stream.end()
+    assert max(sizes) < 300_000 and sum(sizes) > 10_000_000
 
 
 def cancelled_before_the_task_is_known() -> Pair:

@@ -12,6 +12,7 @@ from miniredis.testing.memory import MemoryServer
 
 from cluster.harness import MemoryNode, formed, nodes_of
 from cluster.migration.test_moving import MemoryLinks
+from cluster.migration.test_slot_migration import short_requests  # noqa: F401
 from oracle.grammar import parse
 
 KEY = b"{06S}%d"  # of slot 0

@@ -47,10 +47,15 @@ class MemoryTarget(Target):
         self.client.on_output = self._hear
         self._hear()
 
-    def send(self, commands: list[list[bytes]]) -> int:
-        data = b"".join([encode_command(argv) for argv in commands])
+    def ask_encoded(self, data: bytes, count: int, timeout_s: float) -> Deferred[Replies]:
+        parser = ReplyParser()
+        parser.feed(data)
+        commands = list(iter(parser.next, NEEDS_MORE))
+        assert len(commands) == count
+        return self.ask(commands, timeout_s)
+
+    def send_encoded(self, data: bytes) -> None:
         self.client.send(data)
-        return len(data)
 
     def _hear(self) -> None:
         """Pass on messages that the other server sends without a request."""

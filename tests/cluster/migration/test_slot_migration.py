@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.cluster.migration import slot_senders
 from miniredis.cluster.migration.moving import TargetLinks
-from miniredis.cluster.migration.slot_feed import BATCH
 from miniredis.keyspace.slots import key_slot
 
 from cluster.harness import MemoryNode, formed, nodes_of
@@ -13,6 +13,13 @@ from cluster.migration.test_moving import MemoryLinks
 
 OK = b"+OK\r\n"
 KEY = b"{06S}%d"
+
+
+@pytest.fixture(autouse=True)
+def short_requests(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A thousand keys then take several requests."""
+    monkeypatch.setattr(slot_senders, "REQUEST_BYTES", 2000)
+    monkeypatch.setattr(slot_senders, "LAST_BYTES", 2000)
 
 
 class Moving:
@@ -61,14 +68,14 @@ def test_migrateslots_moves_slots_with_their_keys() -> None:
     assert moving.source.call("DBSIZE") == b":0\r\n"
     assert moving.third.call("GET", KEY % 1) == b"-MOVED 0 127.0.0.1:7002\r\n"
     assert not moving.source.engine.pause.is_on()
-    assert moving.source.engine.delivery.event_sinks == []
+    assert moving.source.engine.delivery.log_sinks == []
     shown = moving.source.call("CLUSTER", "GETSLOTMIGRATIONS")
     assert b"$6\r\nEXPORT\r\n$11\r\nslot_ranges\r\n$4\r\n0-99\r\n" in shown
     assert b"$6\r\nIMPORT\r\n" in moving.target.call("CLUSTER", "GETSLOTMIGRATIONS")
 
 
 def test_info_shows_the_buffers_and_the_traffic_of_a_migration() -> None:
-    moving = Moving(2 * BATCH)
+    moving = Moving(400)
 
     def figure(node: MemoryNode, name: bytes) -> int:
         return int(node.call("INFO").partition(name + b":")[2].split()[0])
@@ -108,13 +115,13 @@ def test_keys_are_collected_slot_by_slot() -> None:
     """Millions of keys at once would block all clients."""
     moving = Moving(0)
     keys = [key for key in (b"key%d" % number for number in range(100_000)) if key_slot(key) < 100]
-    assert len(keys) > 2 * BATCH
+    assert len(keys) > 400
     for key in keys:
         moving.source.call("SET", key, "v")
     moving.begin()
     moving.answer()
     [export] = moving.source.cluster.migrations.exports()
-    assert len(export.feed._pending) < BATCH
+    assert 0 < sum(export.stream.begun) < 100
     moving.source.call("DEL", keys[-1])
     moving.source.call("SET", keys[-2], "w")
     moving.finish()
@@ -289,12 +296,13 @@ def test_a_target_refuses_slots_that_the_source_does_not_own() -> None:
 
 @pytest.mark.medium
 def test_writes_are_not_paused_while_too_many_bytes_are_unsent() -> None:
-    moving = Moving(1000)
+    moving = Moving(100)
     moving.source.call("CONFIG", "SET", "slot-migration-max-failover-repl-bytes", "1000")
     moving.begin()
+    moving.answer()
     for _ in range(20):
-        for number in range(200):
-            moving.source.call("SET", KEY % number, "w" * 100)
+        for number in range(10):
+            assert moving.source.call("SET", KEY % number, "w" * 100) == OK
         moving.answer()
     assert moving.state(moving.source) == b"snapshotting"
     moving.finish()
@@ -302,9 +310,10 @@ def test_writes_are_not_paused_while_too_many_bytes_are_unsent() -> None:
 
 
 @pytest.mark.medium_after_first
-@pytest.mark.parametrize("limit", ["1000000", "-1"])
-def test_writes_are_paused_when_all_keys_are_sent_and_few_bytes_remain(limit: str) -> None:
+@pytest.mark.parametrize("limit", ["2000000", "-1"])
+def test_writes_are_paused_when_all_keys_are_encoded_and_few_bytes_remain(limit: str) -> None:
     moving = Moving(1000)
+    moving.source.call("SET", KEY % 999, bytes(1_500_000))
     moving.source.call("CONFIG", "SET", "slot-migration-max-failover-repl-bytes", limit)
     moving.begin()
     moving.answer()

@@ -6,7 +6,6 @@ import shlex
 
 import pytest
 
-from miniredis.cluster.migration.slot_feed import BATCH
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.replay import LogReplay
 from miniredis.formats.aof import AofReader
@@ -131,10 +130,11 @@ def test_a_module_calls_a_disabled_command_only_on_behalf_of_the_server():
 
 @pytest.mark.parametrize("rights", ["+@all", "-@all +@write +@read +@admin +@connection +info"])
 def test_slots_move_between_nodes_with_disabled_commands(rights):
-    moving = Moving(2 * BATCH)
+    moving = Moving(400)
     for node in (moving.source, moving.target):
-        for name in (b"restore", b"restore-asking", b"del", b"unlink", b"select", b"asking", b"flushall"):
+        for name in (b"restore", b"restore-asking", b"del", b"unlink", b"select", b"asking", b"flushall", b"mset"):
             node.engine.commands.rename(name, b"")
+    moving.source.call("CONFIG", "SET", "slot-migration-max-failover-repl-bytes", 100)
     moving.target.call("ACL", "SETUSER", "default", *rights.split())
     moving.begin()
     moving.answer()
@@ -142,7 +142,7 @@ def test_slots_move_between_nodes_with_disabled_commands(rights):
     assert call(link, "FLUSHALL").startswith(b"-ERR unknown command")
     assert moving.source.call("GETDEL", KEY % 0) == b"$1\r\nv\r\n"
     moving.finish()
-    assert [node.call("DBSIZE") for node in (moving.source, moving.target)] == [b":0\r\n", b":%d\r\n" % (2 * BATCH - 1)]
+    assert [node.call("DBSIZE") for node in (moving.source, moving.target)] == [b":0\r\n", b":399\r\n"]
 
 
 def test_an_import_of_slots_exceeds_the_limits_of_clients_until_it_ends():

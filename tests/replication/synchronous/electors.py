@@ -450,8 +450,10 @@ class MigrationTarget(Target, ConnectionUser):
         self.link = server.world.connect(HOST, port, self, 1)
 
     def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[Replies]:
-        self.answer, self.replies, self.expected = Deferred(), [], len(commands)
-        data = b"".join(map(encode_command, commands))
+        return self.ask_encoded(b"".join(map(encode_command, commands)), len(commands), timeout_s)
+
+    def ask_encoded(self, data: bytes, count: int, timeout_s: float) -> Deferred[Replies]:
+        self.answer, self.replies, self.expected = Deferred(), [], count
         self.server.clock.callLater(timeout_s, self._time_out, self.answer)
         if self.is_lost:
             self.link_lost("")

@@ -1,0 +1,38 @@
+"""Brings the values of cold keys into the system's cache, so that `Table.peek` will not wait for the disk."""
+
+from __future__ import annotations
+
+from miniredis.datatypes.table import Table
+from miniredis.keyspace.segments.backing import TableBacking
+from miniredis.keyspace.segments.key_list import offset_at, size_at
+from miniredis.keyspace.segments.segment import LOCATION, DiskRead, Segment
+
+
+class ReadAhead(DiskRead):
+    """Reads at several addresses and drops the bytes.  The files stay until `close`."""
+
+    def __init__(self, places: list[tuple[Segment, bytes]]) -> None:
+        super().__init__(places[0][0].file)
+        self._places = places
+        for segment, _ in places:
+            segment.readers += 1
+
+    def result(self) -> bytes:
+        for segment, address in self._places:
+            segment.file.read(offset_at(address, LOCATION), size_at(address, LOCATION))
+        return b""
+
+    def close(self) -> None:
+        while self._places:
+            self._places.pop()[0].readers -= 1
+
+
+def read_ahead(table: Table, keys: list[bytes]) -> ReadAhead | None:
+    """None if none of the keys is cold."""
+    backing = table.backing
+    places: list[tuple[Segment, bytes]] = []
+    for key in keys:
+        address = table.address(key)
+        if address is not None and isinstance(backing, TableBacking):
+            places.append((backing.segment_of(address), address))
+    return ReadAhead(places) if places else None
