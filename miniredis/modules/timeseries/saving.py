@@ -6,7 +6,7 @@ import sys
 from array import array
 from functools import partial
 from itertools import islice
-from math import isclose
+from math import inf, isclose
 from operator import lt
 from typing import Final
 
@@ -16,7 +16,7 @@ from miniredis.modules.timeseries.aggregates import NAMES, TWA, Samples, copied,
 from miniredis.modules.timeseries.blocks import SampleBlocks
 from miniredis.modules.timeseries.gorilla import HALF, chunk_load, new_chunk, saved_bits, saved_fields
 from miniredis.modules.timeseries.rules import Rule
-from miniredis.modules.timeseries.running import Running
+from miniredis.modules.timeseries.running import EXTREMES, Running
 from miniredis.modules.timeseries.series_data import SeriesData
 from miniredis.modules.timeseries_directives import MAX_CHUNK
 
@@ -112,6 +112,8 @@ def _save_rule(series: SeriesData, rule: Rule, items: ItemWriter) -> None:
     items.unsigned(rule.open_ms if rule.open_ms >= 0 else NO_BUCKET)
     running = rule.running or _running_of_samples(series, rule)
     numbers = running.fields()
+    if rule.open_ms < 0 and rule.counts_earlier:
+        numbers[0] = _mark_of_earlier(rule.aggregate)
     if rule.aggregate == TWA:
         last_ms = max(running.last_ms, 0)
         numbers += [last_ms, running.last, running.begin_ms, running.end_ms, running.from_ms]
@@ -121,6 +123,11 @@ def _save_rule(series: SeriesData, rule: Rule, items: ItemWriter) -> None:
             items.double(number)
         else:
             items.unsigned(min(max(int(number), 0), NO_BUCKET))
+
+
+def _mark_of_earlier(aggregate: bytes) -> float:
+    """The format has no field for `Rule.counts_earlier`.  This first number of an empty aggregate changes no result."""
+    return -inf if aggregate in EXTREMES else -0.0
 
 
 def _running_of_samples(series: SeriesData, rule: Rule) -> Running:
@@ -246,6 +253,7 @@ def _load_rule(items: ItemReader, encoding: int) -> Rule:
         else:
             numbers.append(items.double() if kind == "d" else items.unsigned())
     rule = Rule(target, name, bucket_ms, align_ms, open_ms if open_ms < HALF else -1)
+    rule.counts_earlier = rule.open_ms < 0 and repr(numbers[0]) == repr(_mark_of_earlier(name))  # since -0.0 == 0.0
     running = rule.new_running()
     if rule.open_ms >= 0 and running.take_fields(list(map(float, numbers))):
         rule.running = running
