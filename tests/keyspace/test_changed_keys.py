@@ -2,14 +2,14 @@
 
 import pytest
 
-from commands.costs.cost_meter import Filled
-from commands.costs.cost_table import FORMS, rows_of
 from miniredis.commands.declaration import READONLY, WRITE
 from miniredis.dispatch.sinks import EventSink
 from miniredis.formats.aof import encode_command
 from miniredis.formats.dump import dump_value
 from modules.servers import call, serving
 
+from commands.costs.cost_meter import Filled
+from commands.costs.cost_table import FORMS, rows_of
 from oracle.grammar import parse
 from oracle.side_effects import MAKING, calls_of, every_command, name_of
 

@@ -17,13 +17,16 @@ from miniredis.cluster.migration.target_format import QUESTIONS, format_of
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.key_specs import READ, WRITE
+from miniredis.datatypes.value import Value
 from miniredis.dispatch.clients.connection import ClientConnection
-from miniredis.dispatch.contexts import engine_of
+from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.dump import dump_value
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import shown_key
 from miniredis.formats.rdb_versions import RDB_VERSION, rdb_version_of
+from miniredis.keyspace.slots import key_slot
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ReplyError, error, syntax_error
 from miniredis.resp.replies import OK, Status
@@ -203,7 +206,25 @@ def migrate(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"this server cannot connect to others")
     if not ctx.may_block:
         raise error(b"MIGRATE waits for another server: it cannot be part of a transaction or a script")
+    if not request.copies and not engine.admission.owns_slot_of(found[0]):
+        _add_linked_keys(ctx, argv, found)
     return Move(engine, links, request, ctx.db.index, found).begin()
+
+
+def _add_linked_keys(ctx: Context, argv: list[bytes], keys: list[bytes]) -> None:
+    """While a slot moves, keys that refer to each other stay on one node, such as the series of a compaction rule."""
+    known = set(keys)
+    for key in keys:  # the list grows
+        for other in _referring_keys(ctx, key):
+            is_linked = other not in known and key_slot(other) == key_slot(key) and key in _referring_keys(ctx, other)
+            if is_linked and engine_of(ctx).acl.allows_keys(session_of(ctx), argv, [other], READ | WRITE):
+                known.add(other)
+                keys.append(other)
+
+
+def _referring_keys(ctx: Context, key: bytes) -> list[bytes]:
+    value = ctx.db.peek(key)
+    return value.referring_keys() if isinstance(value, Value) else []
 
 
 class Move:

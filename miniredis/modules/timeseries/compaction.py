@@ -7,7 +7,10 @@ from bisect import bisect_left
 from math import isfinite, isnan
 
 from miniredis.commands.context import Context
+from miniredis.dispatch.contexts import engine_of
+from miniredis.dispatch.routing import try_again
 from miniredis.keyspace.effects import NOTIFY_MODULE
+from miniredis.keyspace.slots import key_slot
 from miniredis.modules.timeseries.aggregates import LAST, TWA
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.series import Series
@@ -28,6 +31,15 @@ def live_rules(ctx: Context, key: bytes, series: Series) -> list[Rule]:
         if isinstance(target, Series) and target.source == key:
             live.append(rule)
     return live
+
+
+def demand_linked(ctx: Context, key: bytes, series: Series) -> None:
+    """Refuse a write while a reshard may have the other series of a rule on another node: it would end the rule."""
+    if ctx.db.slots is None or ctx.client.is_replaying or engine_of(ctx).admission.owns_slot_of(key):
+        return
+    for other in series.referring_keys():
+        if key_slot(other) == key_slot(key) and not ctx.db.exists(other):
+            raise try_again()
 
 
 def clean(ctx: Context, key: bytes, series: Series) -> None:

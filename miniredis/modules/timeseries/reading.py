@@ -11,7 +11,7 @@ from miniredis.commands.context import NOT_READY
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.modules.api import CommandGroup, Context
 from miniredis.modules.timeseries.aggregates import AGGREGATES, copied
-from miniredis.modules.timeseries.compaction import clean, live_rules, live_source, with_latest
+from miniredis.modules.timeseries.compaction import clean, demand_linked, live_rules, live_source, with_latest
 from miniredis.modules.timeseries.range_replies import labels_reply, range_reply
 from miniredis.modules.timeseries.ranges import Sample, samples_of
 from miniredis.modules.timeseries.replies import pairs_reply, samples_reply, value_reply
@@ -35,6 +35,7 @@ def changing(ctx: Context, key: bytes) -> Series:
     """Load the series that a command will change; raises an error reply if it does not exist."""
     ctx.db.lookup_write(key)
     series = existing(ctx, key)
+    demand_linked(ctx, key, series)
     before = (series.name, series.source, len(series.rules))
     clean(ctx, key, series)
     if before != (series.name, series.source, len(series.rules)) and not ctx.client.is_replaying:

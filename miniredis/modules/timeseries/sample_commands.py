@@ -8,7 +8,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_MODULE
-from miniredis.modules.timeseries.compaction import clean, compact, compact_late
+from miniredis.modules.timeseries.compaction import clean, compact, compact_late, demand_linked
 from miniredis.modules.timeseries.creation import create_series
 from miniredis.modules.timeseries.options import OPTIONS, POLICY_SYNTAX
 from miniredis.modules.timeseries.range_replies import last_reply
@@ -37,6 +37,8 @@ def _add(ctx: Context, key: bytes, series: Series, time_ms: int, value: float, p
     """Add a sample, update the compactions, and return the time to reply."""
     if series.is_ignored(time_ms, value, policy):
         return series.last_ms()
+    if series.rules:
+        demand_linked(ctx, key, series)
     is_last = series.blocks.count == 0 or time_ms > series.last_ms()
     replaced = series.put(time_ms, value, policy)
     if series.rules:
