@@ -227,8 +227,10 @@ class ServerProcess(OrderedService):
         for line in filter(None, [build_warning(), *self.start.warnings]):
             self.server.log("warning", line)
         self._check_folder()
+        capacity, sessions = ClientCapacity(self.config, self.server.log), self.server.engine.clients.sessions
+        self.server.engine.storage.reserve_descriptors = lambda count: capacity.reserve(count, len(sessions))
         try:
-            ClientCapacity(self.config, self.server.log).begin()
+            capacity.begin()
         except TooFewFiles as problem:
             self.server.log("warning", str(problem))
             raise SystemExit(1) from problem

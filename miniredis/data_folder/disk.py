@@ -55,11 +55,11 @@ class Disk:
         return b"".join(parts)
 
     def read_cached(self, descriptor: int, offset: int, size: int) -> bytes | None:
-        """As `read_at`, or None if that might wait for the disk.  Raises nothing."""
+        """As `read_at`, or None if that might wait for the disk.  NotImplementedError if the system cannot tell."""
         return operating_system.read_cached(descriptor, size, offset)
 
     def allocate(self, path: str, size: int) -> None:
-        """Let a file take this much room, without writing it."""
+        """Let a file take this much room."""
         descriptor = self.open_append(path)
         try:
             operating_system.allocate(descriptor, size)

@@ -100,14 +100,17 @@ class Backing:
     def note_write(self, key: bytes, address: bytes | None) -> None:
         """A key was stored or removed; it had this address if it was cold."""
 
+    def note_removal(self, key: bytes) -> None:
+        """Follows `note_write` for a key that was removed."""
+
     def note_change(self, key: bytes) -> None:
         """A key in memory has changed."""
 
     def note_seen(self, key: bytes, group: bytes, consumer: bytes) -> None:
         """A consumer of a stream was seen now.  That is no change: an empty poll must not write the stream again."""
 
-    def unloaded_memory(self, table: Table) -> int:
-        """The bytes that the cold values count toward maxmemory."""
+    def extra_memory(self, table: Table) -> int:
+        """The bytes that used_memory counts beside those of the table."""
         return 0
 
 
@@ -224,6 +227,7 @@ class Table:
             self._size -= 1
             if self.backing is not None:
                 self.backing.note_write(key, value.address if isinstance(value, ColdValue) else None)
+                self.backing.note_removal(key)
         return value
 
     def discard(self, key: bytes) -> bool:

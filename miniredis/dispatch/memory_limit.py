@@ -13,7 +13,8 @@ count falls as soon as a key is deleted.  app/defrag.py keeps the process near t
    replicas and indexes get them before the command.
 5. If the policy finds no key, commands with the flag DENYOOM get an OOM error, and the others run.
 
-maxdisk works in the same way: the data's excess over it counts as an excess over the limit of memory.
+A server with segments has a `RoomPolicy`, which says what counts.  The data's excess over maxdisk then counts as an
+excess over the limit of memory.
 
 app/shrinking.py calls `make_room` in the background too, so that a lowered limit applies without any command.
 app/wiring.py passes the directives on.
@@ -36,8 +37,9 @@ from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import EventSink
 from miniredis.dispatch.stats.memory_usage import MemoryUsage
 from miniredis.dispatch.stats.statistics import ServerStatistics
+from miniredis.keyspace.database import Database
 from miniredis.keyspace.effects import Effects
-from miniredis.keyspace.eviction import Eviction
+from miniredis.keyspace.eviction import Candidate, Eviction
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.errors import ReplyError, out_of_memory
 
@@ -49,6 +51,26 @@ EVICTIONS_OF_EXCESS: Final = 128
 ANY_BYTES: Final = 1 << 60
 #: A low estimate of the entries that one step of `DISCARDED.free` frees.
 ENTRIES_A_STEP: Final = 8
+
+
+class RoomPolicy:
+    """Decides for a server whose values can be on disk; see persistence/checkpoints/room.py."""
+
+    def lasting_memory(self, counted: int, maxmemory: int) -> int:
+        """The part of the counted bytes for which keys are evicted."""
+        raise NotImplementedError
+
+    def disk_excess(self) -> int:
+        """The bytes of data above maxdisk; at most 0 within it."""
+        raise NotImplementedError
+
+    def refuse_unfit(self, database: Database, command: Command, argv: list[bytes]) -> None:
+        """Raise an error reply if no eviction could make room for the value that this command writes."""
+        raise NotImplementedError
+
+    def unfit_key(self) -> Candidate | None:
+        """A key that passes maxdisk alone, so that evicting others is of no use."""
+        raise NotImplementedError
 
 
 class MemoryLimit(Rule):
@@ -77,6 +99,7 @@ class MemoryLimit(Rule):
         #: Evictions are delivered as this session's work, so that no client takes them for its own changes.
         self._session = session
         self.eviction = Eviction(keyspace)
+        self.room: RoomPolicy | None = None
         self.limit: int = 0
         self._disk_limit: int = 0
         #: `limit`, or with only maxdisk a number that the memory does not reach.
@@ -102,14 +125,17 @@ class MemoryLimit(Rule):
             self.set_limit(self.limit)
 
     def _counted(self) -> int:
-        counted = self._usage.counted()
-        return max(counted, self._bound + self._usage.disk_bytes() - self._disk_limit) if self._disk_limit else counted
+        room = self.room
+        if room is None:
+            return self._usage.counted()
+        counted = room.lasting_memory(self._usage.counted(), self.limit) if self.limit else 0
+        return max(counted, self._bound + room.disk_excess()) if self._disk_limit else counted
 
     def is_exceeded(self) -> bool:
         return 0 < self._bound < self._counted()
 
     def _refusal(self) -> ReplyError:
-        if 0 < self._disk_limit < self._usage.disk_bytes():
+        if self._disk_limit > 0 and self.room is not None and self.room.disk_excess() > 0:
             return ReplyError(b"OOM command not allowed when the data > 'maxdisk'.")
         return out_of_memory()
 
@@ -126,6 +152,8 @@ class MemoryLimit(Rule):
         """Evict keys until memory is below the limit; if that fails, refuse commands that need memory."""
         if session.buffer_bytes > 0:
             session.count_buffers(0)  # its requests run again; what still waits after its turn is counted then
+        if self.room is not None and command.flags & DENYOOM and not (session.is_replaying or self._delivery.nesting):
+            self.room.refuse_unfit(session.context.db, command, argv)
         if self.make_room():
             return None
         if command.flags & DENYOOM:
@@ -165,7 +193,8 @@ class MemoryLimit(Rule):
         left = EVICTIONS_AT_ONCE if ceiling == 0 else EVICTIONS_OF_EXCESS
         while True:
             unfreed = DISCARDED.pending
-            has_evicted = self.eviction.evict_one()
+            unfit = None if self.room is None else self.room.unfit_key()
+            has_evicted = self.eviction.evict_one() if unfit is None else self.eviction.evict_if_covered(unfit)
             # Indexes shrink only when they hear of it, and caching clients must hear of it before their next reply.
             self._delivery.deliver_background(self._session)
             if not has_evicted:

@@ -437,7 +437,7 @@ class Database:
         if table.size() == 0:
             return 0
         total = table.contents_memory() + self.side_memory()
-        return total if table.backing is None else total + table.backing.unloaded_memory(table)
+        return total if table.backing is None else total + table.backing.extra_memory(table)
 
     def side_memory(self) -> int:
         """The part of `memory` for the lists of certain keys."""

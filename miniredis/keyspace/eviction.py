@@ -73,6 +73,24 @@ class Eviction:
         size = database.size()
         return size if size == 0 or self._choice == BY_STAMP else database.table.expiring()
 
+    def has_candidates(self) -> bool:
+        if self._policy != b"noeviction":
+            for index in range(self.keyspace.statistics.used_databases):
+                if self._candidates(self.keyspace.databases[index]) > 0:
+                    return True
+        return False
+
+    def _covers(self, database: Database, key: bytes) -> bool:
+        is_covered = database.table.contains(key) if self._choice == BY_STAMP else database.table.expiry(key) >= 0
+        return is_covered and not _is_kept(database, key)
+
+    def evict_if_covered(self, chosen: Candidate) -> bool:
+        database = self.keyspace.databases[chosen.db_index]
+        if self._policy == b"noeviction" or not self._covers(database, chosen.key):
+            return False
+        database.evict(chosen.key)
+        return True
+
     def evict_one(self) -> bool:
         """Evict the best candidate; False if there is none or the policy is noeviction."""
         if self._policy == b"noeviction":
@@ -117,9 +135,7 @@ class Eviction:
             best = self._pool.pop()
             # A key sampled earlier may be deleted by now, no longer covered by the policy, or used again.
             database = self.keyspace.databases[best.db_index]
-            table = database.table
-            is_covered = table.contains(best.key) if self._choice == BY_STAMP else table.expiry(best.key) >= 0
-            if is_covered and not _is_kept(database, best.key) and self._score_of(database, best.key) >= best.score:
+            if self._covers(database, best.key) and self._score_of(database, best.key) >= best.score:
                 return best
         return None
 

@@ -47,6 +47,8 @@ def open_temporary(path: str) -> int:
     return descriptor
 
 
+#: How file systems, old kernels and sandboxes refuse a call that they lack.
+_UNSUPPORTED = (errno.EOPNOTSUPP, errno.ENOSYS, errno.EINVAL, errno.EPERM)
 _seeking: Final = Lock()
 
 
@@ -64,20 +66,30 @@ def read_at(descriptor: int, size: int, offset: int) -> bytes:
 
 
 def read_cached(descriptor: int, size: int, offset: int) -> bytes | None:
-    """As `read_at` if the system has these bytes in memory; None if not, or if it cannot tell.  Raises nothing."""
+    """As `read_at` if the system has these bytes in memory, else None.  NotImplementedError if it cannot tell."""
     if sys.platform == "linux" and hasattr(os, "RWF_NOWAIT"):
         buffer = bytearray(size)
         try:
             return bytes(buffer) if os.preadv(descriptor, [buffer], offset, os.RWF_NOWAIT) == size else None
-        except (OSError, NotImplementedError):
-            return None
-    return None
+        except OSError as problem:
+            if problem.errno not in _UNSUPPORTED:
+                return None
+    raise NotImplementedError
 
 
 def allocate(descriptor: int, size: int) -> None:
-    """Set the size of a file and reserve its blocks.  On macOS nothing is reserved."""
+    """Set the size of a file that is open for appending, and reserve its blocks; if need be by writing them."""
     if sys.platform == "linux":
-        os.posix_fallocate(descriptor, 0, size)
+        try:
+            os.posix_fallocate(descriptor, 0, size)
+        except OSError as problem:
+            if problem.errno not in (*_UNSUPPORTED, errno.EBADF):  # glibc's emulation refuses O_APPEND
+                raise
+    if sys.platform != "win32":  # there a longer file takes its blocks
+        while (missing := size - os.fstat(descriptor).st_size) > 0:
+            from random import Random  # seldom needed
+
+            os.write(descriptor, Random(missing).randbytes(min(missing, 1 << 20)))  # a file system may compress zeros
     os.ftruncate(descriptor, size)
 
 

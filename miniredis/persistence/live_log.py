@@ -109,7 +109,7 @@ class LiveLog:
         log.on_trouble = self._trouble_changed
         log.on_fatal = self._fatal
         log.on_defect = engine.panic.begin
-        log.make_room = self.checkpoints.on_write_error
+        log.make_room = self.checkpoints.room.on_write_error
         log.spares_disk = self._spares_disk
         log.unix_s = lambda: engine.keyspace.now_ms // 1000
         log.answers_unwritten = self.answers_unwritten

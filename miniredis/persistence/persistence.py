@@ -183,7 +183,7 @@ class Persistence:
     def _limits_changed(self) -> None:
         if (
             self.startup.loaded is not None
-            and self.checkpoints.has_limits()
+            and self.checkpoints.room.has_limits()
             and not self.engine.config.flag("appendonly")
         ):
             raise Refused(NEEDS_LOG.encode())
@@ -287,6 +287,8 @@ class Persistence:
                 self.stop_failure = f"the snapshot was not written, and {kept}"
                 return False
         elif is_logged and self.log is not None:
+            if save is None and config.save_points() and not config.int("hot-memory"):
+                self.snapshots.delete_outdated()
             self.snapshots.index_files.save()
         if is_logged:
             self.checkpoints.save_uses()

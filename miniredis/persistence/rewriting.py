@@ -101,6 +101,7 @@ class Rewriter:
         self.checkpoints.advance = self.advance
         self.checkpoints.finish_writing = self._finish_segments
         self.engine.storage.on_unlogged_change.append(self._note_gap)
+        self.engine.storage.on_flush_all.append(self._forget_delay)
 
     # -- the operations
 
@@ -314,6 +315,11 @@ class Rewriter:
     def _now_s(self) -> int:
         return self.engine.keyspace.now_ms // 1000
 
+    def _forget_delay(self) -> None:
+        """A checkpoint that a full disk has failed may free room now."""
+        if self.checkpoints.is_on():
+            self._next_try_s = 0
+
     def schedule(self) -> None:
         self.is_scheduled = True
 
@@ -410,6 +416,7 @@ class Rewriter:
     def finish_checkpoints(self) -> None:
         """Write the checkpoint and the merges that a folder should get when it is closed, and block meanwhile."""
         self.checkpoints.is_closing = True
+        self._forget_delay()
         failures = self.failures
         self.advance()
         while self.operation not in (Operation.NONE, Operation.REWRITE):
@@ -457,11 +464,11 @@ class Rewriter:
             return
         text = (problem.strerror if isinstance(problem, OSError) else None) or f"{type(problem).__name__}: {problem}"
         self.engine.log("warning", f"{FAILURES.get(phase, 'Background AOF rewrite failed')}: {text}")
-        checkpoints.on_write_error(problem)
+        checkpoints.room.on_write_error(problem)
         self.last_ok = self.wants_compaction = False
         self.last_duration_s = self._now_s() - self._began_s
         delay_s = min(RETRY_S << min(self.failures, 10), MAX_RETRY_S)
-        if checkpoints.has_limits():  # writers, or the room on the disk, depend on the next one
+        if checkpoints.room.has_limits():  # writers, or the room on the disk, depend on the next one
             delay_s = min(self.failures, RETRY_S)
             if phase in (Phase.NEW_TAIL, Phase.WRITING):
                 checkpoints.failure = text

@@ -50,6 +50,8 @@ class Snapshots:
         self.functions: StoredFunctions = StoredFunctions(engine.scripting)
         #: Called after a snapshot succeeded or failed.
         self.on_outcome: Callable[[], None] = lambda: None
+        #: Whether save points apply; checkpoints/room.py decides.
+        self.has_room: Callable[[], bool] = lambda: True
         self.last_save_s: int = engine.keyspace.now_ms // 1000
         self.last_ok: bool = True
         #: Why `save` has last failed.
@@ -227,6 +229,14 @@ class Snapshots:
         self.index_files.save()
         return True
 
+    def delete_outdated(self) -> None:
+        """For a stop that would have replaced the file, if maxdisk had room for it."""
+        path = self.path()
+        with suppress(OSError):
+            if self.changes() and self.is_known(path):
+                self.disk.unlink(path)
+                self.engine.log("warning", f"Deleted {path}: it is out of date, and maxdisk has no room for a new one")
+
     def save_flushed(self) -> None:
         """After FLUSHALL: keep an older snapshot, finished or not, from bringing the keys back at the next start."""
         is_scheduled = self.is_scheduled
@@ -351,8 +361,8 @@ class Snapshots:
         return False
 
     def save_points(self) -> list[tuple[int, int]]:
-        """Data that is larger than memory is saved whole only on request."""
-        return [] if self.engine.config.int("hot-memory") else self.engine.config.save_points()
+        """Data that is larger than memory, or than half of maxdisk, is saved whole only on request."""
+        return self.engine.config.save_points() if self.has_room() else []
 
     def changes(self) -> int:
         """The number of changes since the last file was written."""

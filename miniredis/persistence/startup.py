@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 from typing import Final
 
-from miniredis import operating_system
 from miniredis.data_folder import names
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.first_release import END_OF_FIRST_RELEASE
@@ -44,7 +43,7 @@ class Startup:
         try:
             if self.engine.config.flag("appendonly"):
                 self.live.claim_files()
-            elif self.checkpoints.has_limits():
+            elif self.checkpoints.room.has_limits():
                 raise LoadError(NEEDS_LOG)
             files = self.start_files.choose()
             if self.checkpoints.store.limit:  # the load will write segments into the log's directory
@@ -53,8 +52,7 @@ class Startup:
         except OSError as problem:
             raise inaccessible(problem, self.files.folder()) from None
         loading.functions = self.snapshots.functions
-        if self.checkpoints.is_passive:  # its files may be links to those of a writer, which deletes them at any time
-            self.checkpoints.segments.max_open = 3 * operating_system.spare_descriptors()
+        if self.checkpoints.is_passive:  # its files may be links to those of a writer
             for file in files:
                 file.is_shared = file.name.endswith(names.BASES)
         if (
@@ -62,7 +60,7 @@ class Startup:
             and not self.start_files.is_preloaded
             and any(each.is_segment() for each in files)
         ):
-            self.checkpoints.open_gate()
+            self.checkpoints.room.begin()
             loading.load_segment = self.checkpoints.segments.load
         for name in self.snapshots.delete_strays():
             self.engine.log("notice", f"Removed {name}, which an interrupted snapshot left")

@@ -43,7 +43,7 @@ def with_a_cold_key() -> tuple[MemoryServer, Table, Damaged]:
 def test_background_work_passes_a_damaged_value() -> None:
     _, table, backing = with_a_cold_key()
     assert table.peek_readable(b"key") is None
-    assert backing.unloaded_memory(table) == 0
+    assert backing.extra_memory(table) == 0
 
 
 def test_a_cold_key_is_loaded_before_its_expiry_changes() -> None:

@@ -42,6 +42,8 @@ MAX_LOG_BYTES: Final = 1 << 20
 #: The last close rewrites an append-only file that has at least so many bytes, and so many times those of the data.
 SHRINK_FROM_BYTES: Final = 1 << 20
 SHRINK_FROM_FACTOR: Final = 2
+#: Small keys get no checkpoints.  Their log is rewritten if commands, which load slowly, are this part of it.
+TAIL_PART: Final = 8
 RELEASE_PAGES_AFTER_S: Final = 1.0
 FIRST_EXPIRY_NS: Final = 250_000_000
 
@@ -318,6 +320,9 @@ class EmbeddedProcess(ServerProcess):
             return False
         if persistence.checkpoints.is_on():
             return False
+        has_small_keys = persistence.checkpoints.is_wanted() and persistence.checkpoints.small_keys.are_below()
+        if has_small_keys and persistence.live.tail_size() > max(SHRINK_FROM_BYTES, size // TAIL_PART):
+            return self._folder.purpose() is Purpose.STORAGE
         data_size = self.server.engine.memory.used()
         return size > max(SHRINK_FROM_BYTES, persistence.live.size_after_rewrite, SHRINK_FROM_FACTOR * data_size)
 

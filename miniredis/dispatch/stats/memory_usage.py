@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Final
 
 from miniredis.dispatch.clients.client_memory import ClientMemory
@@ -23,8 +22,6 @@ class MemoryUsage:
         self._clients = clients
         self._stats = stats
         self.samples = Samples()
-        #: The bytes that maxdisk limits; persistence sets this.
-        self.disk_bytes: Callable[[], int] = int
         #: Memory of the process after the start, in bytes.
         self.at_start: int = 0
         #: The most that `used` returned between the last two rounds of upkeep, and since then.

@@ -64,6 +64,9 @@ class Backings(KeyStorage):
         self.segments: dict[int, Segment] = {}
         #: hot-memory, or 0.
         self.limit: int = 0
+        #: maxdisk, or 0; and the keys that got a record above it.
+        self.disk_limit: int = 0
+        self.unfit_keys: list[bytes] = []
         self.has_lent = False
         #: Whether the running command may give a value another encoding, which a record keeps although it is no change.
         self.may_convert = False
@@ -131,6 +134,8 @@ class TableBacking(Backing):
         #: The bytes on disk of the cold and warm keys, and of the last records of the changed ones.
         self.live_bytes: i64 = 0
         self.changed_bytes: i64 = 0
+        #: The part of `changed_bytes` for keys that were deleted.  The stamp of such a key in `changed` is its share.
+        self.deleted_bytes: int = 0
 
     def segment_of(self, address: bytes) -> Segment:
         return self.shared.segments[slot_of(address)]
@@ -144,8 +149,16 @@ class TableBacking(Backing):
     def stand_in(self, address: bytes) -> object:
         return self.segment_of(address).kinds[address[LOCATION]]
 
-    def unloaded_memory(self, table: Table) -> int:
-        return 0 if self.shared.limit > 0 else int(self.cold_weight) - table.cold_memory()
+    def lists_memory(self) -> int:
+        return self.warm.contents_memory() + self.changed.contents_memory() + self.recent.contents_memory()
+
+    def saved_memory(self, table: Table) -> int:
+        """The bytes that the table would gain if all values were loaded; negative if these are tiny."""
+        return int(self.cold_weight) - table.cold_memory()
+
+    def extra_memory(self, table: Table) -> int:
+        """Without hot-memory the data counts at least as if it were all loaded."""
+        return self.lists_memory() if self.shared.limit > 0 else max(self.lists_memory(), self.saved_memory(table))
 
     def read(self, key: bytes, address: bytes) -> object:
         return self._decode(key, address, None)
@@ -190,7 +203,7 @@ class TableBacking(Backing):
         return value
 
     def warm_all(self, table: Table) -> None:
-        for key in table.keys_with_prefix(b""):
+        for key in table.keys() if table.cold_memory() > 0 else []:
             address = table.address(key)
             if address is not None:
                 self.warm_up(table, key, address, None, is_use=False)
@@ -267,6 +280,13 @@ class TableBacking(Backing):
         self.live_bytes -= self.segment_of(address).bytes_of(address)
         self._keep_changed(key, address)
 
+    def note_removal(self, key: bytes) -> None:
+        address = cast(bytes, self.changed.peek(key))
+        if address and self.changed.stamp(key) < 0:
+            size = int(self.segment_of(address).bytes_of(address))
+            self.changed.set_stamp(key, size)
+            self.deleted_bytes += size
+
     def _keep_changed(self, key: bytes, address: bytes) -> None:
         segment = self.segment_of(address)
         self.changed.set(key, address)
@@ -317,6 +337,10 @@ class TableBacking(Backing):
 
     def _adopt_saved(self, table: Table, segment: Segment, entry: Entry, address: bytes, cools: bool) -> None:
         key = entry.key
+        if self.deleted_bytes > 0:
+            self.deleted_bytes -= max(self.changed.stamp(key), 0)
+        if 0 < self.shared.disk_limit < entry.size:
+            self.shared.unfit_keys.append(key)
         old = cast(bytes, self.changed.pop(key))
         if old:
             self._bury(old)
@@ -326,6 +350,8 @@ class TableBacking(Backing):
         if self.recent.contains(key):
             if address:
                 self._keep_changed(key, address)
+                if not table.contains(key):
+                    self.note_removal(key)
             else:
                 self.changed.set(key, b"")
         elif address:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from errno import EMFILE, ENFILE, ENOMEM
 from typing import Final
 
 from miniredis.datatypes.table import Table
@@ -15,7 +16,7 @@ from miniredis.keyspace.segments.segment import Segment
 #: Dead records and deletions may take this percentage of the others' bytes.  Under uniform overwrites a record is then
 #: copied 0.8 times; less waste would need more copies.
 WASTE_PERCENT: Final = 45
-#: The same while the disk is full.
+#: The same while room is short.
 SHORT_WASTE_PERCENT: Final = 1
 MIN_WASTE_BYTES: Final = 1 << 18
 #: Deletions alone may take this part of the others' bytes.
@@ -96,8 +97,9 @@ def copy_needed(table: Table, backing: TableBacking, merged: list[Segment], outp
                     yield None
                 else:
                     yield item
-        except OSError:
-            segment.unreadable_at = segment.dead_bytes
+        except OSError as problem:
+            if problem.errno not in (EMFILE, ENFILE, ENOMEM):  # these say nothing about the segment
+                segment.unreadable_at = segment.dead_bytes
             raise
 
 

@@ -49,6 +49,8 @@ class SegmentStore(Backings):
         super().__init__(keyspace)
         #: Writers wait while the changed keys take half of this; 0 without hot-memory and maxdisk.
         self.unsaved_limit: int = 0
+        #: The bytes of hot-memory that maxmemory has no room for.
+        self.shortfall: int = 0
         self._free_slots: list[int] = []
         self._random = Random(0)  # its own, so that the replies of a seeded server do not depend on it
         #: The keys that leave next unless their stamp changes: those that a pass has loaded, then those of a sample.
@@ -57,7 +59,7 @@ class SegmentStore(Backings):
         #: As of `measure`: the memory of the changed keys, of the lists of them, and what the warm ones take beyond
         #: their weights.
         self.unsaved: int = 0
-        self._lists: int = 0
+        self.lists: int = 0
         self._drift: int = 0
         self._oversized: int = 0
         self._oversized_key: bytes = b""
@@ -122,10 +124,10 @@ class SegmentStore(Backings):
         rest = resident_bytes(self.keyspace) - self._warm_weight()
         self._drift = min(self._drift, rest)
         self.unsaved = rest - self._drift
-        self._lists = 0
+        self.lists = 0
         for backing in self.backings:
             if not backing.is_abandoned:
-                self._lists += 2 * backing.changed.contents_memory()
+                self.lists += 2 * backing.changed.contents_memory()
 
     def review(self) -> None:
         """As `measure`, but exactly if few keys have changed.  Call it periodically."""
@@ -154,12 +156,12 @@ class SegmentStore(Backings):
         return False
 
     def note_size(self, key: bytes, weight: int) -> None:
-        if weight >= OVERSIZED_BYTES and weight > max(self.limit // 4, self._oversized):
+        if weight >= OVERSIZED_BYTES and weight > max(min(self.limit, self.unsaved_limit) // 4, self._oversized):
             self._oversized, self._oversized_key, self._oversized_ms = weight, key, self.keyspace.now_ms
 
     def hot_bytes(self) -> int:
         """The bytes that hot-memory limits: the changed and the warm keys, and the lists of both."""
-        total = self.unsaved + self._lists + self._drift
+        total = self.unsaved + self.lists + self._drift
         for backing in self.backings:
             if not backing.is_abandoned:
                 total += int(backing.warm_weight) + backing.warm.contents_memory()
@@ -173,21 +175,30 @@ class SegmentStore(Backings):
                 total += int(backing.live_bytes)
         return total
 
-    def disk_bytes(self) -> int:
-        """The bytes that maxdisk limits.  Changed keys may compress, so they count little beyond their last records."""
-        most = max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES)
+    def _outdated_bytes(self) -> int:
+        """The last records of the changed keys that still exist, unless these have become smaller."""
+        total = 0
         for backing in self.backings:
             if not backing.is_abandoned:
-                most += int(backing.changed_bytes)
-        return self.data_bytes() - max(self.unsaved - most, 0)
+                total += int(backing.changed_bytes) - backing.deleted_bytes
+        return min(total, self.unsaved)
+
+    def recorded_bytes(self) -> int:
+        """The size of the data on disk, as far as its records tell."""
+        return self.data_bytes() - self.unsaved + self._outdated_bytes()
+
+    def unrecorded_bytes(self) -> int:
+        """An estimate of what the next checkpoint adds to that.  Values may compress, so it has a bound."""
+        growth = self.unsaved - max(self._outdated_bytes(), self._oversized)
+        return min(max(growth, 0), max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES))
 
     def pressure(self) -> int:
         """How many quarters of `unsaved_limit` the changed keys take."""
-        unsaved = self.unsaved + self._lists - 3 * self._oversized // 2
+        unsaved = self.unsaved + self.lists - 3 * self._oversized // 2
         return max(unsaved, 0) // max(self.unsaved_limit // 4, MIN_UNSAVED_BYTES // 2) if self.unsaved_limit else 0
 
     def is_over_limit(self, more: int = 0) -> bool:
-        return self.limit > 0 and self.hot_bytes() + more > self.limit + self._oversized
+        return self.limit > 0 and self.hot_bytes() + more > self.limit - self.shortfall + self._oversized
 
     # -- cooling
 
@@ -203,11 +214,16 @@ class SegmentStore(Backings):
         while self.is_over_limit(more):
             if self._warm_weight() < least:
                 return True
-            if not self._cool_next():
-                self._choose()
-                if not self._cool_next():
-                    break
+            if not self.cool_one():
+                break
         return False
+
+    def cool_one(self) -> bool:
+        """Drop a little used value from memory; False if there is none."""
+        if self._cool_next():
+            return True
+        self._choose()
+        return self._cool_next()
 
     def _cool_next(self) -> bool:
         while self._passing or self._chosen:

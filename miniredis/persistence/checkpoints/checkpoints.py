@@ -33,9 +33,8 @@ Invariants:
  1. The files of the manifest on disk are always a prefix of the history of writes.  Replacing it is the only commit.
  2. A file and its name are synced before a manifest lists it.  A segment never changes after that.
  3. A key is cold or warm only if its record is synced, and equals its value and expiry.  So cooling writes nothing.
- 4. A key becomes CHANGED when the table stores or removes it.  Values can also change in place, so a key that was
-    looked up becomes CHANGED too if `effects.dirty` rises before the next command.  Finding the changed keys therefore
-    does not depend on the keys or flags that a command declares.
+ 4. A key becomes CHANGED when the table stores or removes it.  A change in place is reported by the effects
+    (keyspace/effects.py), and a value that was looked up stays in memory until its command has ended.
  5. Of the records of a key, the last one in the order of the segments counts.  A merge puts its copies last, so it
     copies no DEAD record, and no deletion of a key that has a later record.
  6. A CHANGED record is still needed: the tail's commands build on it.  It is DEAD only in memory while its successor is
@@ -47,8 +46,9 @@ Invariants:
 
 After a crash, files that the manifest does not list are deleted; there is no other recovery.
 
-A folder with less than MIN_DATA_BYTES is rewritten whole, unless hot-memory or maxdisk is set.  A table that was loaded
-from an RDB file has only changed keys, so its first checkpoint converts it.
+A folder with less than MIN_DATA_BYTES, or with small keys (small_keys.py), is rewritten whole, unless hot-memory or
+maxdisk is set.  A table that was loaded from an RDB file has only changed keys, so its first checkpoint converts it.
+room.py weighs the limits.
 """
 
 from __future__ import annotations
@@ -61,7 +61,6 @@ from miniredis.data_folder import names
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import forkless_snapshots
-from miniredis.dispatch.gates import GATE_DISK
 from miniredis.formats.manifest import SWAPS_SUFFIX, ManifestEntry
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments import merging, uses
@@ -72,9 +71,10 @@ from miniredis.keyspace.segments.segment import Segment
 from miniredis.keyspace.segments.store import SegmentStore, resident_bytes
 from miniredis.keyspace.view import KeyspaceView
 from miniredis.persistence.aof_files import AofFiles
-from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate
-from miniredis.persistence.checkpoints.reserve import Reserve, is_full_disk
+from miniredis.persistence.checkpoints.reserve import Reserve
+from miniredis.persistence.checkpoints.room import Room
 from miniredis.persistence.checkpoints.segment_files import SegmentFiles, append, entry_of, file_of
+from miniredis.persistence.checkpoints.small_keys import SmallKeys
 from miniredis.persistence.checkpoints.writer import CheckpointWriter
 from miniredis.persistence.snapshots import Snapshots
 from miniredis.persistence.task import Task
@@ -85,9 +85,8 @@ CLOSING_TAIL_BYTES: Final = 1 << 16
 #: A server whose tail has not grown for this long counts as idle.
 IDLE_MS: Final = 2000
 RETRY_MS: Final = 1000
-#: The bytes that one step of the background cools.
-COOLED_BYTES: Final = 1 << 14
-FULL_DISK: Final = b"OOM command not allowed when the disk is full. Deleting keys frees room."
+#: Merges try a segment that they could not read again after this time.
+UNREADABLE_MS: Final = 60_000
 HOLD_OVERRIDDEN: Final = (
     "Append only files are replaced although auto-aof-rewrite-percentage is 0, because room is short. A copy of them "
     "that is being made now will not load"
@@ -111,13 +110,14 @@ class Checkpoints:
         self.finish_writing: Callable[[], None] = lambda: None
         self.store = SegmentStore(engine.keyspace)
         self.store.monotonic_ns = engine.time.monotonic_ns
-        self.segments = SegmentFiles(engine, files, self.store)
-        self.gate = DiskGate(engine, self.store, self.wake, lambda: self.spill(engine.keyspace))
-        self.reserve = Reserve(engine, files, lambda work, done: snapshots.writers.in_thread(work, done))
+        reserve = Reserve(engine, files, lambda work, done: snapshots.writers.in_thread(work, done))
+        self.room = Room(engine, self.store, reserve, self.wake, lambda: self.spill(engine.keyspace))
+        self.segments = SegmentFiles(engine, files, self.store, self.room.may_keep_open)
+        snapshots.has_room = self.room.has_room_for_snapshot
+        self.small_keys = SmallKeys(engine, self.store, self.room, self.wake)
+        #: Whether the segments are being given up, because the keys are small.
+        self._is_leaving = False
         self._job = engine.scheduler.job("a checkpoint")
-        self._cooling = engine.scheduler.job("cooling values")
-        #: Set for a server whose files are only read.
-        self.is_passive = False
         #: Set after the last close.
         self.is_closing = False
         #: For BGREWRITEAOF: the segments up to this number are to lose all their waste; -1 for none.
@@ -132,8 +132,6 @@ class Checkpoints:
         self._merges_until = 0
         self._written_before = 0
         self._retry_ms = 0
-        #: Whether a checkpoint or a merge may still need the room of the spent reserve.
-        self._needs_room = False
         #: Set from a lack of room until the merges after the next checkpoint have ended; see `holds_files`.
         self._overrides_hold = False
         self._tail = 0
@@ -142,45 +140,34 @@ class Checkpoints:
         self._saved_uses = 0
         self._loaded_ms = 0
         self._logged_failure = ""
-        engine.admission.disk_rule = self.gate
-        engine.storage.is_behind = self.gate.is_behind
-        engine.memory.disk_bytes = self._disk_bytes
 
     # -- settings
 
-    def has_limits(self) -> bool:
-        return self._engine.config.int("hot-memory") > 0 or self._engine.config.int("maxdisk") > 0
+    @property
+    def is_passive(self) -> bool:
+        """Set for a server whose files are only read."""
+        return self.room.is_passive
+
+    @is_passive.setter
+    def is_passive(self, is_passive: bool) -> None:
+        self.room.is_passive = is_passive
 
     def is_wanted(self) -> bool:
         config = self._engine.config
         is_chosen = config.flag("aof-checkpoints") and config.flag("aof-use-rdb-preamble")
-        return config.flag("appendonly") and (is_chosen or self.has_limits())
+        return config.flag("appendonly") and (is_chosen or self.room.has_limits())
 
     def is_on(self) -> bool:
         """Whether the next rewrite is a checkpoint."""
         if self.store.backings:
             return True
-        return self.is_wanted() and (self.has_limits() or self._engine.keyspace.keys_memory() >= MIN_DATA_BYTES)
+        if not self.is_wanted() or self.small_keys.are_below():
+            return False
+        return self.room.has_limits() or self._engine.keyspace.keys_memory() >= MIN_DATA_BYTES
 
     def apply_limits(self) -> None:
-        engine, keyspace = self._engine, self._engine.keyspace
-        self.store.limit = engine.config.int("hot-memory")
-        limits = [self.store.limit, -(-engine.config.int("maxdisk") // 4)]
-        self.store.unsaved_limit = min([each for each in limits if each], default=0)
-        keyspace.while_loading = self._while_loading if self.store.limit else None
-        engine.memory_limit.set_disk_limit(engine.config.int("maxdisk"))
-        if self.store.limit and keyspace.databases[0].access is None:
-            keyspace.track_access(counts=False)
-        if self.has_limits():
-            self.open_gate()
-
-    def open_gate(self) -> None:
-        """Call this before any table gets a backing."""
-        self._engine.admission.gates |= GATE_DISK
-
-    def _disk_bytes(self) -> int:
-        self.store.measure()
-        return 0 if self.is_passive else self.store.disk_bytes()
+        self.room.apply_limits()
+        self._engine.keyspace.while_loading = self._while_loading if self.store.limit else None
 
     # -- periodic work
 
@@ -191,30 +178,29 @@ class Checkpoints:
         """Measure, cool, delete what is unused, and let writers go on.  `is_busy`: a rewrite or a merge is running."""
         store = self.store
         store.review()
-        if store.is_over_limit():
-            self._cooling.start(self._cool)
         if store.last_failure != self._logged_failure:
             self._logged_failure = store.last_failure
             self._engine.log("warning", f"Error: {store.last_failure}")
         self._delete_unused(is_busy)
-        if not self.has_limits() or self.is_passive or self.is_closing:
-            self.reserve.release()
-            self.reserve.is_spent = False
-        elif not self.reserve.is_spent or not (is_busy or self._needs_room):
-            data = store.data_bytes()
-            self.reserve.keep(store.unsaved + min(segment_bytes(data), data // 4) + MIN_DATA_BYTES // 4)
-        is_stuck = self.failure and store.pressure() >= WAITING_PRESSURE
-        stuck = b"MISCONF Errors writing a checkpoint: " + ascii(self.failure).encode() if is_stuck else b""
-        self.gate.refusal = FULL_DISK if self.reserve.is_spent else stuck
-        self.gate.release_writers(is_forced=not is_busy)
+        self._move_values(is_busy)
+        if self.is_closing:
+            self.room.evict_excess()
+        self.segments.open_more()
+        self.room.review(is_busy, self.is_closing, self.failure, segment_bytes(store.data_bytes()))
 
-    def _cool(self, end_ns: int) -> float | None:
-        self.store.settle(is_between_commands=True)
-        self.store.measure()
-        while self.store.make_room(0, COOLED_BYTES):
-            if self._engine.time.monotonic_ns() >= end_ns:
-                return 0.0
-        return None
+    def _move_values(self, is_busy: bool) -> None:
+        """Cool values; or, if the keys have become small, load them all and give the segments up."""
+        may_rewrite = self._engine.config.int("auto-aof-rewrite-percentage") > 0 and not self.is_passive
+        self._is_leaving = may_rewrite and not self.is_closing and self.small_keys.should_leave()
+        if not self._is_leaving:
+            self.small_keys.cancel()
+            self.room.cool()
+            return
+        self.room.stop_cooling()
+        # A keyspace that will replace the server's may have segments too.
+        has_others = sum(not each.is_abandoned for each in self.store.backings) > len(self.store.current())
+        if not (is_busy or has_others or forkless_snapshots(self._engine).running) and self.small_keys.load():
+            self.load_all()
 
     def _delete_unused(self, is_busy: bool) -> None:
         for backing in [] if is_busy else [each for each in self.store.backings if each.is_abandoned]:
@@ -222,13 +208,6 @@ class Checkpoints:
                 self.store.drop(backing)
         for file in self.segments.take_unused():
             self._snapshots.writers.in_thread(file.delete, lambda problem: None)
-
-    def on_write_error(self, problem: Exception | None) -> bool:
-        """Return whether another attempt may succeed at once."""
-        if not is_full_disk(problem) or not self.has_limits():
-            return False
-        self.gate.refusal, self._needs_room = FULL_DISK, True
-        return self.reserve.spend()
 
     def are_in_place(self, count: int) -> bool:
         """Check the next few files.  With hot-memory a missing one is no loss of the log: a checkpoint puts it back."""
@@ -259,16 +238,14 @@ class Checkpoints:
         config = self._engine.config
         if config.int("auto-aof-rewrite-percentage") > 0 or self.is_closing or self.lacks_files:
             return False
-        if (self.reserve.is_spent or 0 < config.int("maxdisk") < tail) and not self._overrides_hold:
+        if (self.room.reserve.is_spent or 0 < config.int("maxdisk") < tail) and not self._overrides_hold:
             self._overrides_hold = True
             self._engine.log("warning", HOLD_OVERRIDDEN)
         return not self._overrides_hold
 
     def _is_pressed(self) -> bool:
         """Whether changed values must go to disk.  A failure is tried again, so that it cannot outlast its cause."""
-        store = self.store
-        is_full = store.unsaved > store.limit > 0 and store.is_over_limit()
-        return not self.is_passive and (store.pressure() >= CHECKPOINT_PRESSURE or is_full or bool(self.failure))
+        return not self.is_passive and (self.room.needs_checkpoint() or bool(self.failure))
 
     def is_due(self, tail: int) -> bool:
         """Whether a checkpoint is worth its cost; `tail` has the bytes of the commands since the last."""
@@ -278,11 +255,13 @@ class Checkpoints:
         backings = [backing for _, backing in store.current()]
         if self.is_passive:
             return False
+        if self._is_leaving:
+            return not store.backings  # a rewrite then replaces the segments
         if self._is_pressed():
             return True
         if self.lacks_files or any(backing.segments and not backing.segments[-1].is_committed for backing in backings):
             return True
-        if config.int("auto-aof-rewrite-percentage") == 0 and not self.has_limits():
+        if config.int("auto-aof-rewrite-percentage") == 0 and not self.room.has_limits():
             return False
         replaced = sum(backing.changed_bytes for backing in backings)
         flushed = sum(
@@ -295,7 +274,7 @@ class Checkpoints:
         # The bytes that a checkpoint frees, and those that it writes again: all of a large list for one new item.
         gain, cost = tail + flushed + max(replaced - store.unsaved, 0), min(replaced, store.unsaved)
         data = store.data_bytes()
-        if self.is_closing or self.reserve.is_spent:
+        if self.is_closing or self.room.reserve.is_spent:
             return gain >= max(CLOSING_TAIL_BYTES, cost // 2) or (not store.backings and data > MIN_DATA_BYTES)
         least = max(config.int("auto-aof-rewrite-min-size"), segment_bytes(data))
         if config.int("maxdisk") > 0 or now_ms - self._tail_ms >= IDLE_MS:
@@ -303,7 +282,7 @@ class Checkpoints:
         return gain >= max(least, 2 * cost)
 
     def _form(self, keyspace: Keyspace) -> CheckpointForm:
-        self.open_gate()
+        self.room.begin()
         output = Output(segment_bytes(self.store.data_bytes()))
         return CheckpointForm(self.store, keyspace, output, self._engine.config.flag("rdbcompression"))
 
@@ -354,7 +333,7 @@ class Checkpoints:
         if problem is None:
             return ""
         self._engine.log("warning", f"{what}: {problem}")
-        if not self.on_write_error(problem):
+        if not self.room.on_write_error(problem):
             self._retry_ms = self._engine.keyspace.now_ms + RETRY_MS
         return str(problem)
 
@@ -366,13 +345,17 @@ class Checkpoints:
     def next_merge(self) -> Merge | None:
         """None if no merge is due."""
         if not self.is_passive and self._engine.keyspace.now_ms >= self._retry_ms:
-            size = 0 if self.reserve.is_spent else segment_bytes(self.store.data_bytes())
+            if self._engine.keyspace.now_ms >= self._retry_ms + UNREADABLE_MS:
+                for segment in self.store.segments.values():
+                    segment.unreadable_at = -1
+            is_short = self.room.wants_no_waste(self.is_closing)
+            size = 0 if self.room.reserve.is_spent else segment_bytes(self.store.data_bytes())
             for database, backing in self.store.current():
-                if merged := merging.choose(backing, size, self.reserve.is_spent, self.compacts_up_to):
+                if merged := merging.choose(backing, size, is_short, self.compacts_up_to):
                     return self._merge_steps(database.table, backing, merged)
-            self._needs_room = False
+            self.room.needs_reserve = False
             if all(each.is_committed or each.is_replaced for each in self.store.segments.values()):
-                self._overrides_hold = self._overrides_hold and self.reserve.is_spent
+                self._overrides_hold = self._overrides_hold and self.room.reserve.is_spent
         self.compacts_up_to = -1
         return None
 
@@ -438,6 +421,7 @@ class Checkpoints:
         for backing in list(store.backings):
             store.drop(backing)
         self.segments.leave()
+        self.room.drop_reserve()
         return ""
 
     def check_invariants(self, is_logged: bool) -> None:
@@ -462,7 +446,6 @@ class Checkpoints:
 
     def close(self) -> None:
         self._job.cancel()
-        self._cooling.cancel()
-        self.gate.close()
-        self.reserve.release()
+        self.small_keys.cancel()
+        self.room.close(self.is_closing)
         self.segments.close()

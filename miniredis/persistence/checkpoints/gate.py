@@ -47,7 +47,7 @@ WITHOUT_VALUES: Final = frozenset({
 _EXPIRY_WORDS: Final = (b"EX", b"PX", b"EXAT", b"PXAT")
 
 
-def _reads_values(command: Command, argv: list[bytes]) -> bool:
+def reads_values(command: Command, argv: list[bytes]) -> bool:
     if command.full_name == b"set":
         return len(argv) != 3 and (len(argv) != 5 or argv[3].upper() not in _EXPIRY_WORDS)
     return command.full_name not in WITHOUT_VALUES
@@ -174,7 +174,7 @@ class DiskGate(Rule):
         room = self._store.limit // 2  # more would push the first ones out again
         for call in calls:
             table, backing = call.db.table, call.db.table.backing
-            if not isinstance(backing, TableBacking) or not _reads_values(call.command, call.argv):
+            if not isinstance(backing, TableBacking) or not reads_values(call.command, call.argv):
                 continue
             for key in call.named_keys():
                 address = table.address(key)

@@ -15,8 +15,14 @@ from miniredis.dispatch.executor import Engine
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.file_step import FileStep
 
+#: Enough for the log of some deletions, and for a checkpoint without keys.
+MIN_BYTES: Final = 1 << 18
+#: A disk with less free space is nearly full.
+ROOMY_BYTES: Final = 1 << 30
 #: The free space that a full disk needs beside the reserve before it takes new data again.
 MARGIN_BYTES: Final = 1 << 20
+#: After any other error than a full disk, the file is made again after this time.
+RETRY_MS: Final = 1000
 
 
 def is_full_disk(problem: Exception | None) -> bool:
@@ -30,15 +36,18 @@ class Reserve:
         self._in_thread = in_thread
         self._step: FileStep | None = None
         self._size = 0
+        self._retry_ms = 0
         #: Whether the reserve was given up: then commands that add data are refused.
         self.is_spent = False
 
     def _path(self) -> str:
         return self._files.path(self._files.prefix()) + names.RESERVE
 
-    def keep(self, needed: int) -> None:
-        """Let the file have at least this size, and not much more."""
-        if self._step is not None or needed <= self._size <= 2 * needed:
+    def keep(self, needed: int, is_thrifty: bool) -> None:
+        """Let the file have at least this size, and not much more.  `is_thrifty`: only if the disk is nearly full."""
+        now_ms = self._engine.keyspace.now_ms
+        is_enough = now_ms < self._retry_ms if self._retry_ms else needed <= self._size <= 2 * needed
+        if self._step is not None or is_enough:
             return
         disk, path, size, is_spent = self._files.disk, self._path(), needed * 5 // 4, self.is_spent
 
@@ -46,10 +55,12 @@ class Reserve:
             # A failing attempt would fill the disk for a moment.
             if is_spent and disk.free_bytes(self._files.folder()) < size + MARGIN_BYTES:
                 raise OSError(errno.ENOSPC, "")
-            disk.allocate(path, size)
+            is_roomy = is_thrifty and disk.free_bytes(self._files.folder()) > ROOMY_BYTES
+            disk.allocate(path, MIN_BYTES if is_roomy else size)
 
         def follow(problem: OSError | None) -> None:
             self._step, self._size = None, size
+            self._retry_ms = 0 if problem is None or is_full_disk(problem) else now_ms + RETRY_MS
             if is_full_disk(problem):
                 self.spend()
             elif self.is_spent:
@@ -68,6 +79,11 @@ class Reserve:
                 "warning", "The disk is full: commands that add data are refused. Deleting keys frees room"
             )
         return had_room
+
+    def leave_for_start(self) -> None:
+        """The disk may fill while no server runs.  The next start deletes this file, and so has room to delete keys."""
+        with suppress(OSError):
+            self._files.disk.allocate(self._path(), MIN_BYTES // 2)
 
     def release(self) -> bool:
         if self._step is not None:

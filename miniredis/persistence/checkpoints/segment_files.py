@@ -24,19 +24,37 @@ from miniredis.persistence.task import in_background
 
 #: The size of the pieces of text that are passed to the writing thread.
 PIECE_BYTES: Final = 1 << 20
+#: A read is slow if it takes longer than this, and a nanosecond for each byte.
+SLOW_READ_NS: Final = 500_000
+#: After a slow read the disk is distrusted for this multiple of its time, or until so many reads in a row were quick.
+DISTRUST_FACTOR: Final = 100
+QUICK_READS: Final = 32
 
 
 class ReadTime:
-    """The reads of one server from its segments."""
+    """The reads of one server from its segments.
+
+    Where the system cannot tell what it has cached (overlayfs, macOS, Windows), their times decide: the server's thread
+    reads values itself as long as that is quick.
+    """
 
     def __init__(self, monotonic_ns: Callable[[], int]) -> None:
         self.monotonic_ns = monotonic_ns
         self.bytes = 0
         self.nanoseconds = 0
+        self._quick_reads = QUICK_READS
+        self._distrusted_until_ns = 0
 
     def add(self, began_ns: int, size: int) -> None:
-        self.nanoseconds += self.monotonic_ns() - began_ns
+        spent_ns = self.monotonic_ns() - began_ns
+        self.nanoseconds += spent_ns
         self.bytes += size
+        self._quick_reads += 1
+        if spent_ns > SLOW_READ_NS + size:
+            self._quick_reads, self._distrusted_until_ns = 0, began_ns + DISTRUST_FACTOR * spent_ns
+
+    def is_disk_quick(self) -> bool:
+        return self._quick_reads >= QUICK_READS or self.monotonic_ns() >= self._distrusted_until_ns
 
 
 class DiskSegment(SegmentFile):
@@ -48,6 +66,7 @@ class DiskSegment(SegmentFile):
         self._time = time
         self.name = os.fsencode(os.path.basename(path))
         self.descriptor = -1
+        self._shows_cache = True
 
     def read(self, offset: int, size: int) -> bytes:
         began_ns, descriptor = self._time.monotonic_ns(), self.descriptor
@@ -57,10 +76,20 @@ class DiskSegment(SegmentFile):
         return data
 
     def read_cached(self, offset: int, size: int) -> bytes | None:
-        began_ns = self._time.monotonic_ns()
-        data = self._disk.read_cached(self.descriptor, offset, size) if self.descriptor >= 0 else None
-        self._time.add(began_ns, 0 if data is None else size)
-        return data
+        if self._shows_cache and self.descriptor >= 0:
+            began_ns = self._time.monotonic_ns()
+            try:
+                data = self._disk.read_cached(self.descriptor, offset, size)
+            except NotImplementedError:
+                self._shows_cache = False
+            else:
+                if data is not None:
+                    self._time.add(began_ns, size)
+                return data
+        try:
+            return self.read(offset, size) if self._time.is_disk_quick() else None
+        except (OSError, MemoryError):
+            return None
 
     def read_key_list(self) -> bytes:
         path = self.path + names.KEY_LIST
@@ -129,15 +158,17 @@ def entry_of(segment: Segment) -> ManifestEntry:
 class SegmentFiles:
     """The segment files of one server.  A `Task` runs the steps that its methods return."""
 
-    def __init__(self, engine: Engine, files: AofFiles, store: SegmentStore) -> None:
+    def __init__(
+        self, engine: Engine, files: AofFiles, store: SegmentStore, may_keep_open: Callable[[int], bool]
+    ) -> None:
         self._engine = engine
         self._files = files
         self._disk = files.disk
         self._store = store
         self.time = ReadTime(engine.time.monotonic_ns)
         self.written_bytes = 0
-        #: The limit of open segment files; -1 until the first is opened.  Clients need the other descriptors.
-        self.max_open = -1
+        self._may_keep_open = may_keep_open
+        self._open_files = 0
         self._number = 0
         #: The names that the manifest on disk may have: a write that has failed may have replaced it all the same.
         self._listed: set[bytes] = set()
@@ -148,12 +179,22 @@ class SegmentFiles:
         name = b"%b.%d-%b%b" % (self._files.prefix(), self._number, os.urandom(4).hex().encode(), suffix)
         return ManifestEntry(name, self._number, INCREMENT)
 
-    def _add(self, file: DiskSegment, keys: KeyList) -> Segment:
-        if self.max_open < 0:
-            self.max_open = operating_system.spare_descriptors()
-        if len(self._store.segments) < self.max_open:
+    def _open(self, file: DiskSegment) -> None:
+        if self._may_keep_open(self._open_files + 1):
             with suppress(OSError):
                 file.descriptor = self._disk.open_read(file.path)
+                self._open_files += 1
+
+    def open_more(self) -> None:
+        """Open the next segment that got no descriptor, if there is one for it now."""
+        files = [file_of(each) for each in self._store.segments.values()]
+        closed = [each for each in files if each.descriptor < 0]
+        self._open_files = len(files) - len(closed)
+        if closed:
+            self._open(closed[-1])
+
+    def _add(self, file: DiskSegment, keys: KeyList) -> Segment:
+        self._open(file)
         self._files.segments_in_use.add(file.name)
         return self._store.add_segment(file, keys)
 

@@ -184,7 +184,7 @@ def test_a_snapshot_in_any_version_has_all_keys(begin, form, command):
 
 
 def test_maxmemory_counts_the_values_on_disk(begin):
-    before = filled(begin).engine.keyspace.keys_memory()
+    before = filled(begin).persistence.checkpoints.room.data_memory()
     assert begin().engine.keyspace.keys_memory() == pytest.approx(before, rel=0.1)
 
 

@@ -1,0 +1,310 @@
+"""The policy for room: weighs hot-memory, maxmemory, maxdisk, the free disk space and descriptors.
+
+Eviction cannot be undone, so keys are evicted only for what lasts and is known:
+
+1. Values leave memory first.  With hot-memory, keys are evicted only for what cannot leave: names, addresses, indexes.
+   Values get what these and the buffers of clients leave of maxmemory, and always their `_least_hot` bytes.
+2. Without hot-memory, maxmemory limits the data as in Redis.  Values leave memory to pay for the lists of warm and
+   changed keys.
+3. maxdisk evicts by the sizes of records.  A changed key counts with its last record until it has a new one.
+4. A value that can never fit is refused.  If that shows only when it is saved, it is the first key to be evicted.
+5. Segments stay open only with descriptors that no client can take.
+
+Others do the work: dispatch/memory_limit.py evicts, keyspace/segments/store.py cools, gate.py lets writers wait,
+reserve.py holds disk space, and checkpoints.py writes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from miniredis import operating_system
+from miniredis.commands.declaration import Command
+from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.gates import GATE_DISK
+from miniredis.dispatch.memory_limit import RoomPolicy
+from miniredis.formats import lzf
+from miniredis.keyspace.database import Database
+from miniredis.keyspace.eviction import Candidate
+from miniredis.keyspace.segments.key_list import size_at, weight_at
+from miniredis.keyspace.segments.segment import LOCATION
+from miniredis.keyspace.segments.store import SegmentStore, backing_of
+from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate, reads_values
+from miniredis.persistence.checkpoints.reserve import MIN_BYTES, Reserve, is_full_disk
+from miniredis.resp.errors import ReplyError
+
+#: Names and indexes leave this part of maxmemory to values.
+HOT_PART: Final = 8
+#: Changes may pass maxmemory or maxdisk by this part, or by MIN_SLACK_BYTES, before they force a checkpoint.
+SLACK_PART: Final = 16
+MIN_SLACK_BYTES: Final = 1 << 16
+#: The segments of a closed folder may pass maxdisk by this part.  Less would make each close copy much more.
+WASTE_PART: Final = 25
+#: The bytes that one step of the background cools.
+COOLED_BYTES: Final = 1 << 14
+#: Without a limit, only segments of this size get a reserve; on a nearly full disk it has this size too.
+RESERVING_BYTES: Final = 4 << 20
+DESCRIPTORS_AT_ONCE: Final = 16
+#: So many pieces of a large value are compressed to estimate its record.
+PROBES: Final = 16
+PROBE_BYTES: Final = 1 << 15
+#: The commands of these groups store all their arguments in one value.
+STORING_GROUPS: Final = ("list", "hash", "stream")
+FULL_DISK: Final = b"OOM command not allowed when the disk is full. Deleting keys frees room."
+
+
+class Room(RoomPolicy):
+    """`wake` asks for a checkpoint, and `spill` writes the changed keys at once."""
+
+    def __init__(
+        self, engine: Engine, store: SegmentStore, reserve: Reserve, wake: Callable[[], None], spill: Callable[[], None]
+    ) -> None:
+        self._engine = engine
+        self._store = store
+        self.reserve = reserve
+        self.gate = DiskGate(engine, store, wake, spill)
+        self._cooling = engine.scheduler.job("cooling values")
+        #: Set for a server whose files are only read.
+        self.is_passive = False
+        #: Whether a checkpoint or a merge may still need the room of the spent reserve.
+        self.needs_reserve = False
+        self._descriptors: int = 0
+        engine.admission.disk_rule = self.gate
+        engine.storage.is_behind = self.gate.is_behind
+
+    # -- settings
+
+    def has_limits(self) -> bool:
+        return self._engine.config.int("hot-memory") > 0 or self._engine.config.int("maxdisk") > 0
+
+    def apply_limits(self) -> None:
+        engine, store = self._engine, self._store
+        store.limit, store.disk_limit = engine.config.int("hot-memory"), engine.config.int("maxdisk")
+        self._grant(store.limit)
+        engine.memory_limit.set_disk_limit(store.disk_limit)
+        if store.limit and engine.keyspace.databases[0].access is None:
+            engine.keyspace.track_access(counts=False)
+        if self.has_limits():
+            self.begin()
+
+    def begin(self) -> None:
+        """Call this before any table gets a backing."""
+        self._engine.admission.gates |= GATE_DISK
+        self._engine.memory_limit.room = self
+
+    # -- memory
+
+    def _grant(self, hot: int) -> None:
+        """Give values so much of hot-memory."""
+        store = self._store
+        store.shortfall = store.limit - hot
+        for_disk = -(-store.disk_limit // 4)
+        store.unsaved_limit = min(hot, for_disk) if hot and for_disk else hot or for_disk
+
+    def _least_hot(self, maxmemory: int) -> int:
+        return min(self._store.limit, maxmemory // HOT_PART + 1)
+
+    def lasting_memory(self, counted: int, maxmemory: int) -> int:
+        store, keyspace = self._store, self._engine.keyspace
+        if store.limit == 0:
+            return counted - self._uncovered_lists()
+        for index in range(keyspace.statistics.used_databases):
+            table = keyspace.databases[index].table
+            if table.size() > 0:
+                counted -= table.contents_memory() - table.cold_memory()
+                backing = backing_of(keyspace.databases[index])
+                if backing is not None:  # its entry in the list stands for what a warm key will take when it is cold
+                    counted -= backing.lists_memory() - backing.warm.contents_memory()
+        least = self._least_hot(maxmemory)
+        self._grant(max(min(maxmemory - counted, store.limit), least))
+        return counted - self._engine.clients.memory.total + least
+
+    def _uncovered_lists(self) -> int:
+        """Without hot-memory: the bytes by which used_memory is above that of a server without segments."""
+        keyspace, total = self._engine.keyspace, 0
+        for index in range(keyspace.statistics.used_databases):
+            table, backing = keyspace.databases[index].table, backing_of(keyspace.databases[index])
+            if backing is not None and table.size() > 0:
+                saved = backing.saved_memory(table)
+                # The addresses of tiny values take more than these.  That lasts only if maxdisk needs the segments.
+                total += max(backing.lists_memory() - (max(saved, 0) if self._store.disk_limit else saved), 0)
+        return total
+
+    def data_memory(self) -> int:
+        """Without hot-memory: the bytes that keys and values would take without segments."""
+        return self._engine.keyspace.keys_memory() - self._uncovered_lists()
+
+    def excess_of_lists(self) -> int:
+        """Without hot-memory: the bytes by which segments make the server pass maxmemory."""
+        maxmemory = self._engine.memory_limit.limit
+        if maxmemory == 0 or self._store.limit > 0:
+            return 0
+        return max(min(self._engine.memory.counted() - maxmemory, self._uncovered_lists()), 0)
+
+    def cool(self) -> None:
+        """Let values leave memory in the background, if a limit asks for it."""
+        maxmemory = self._engine.memory_limit.limit
+        self._grant(self._store.limit)
+        if maxmemory > 0:
+            self.lasting_memory(self._engine.memory.counted(), maxmemory)
+        if self._store.is_over_limit() or self.excess_of_lists() > 0:
+            self._cooling.start(self._cool_slice)
+
+    def stop_cooling(self) -> None:
+        self._cooling.cancel()
+
+    def _cool_slice(self, end_ns: int) -> float | None:
+        store = self._store
+        store.settle(is_between_commands=True)
+        store.measure()
+        while store.make_room(0, COOLED_BYTES) or (self.excess_of_lists() > 0 and store.cool_one()):
+            if self._engine.time.monotonic_ns() >= end_ns:
+                return 0.0
+        return None
+
+    def needs_checkpoint(self) -> bool:
+        """Whether a limit needs the changed values on disk."""
+        store = self._store
+        if store.pressure() >= CHECKPOINT_PRESSURE:
+            return True
+        if store.unsaved > store.limit - store.shortfall > 0 and store.is_over_limit():
+            return True
+        if store.disk_limit > 0:
+            unknown = store.unrecorded_bytes()
+            if min(store.recorded_bytes() + unknown - store.disk_limit, unknown) > _slack(store.disk_limit):
+                return True
+        is_uncovered = min(self.excess_of_lists(), store.lists) > _slack(self._engine.memory_limit.limit)
+        return is_uncovered and all(backing.warm.size() == 0 for _, backing in store.current())
+
+    # -- maxdisk
+
+    def disk_bytes(self) -> int:
+        store = self._store
+        store.measure()
+        if store.disk_limit > 0 and self._engine.memory_limit.eviction.has_candidates():
+            return store.recorded_bytes()
+        return store.recorded_bytes() + store.unrecorded_bytes()  # a refusal loses nothing, so an estimate will do
+
+    def disk_excess(self) -> int:
+        return 0 if self.is_passive else self.disk_bytes() - self._store.disk_limit
+
+    def wants_no_waste(self, is_closing: bool) -> bool:
+        """Whether merges must free what they can, whatever that costs."""
+        limit = self._store.disk_limit
+        if self.reserve.is_spent or not is_closing or limit == 0:
+            return bool(self.reserve.is_spent)
+        return self._segment_bytes() > limit + limit // WASTE_PART
+
+    def _segment_bytes(self) -> int:
+        return sum([int(each.total_bytes) for each in self._store.segments.values() if not each.is_replaced])
+
+    def has_room_for_snapshot(self) -> bool:
+        """Whether save points may keep a second copy of the data."""
+        store = self._store
+        return store.limit == 0 and not 0 < store.disk_limit < 2 * store.recorded_bytes()
+
+    def evict_excess(self) -> None:
+        """For the last close, after which no command would do it."""
+        statistics, before = self._engine.keyspace.statistics, -1
+        while self._store.disk_limit > 0 and statistics.evicted != before:
+            before = statistics.evicted
+            self._engine.memory_limit.make_room()
+
+    # -- values that can never fit
+
+    def refuse_unfit(self, database: Database, command: Command, argv: list[bytes]) -> None:
+        store = self._store
+        if store.unsaved_limit == 0:
+            return
+        is_one_value = command.group in STORING_GROUPS
+        size = 0
+        for word in argv:
+            size = size + len(word) if is_one_value else max(size, len(word))
+        if 0 < store.disk_limit < size and (
+            self._record_bytes(b"".join(argv) if is_one_value else max(argv, key=len)) > store.disk_limit
+        ):
+            raise ReplyError(b"OOM command not allowed when its value > 'maxdisk'.")
+        maxmemory = self._engine.memory_limit.limit
+        if store.limit > 0 and maxmemory > 0:
+            if command.has_one_key and reads_values(command, argv):
+                address = database.table.address(argv[1])
+                size += database.table.memory_of(argv[1]) if address is None else int(weight_at(address, LOCATION))
+            if size > maxmemory:
+                raise ReplyError(b"OOM command not allowed when its value > 'maxmemory'.")
+
+    def _record_bytes(self, value: bytes) -> int:
+        if not self._engine.config.flag("rdbcompression"):
+            return len(value)
+        pieces = [value[at : at + PROBE_BYTES] for at in range(0, len(value), max(len(value) // PROBES, PROBE_BYTES))]
+        return len(value) * sum([len(lzf.compress(each) or each) for each in pieces]) // sum(map(len, pieces))
+
+    def unfit_key(self) -> Candidate | None:
+        store = self._store
+        while store.unfit_keys:
+            key = store.unfit_keys[-1]
+            for database, backing in store.current():
+                address = backing.address_of(database.table, key)
+                size = int(size_at(address, LOCATION)) if address else 0
+                if backing.changed.contains(key):
+                    size = min(size, database.table.memory_of(key))
+                if 0 < store.disk_limit < size:
+                    return Candidate(0, database.index, key)
+            store.unfit_keys.pop()
+        return None
+
+    # -- a full disk
+
+    def _has_reserve(self) -> bool:
+        return not self.is_passive and (self.has_limits() or self._segment_bytes() >= RESERVING_BYTES)
+
+    def review(self, is_busy: bool, is_closing: bool, failure: str, segment_size: int) -> None:
+        """Keep the reserve, and let writers go on or refuse them.  `failure`: why the last checkpoint has failed."""
+        store, reserve = self._store, self.reserve
+        if not self._has_reserve():
+            self.drop_reserve()
+        elif is_closing:
+            reserve.release()
+        elif not reserve.is_spent or not (is_busy or self.needs_reserve):
+            data = store.data_bytes()
+            if self.has_limits():
+                reserve.keep(store.unsaved + min(segment_size, data // 4) + MIN_BYTES, is_thrifty=False)
+            else:
+                reserve.keep(RESERVING_BYTES, is_thrifty=True)
+        is_stuck = len(failure) > 0 and store.pressure() >= WAITING_PRESSURE
+        stuck = b"MISCONF Errors writing a checkpoint: " + ascii(failure).encode() if is_stuck else b""
+        self.gate.refusal = FULL_DISK if reserve.is_spent else stuck
+        self.gate.release_writers(is_forced=not is_busy)
+
+    def drop_reserve(self) -> None:
+        self.reserve.release()
+        self.reserve.is_spent, self.gate.refusal = False, b""
+
+    def on_write_error(self, problem: Exception | None) -> bool:
+        """Return whether another attempt may succeed at once."""
+        if not is_full_disk(problem) or not self._has_reserve():
+            return False
+        self.gate.refusal, self.needs_reserve = FULL_DISK, True
+        return self.reserve.spend()
+
+    # -- descriptors
+
+    def may_keep_open(self, count: int) -> bool:
+        """Whether so many segments may have a descriptor."""
+        if count > self._descriptors:
+            # A reader's files may be links to those of a writer, which deletes them at any time.
+            most = operating_system.spare_descriptors() * (3 if self.is_passive else 1)
+            if count <= most and self._engine.storage.reserve_descriptors(DESCRIPTORS_AT_ONCE):
+                self._descriptors += DESCRIPTORS_AT_ONCE
+        return count <= self._descriptors
+
+    def close(self, is_last_close: bool) -> None:
+        self.stop_cooling()
+        self.gate.close()
+        self.reserve.release()
+        if is_last_close and not self.is_passive and self._segment_bytes() >= RESERVING_BYTES:
+            self.reserve.leave_for_start()
+
+
+def _slack(limit: int) -> int:
+    return max(limit // SLACK_PART, MIN_SLACK_BYTES)

@@ -1,0 +1,84 @@
+"""Data that consists of many small keys does without segments, unless a limit needs them.
+
+The address of such a value and its entries in the lists of warm and changed keys take more memory than the key itself.
+Its entry in a key list is as long as that in an RDB file, so a start gains nothing either.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from miniredis.datatypes.records import KEY_OVERHEAD
+from miniredis.datatypes.table import UnreadableValue
+from miniredis.dispatch.executor import Engine
+from miniredis.keyspace.segments.store import SegmentStore
+from miniredis.persistence.checkpoints.room import Room
+
+MANY_KEYS: Final = 10_000
+#: The mean memory of a key from which segments are begun, and that below which they are given up.
+BEGINNING_BYTES: Final = KEY_OVERHEAD + 96
+LEAVING_BYTES: Final = KEY_OVERHEAD + 80
+#: Giving them up reads all values.  That pays once this part of the keys is in use.
+USED_PART: Final = 4
+STEP_KEYS: Final = 32
+RETRY_MS: Final = 600_000
+
+
+class SmallKeys:
+    """Loads all values in the background when the keys have become small, and then calls `wake`."""
+
+    def __init__(self, engine: Engine, store: SegmentStore, room: Room, wake: Callable[[], None]) -> None:
+        self._engine = engine
+        self._store = store
+        self._room = room
+        self._wake = wake
+        self._job = engine.scheduler.job("loading small keys")
+        self._retry_ms = 0
+
+    def are_below(self, mean_bytes: int = BEGINNING_BYTES) -> bool:
+        keyspace = self._engine.keyspace
+        keys = keyspace.total_keys()
+        if keys < MANY_KEYS or self._room.has_limits():
+            return False
+        return self._room.data_memory() - sum(each.side_memory() for each in keyspace.databases) < keys * mean_bytes
+
+    def should_leave(self) -> bool:
+        """Whether the segments should be given up."""
+        keyspace = self._engine.keyspace
+        if not self.are_below(LEAVING_BYTES) or keyspace.now_ms < self._retry_ms:
+            return False
+        cold = sum(db.size() - each.warm.size() - each.changed.size() for db, each in self._store.current())
+        return (keyspace.total_keys() - cold) * USED_PART >= keyspace.total_keys() or self._room.excess_of_lists() > 0
+
+    def load(self) -> bool:
+        """Return whether all values are in memory; if not, see to it."""
+        if all(database.table.cold_memory() == 0 for database, _ in self._store.current()):
+            return True
+        if not self._job.is_scheduled():
+            steps = self._steps()
+            self._job.start(lambda end_ns: self._slice(steps, end_ns))
+        return False
+
+    def cancel(self) -> None:
+        self._job.cancel()
+
+    def _slice(self, steps: Iterator[None], end_ns: int) -> float | None:
+        try:
+            for _ in steps:
+                if self._engine.time.monotonic_ns() >= end_ns:
+                    return 0.0
+        except UnreadableValue:
+            self._retry_ms = self._engine.keyspace.now_ms + RETRY_MS
+        self._wake()
+        return None
+
+    def _steps(self) -> Iterator[None]:
+        for database, backing in self._store.current():
+            cursor = -1
+            while cursor != 0 and database.table.backing is backing:
+                cursor, keys = database.table.scan(max(cursor, 0), STEP_KEYS)
+                for key in keys:
+                    if address := database.table.address(key):
+                        backing.warm_up(database.table, key, address, None, is_use=False)
+                yield

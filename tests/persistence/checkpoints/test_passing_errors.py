@@ -1,0 +1,60 @@
+"""An error of the disk that has passed leaves no trace."""
+
+import errno
+
+import pytest
+
+from persistence.checkpoints.test_changes import run
+from persistence.harness import Disk
+
+
+class MoodyDisk(Disk):
+    """Fails to read values while `error` is set."""
+
+    error = errno.EMFILE
+
+    def read_at(self, descriptor, offset, size):
+        if self.error and offset > 0:
+            raise OSError(self.error, "not now")
+        return super().read_at(descriptor, offset, size)
+
+
+@pytest.mark.parametrize(
+    ("before", "question"),
+    [
+        ("TS.ADD a 1 1 LABELS unit m", "TS.QUERYINDEX unit=m"),
+        ("HSET h t word; FT.CREATE i SCHEMA t TEXT", "FT.SEARCH i word NOCONTENT"),
+        ("JSON.SET j $ [1]; EXPIRE j 99; FT.CREATE i ON JSON SCHEMA $[0] NUMERIC", "FT.SEARCH i * NOCONTENT"),
+        ("HSETEX h EX 1 FIELDS 1 f v", "DBSIZE"),
+    ],
+    ids=range(4),
+)
+def test_indexes_and_expiry_read_a_value_again(begin, before, question):
+    run(healthy := begin(), before)
+    healthy.checkpoint()
+    server = begin("copy", disk := MoodyDisk())
+    for _ in range(2):
+        for each in (healthy, server):
+            each.advance(2)
+            each.engine.active_expiry.run(lambda: True)
+        assert (run(server, question) == run(healthy, question)) == (not disk.error)
+        disk.error = 0
+
+
+@pytest.mark.parametrize("error", [errno.EMFILE, errno.EIO])
+def test_a_merge_reads_a_segment_again(begin, monkeypatch, error):
+    def refuse(*_):
+        raise OSError(error, "not now")
+
+    run(server := begin(), "MSET a 1 b 2")
+    server.checkpoint()
+    (segment,) = server.folder.glob("appendonlydir/*.seg.aof")
+    with monkeypatch.context() as patch:
+        patch.setattr(Disk, "read_at", refuse)
+        run(server, "SET a 3; BGREWRITEAOF")
+        server.checkpoint()
+    assert server.said("Segments cannot be merged")
+    server.poll(600)
+    run(server, "BGREWRITEAOF")
+    server.checkpoint()
+    assert not segment.exists()
