@@ -83,7 +83,7 @@ class MiniRedisService(OrderedService):
         source = source or TimeSource(
             _read_wall_us, monotonic_ns, reactor.callLater, real_time.clock.sleep, real_time.clock.thread_time_ns
         )
-        notes = [] if config.sentinel else follow_folder(config)
+        notes = [] if config.sentinel else follow_folder(config, disk)
         engine = build_engine(config, source, random or SystemRandom(), self.log)
         super().__init__(engine)
         engine.log.write_event = self.log_event

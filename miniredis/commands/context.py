@@ -47,6 +47,8 @@ class Client:
         self.is_replaying = False
         #: The commands that it replays were logged by miniredis 0.1; see formats/first_release.py.
         self.replays_first_release = False
+        #: Whether the commands are those of a release up to 0.4, in which no other key followed a RENAME.
+        self.replays_old_renames = False
         #: It is another node of the cluster, which sends the keys of slots and their changes.
         self.takes_slots = False
         #: It is another node of the cluster, which receives the keys of slots on this connection.

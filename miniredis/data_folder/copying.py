@@ -16,6 +16,7 @@ from miniredis import operating_system
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import Directives, Folder
+from miniredis.data_folder.format_record import RECORD_LINE
 from miniredis.data_folder.settings import (
     AUX_BYTES,
     SETTINGS_FILE,
@@ -66,6 +67,14 @@ def take_file(disk: Disk, source: str, target: str, links: bool, size: int = -1)
         pass
 
 
+def keep_line_ends(disk: Disk, log_folder: str) -> None:
+    """Tell git not to convert the files of a log and its history, which look like text.  Raises nothing."""
+    for folder in (log_folder, log_folder + names.HISTORY):
+        if disk.exists(folder) and not disk.exists(path := os.path.join(folder, names.GIT_ATTRIBUTES)):
+            with suppress(OSError):
+                disk.replace(path, b"* -text\n", is_lasting=False)
+
+
 def pass_on_settings(disk: Disk, settings: Directives, other: str) -> None:
     if kept := inherited(settings):
         disk.make_folder(Folder(other).private, 0o700)
@@ -100,7 +109,8 @@ def _take_files(source: str, target: str, directives: Directives, may_refer: boo
         with suppress(FileNotFoundError):
             operating_system.remove_file(os.path.join(target, name))
     has_log = b"\nfile " in b"\n" + manifest and word_of(directives, "appendonly").lower() != "no"
-    if has_log and not is_written_without_log(_read(os.path.join(source, snapshot), AUX_BYTES)):
+    is_enough = has_log and (RECORD_LINE in manifest or listed)  # an upgrade may need the snapshot
+    if is_enough and not is_written_without_log(_read(os.path.join(source, snapshot), AUX_BYTES)):
         single.remove(snapshot)
     if files:
         os.makedirs(os.path.join(target, log), 0o700, exist_ok=True)

@@ -1,5 +1,6 @@
 """The subfolder `.miniredis` of a database, through which its processes find each other.  Only its owner can enter it.
 
+    format          see format_record.py
     users.lock      shared by all processes that have the database open; the server stops when it can lock it alone
     server.lock     held by the server; the process that gets it starts a server, and passes the lock on
     keywords.json   the directives in use, but no passwords, for the next server if this one is killed
@@ -25,11 +26,16 @@ from typing import Final, TypeAlias
 
 from miniredis import operating_system
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.format_record import (
+    FormatRecord,
+    read_record,
+)
 from miniredis.data_folder.names import FILE_NAMES
 from miniredis.operating_system import LockMode, sharing
 
 PRIVATE_FOLDER: Final = ".miniredis"
 LOG_FILE: Final = "miniredis.log"
+FORMAT_FILE: Final = "format"
 SYNCED_NOTE: Final = "synced"
 #: For each directive its lines, and for each line its words.  Bytes that are not UTF-8 are surrogates.
 Directives: TypeAlias = dict[str, list[list[str]]]
@@ -61,6 +67,16 @@ class Folder:
         elif not os.path.isdir(self.private):
             self._refuse_data_of_others()
         sharing.make_private_folder(self.private, trusts_mount=True)
+        read_record(self.read(FORMAT_FILE))
+        if not os.path.exists(self.file("server.lock")):  # else an earlier release may have left it
+            self.record_format()
+
+    def record_format(self) -> None:
+        """Does not raise."""
+        with suppress(OSError):
+            if not self.read(FORMAT_FILE):
+                text = FormatRecord().text().encode()
+                self.disk.replace(self.file(FORMAT_FILE), text, is_lasting=False, is_private=True, is_shared=True)
 
     def _refuse_data_of_others(self) -> None:
         """The owner of a restored folder could not read the files that the server would put in place of theirs."""

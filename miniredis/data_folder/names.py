@@ -40,6 +40,7 @@ KEY_MAP: Final = ".keymap"
 HISTORY: Final = ".history"
 UNREAD: Final = ".unread-"
 TEMPORARY: Final = ".tmp"
+GIT_ATTRIBUTES: Final = ".gitattributes"
 NEW_BASE: Final = "temp-rewriteaof-bg-"
 
 #: Patterns for what follows the prefix.  Their groups are the sequence and the rest.

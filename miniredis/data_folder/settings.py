@@ -5,15 +5,29 @@ from __future__ import annotations
 import json
 import os
 from binascii import crc32
+from contextlib import suppress
 from typing import Final
 
-from miniredis.data_folder.folder import Directives, Folder
+from miniredis.data_folder import names
+from miniredis.data_folder.folder import FORMAT_FILE, LOG_FILE, Directives, Folder
+from miniredis.data_folder.format_record import (
+    RECORD_LINE,
+    FormatRecord,
+    NewerFormat,
+    logged_format,
+    read_record,
+)
 from miniredis.data_folder.names import FILE_NAMES
+from miniredis.operating_system import sharing
 
 #: In the private folder.
 SETTINGS_FILE: Final = "settings.json"
 #: The entry of that file that covers the others.  A file that was written by hand needs none.
 CHECKSUM: Final = "checksum"
+RECORD: Final = "format"
+#: The entry that lists the settings that `open` applies, but no other server.
+OPEN_ONLY: Final = "open-only"
+DEFAULT_DATABASES: Final = 16
 #: The settings that need the append-only file.
 LIMITS: Final = ("hot-memory", "maxdisk")
 NEED_LOG: Final = (*LIMITS, "aof-history-seconds")
@@ -33,22 +47,75 @@ class DamagedSettings(Exception):
 
 
 def read_settings(folder: Folder) -> Directives:
-    """Empty if the private folder is out of reach.  Raises `DamagedSettings` and `OSError`."""
+    """Empty if the private folder is out of reach.  Raises `DamagedSettings`, `NewerFormat` and other `OSError`s."""
+    found, record = _read(folder)
+    if record is None and (doubtful := _doubtful(folder, found)) and not _is_of_format_5(folder, found):
+        found[OPEN_ONLY] = [doubtful]
+    return found
+
+
+def _read(folder: Folder) -> tuple[Directives, FormatRecord | None]:
     if not os.path.exists(folder.file(SETTINGS_FILE)):
-        return {}
+        return {}, None
     try:
         stored = json.loads(folder.read(SETTINGS_FILE))
         if CHECKSUM not in stored or stored.pop(CHECKSUM) == _checksum(stored):
-            found = {name: lines for name, lines in stored.items() if name in REMEMBERED}
+            record = read_record(word_of(stored, RECORD))
+            found = {name: lines for name, lines in stored.items() if name in (*REMEMBERED, OPEN_ONLY)}
             if all(isinstance(lines[-1][0], str) for lines in found.values()):
-                return found
+                return found, record
     except (ValueError, TypeError, AttributeError, LookupError, RecursionError):
         pass
     raise DamagedSettings(folder)
 
 
+def demand_known_format(folder: Folder) -> None:
+    """Raises only `NewerFormat`."""
+    try:
+        read_record(folder.read(FORMAT_FILE))
+        _read(folder)
+    except NewerFormat as problem:
+        problem.filename = folder.private
+        raise
+    except (DamagedSettings, OSError):
+        pass
+
+
+def open_only(settings: Directives) -> list[str]:
+    return [name for name in settings if name in settings.get(OPEN_ONLY, [[]])[-1]]
+
+
+def _doubtful(folder: Folder, settings: Directives) -> list[str]:
+    """The settings that could evict or hide the data of a server that has ignored them, as those of release 0.4 did."""
+    log = os.path.join(names.LOG_FOLDER, names.PREFIX + names.MANIFEST)
+    has_own_data = {"dbfilename": names.SNAPSHOT, "appendfilename": log, "appenddirname": log}
+    found = [name for name, file in has_own_data.items() if os.path.exists(os.path.join(folder.path, file))]
+    if word_of(settings, "databases") in map(str, range(DEFAULT_DATABASES)):
+        found.append("databases")
+    return [name for name in (*found, "maxmemory", "maxmemory-policy") if name in settings]
+
+
+def _is_of_format_5(folder: Folder, settings: Directives) -> bool:
+    """Whether release 0.5 has used the folder, whose servers applied all settings."""
+    if settings.keys() & LIMITS or logged_format(folder.disk, os.path.join(folder.path, LOG_FILE)) == 5:
+        return True
+    prefix = os.path.join(folder.path, file_name(settings, "appenddirname"), file_name(settings, "appendfilename"))
+    with suppress(OSError, ValueError):
+        manifest = folder.disk.read_file(prefix + names.MANIFEST)
+        return RECORD_LINE not in manifest and names.SEGMENT.encode() in manifest
+    return False
+
+
+def keep_upgrade(folder: Folder, settings: Directives) -> None:
+    """Store what `read_settings` has concluded from other files, before a server changes them.  Raises no OSError."""
+    with suppress(OSError):
+        if _doubtful(folder, settings) and _read(folder)[1] is None and sharing.foreign_owner(folder.private) is None:
+            folder.write(SETTINGS_FILE, settings_text(settings), is_lasting=True)
+
+
 def settings_text(settings: Directives) -> str:
-    return json.dumps({**settings, CHECKSUM: _checksum(settings)})
+    stored = {**settings, RECORD: [[FormatRecord().text()]]}
+    return json.dumps({**stored, CHECKSUM: _checksum(stored)})
 
 
 def _checksum(settings: Directives) -> list[list[str]]:
@@ -58,7 +125,9 @@ def _checksum(settings: Directives) -> list[list[str]]:
 
 def inherited(settings: Directives) -> Directives:
     """The settings of a backup or a restored folder."""
-    return {name: lines for name, lines in settings.items() if name in REMEMBERED and name not in FILE_NAMES}
+    return {
+        name: lines for name, lines in settings.items() if name in (*REMEMBERED, OPEN_ONLY) and name not in FILE_NAMES
+    }
 
 
 def word_of(settings: Directives, name: str, default: str = "") -> str:

@@ -33,10 +33,11 @@ class LogReplay:
         begin_replay(self._session)
         self._block: list[list[bytes]] | None = None
 
-    def begin(self) -> None:
+    def begin(self, has_old_renames: bool = False) -> None:
         """Start a new file: database 0, no transaction."""
         self._session.context.db = self._engine.keyspace.databases[0]
         self._session.replays_first_release = False
+        self._session.replays_old_renames = has_old_renames
         self._block = None
 
     def run(self, log: AofReader, most: int) -> int:

@@ -22,7 +22,7 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis import operating_system
-from miniredis.data_folder.folder import SYNCED_NOTE, Folder
+from miniredis.data_folder.folder import FORMAT_FILE, SYNCED_NOTE, Folder
 from miniredis.operating_system import sharing
 
 CLIENTS: Final = "redis.sock"
@@ -121,9 +121,9 @@ class Sockets:
     # -- for any process
 
     def keep_urls_of_0_3(self) -> None:
-        """Mark a folder that only this release has served: later ones note how far its log is synced."""
+        """Mark a folder that only release 0.3 has served: later ones leave their format, or other notes."""
         names = set(os.listdir(self._folder.private))
-        is_old = "server.lock" in names and not names & {SYNCED_NOTE, NOTE, ALWAYS_INSIDE, "serving"}
+        is_old = "server.lock" in names and not names & {FORMAT_FILE, SYNCED_NOTE, NOTE, ALWAYS_INSIDE, "serving"}
         has_log = os.path.isdir(os.path.join(self._folder.path, "appendonlydir"))
         # A server that is just starting has not written its notes yet.
         if is_old and has_log and (self.are_inside() or not self._folder.has_server()):

@@ -5,7 +5,8 @@ in ascending sequence, and history files (h) that will be deleted.  Lines that s
 
 The first line may be `#CRC64:<16 hex digits>:<bytes>`, the checksum of the rest.  It detects a missing line or a
 changed letter, which could turn an increment into history and load wrong data.  A line `#SIZE:<bytes>` after the line
-of a file that is complete says how many bytes were written to it.  redis-server ignores both.
+of a file that is complete says how many bytes were written to it.  A line `#FORMAT:` has the record of
+data_folder/format_record.py.  redis-server ignores all three.
 
 The first increments may be *segments* (persistence/checkpoints/checkpoints.py), which differ only by their names.
 """
@@ -16,6 +17,12 @@ import re
 from typing import Final
 
 from miniredis.data_folder import names
+from miniredis.data_folder.format_record import (
+    RECORD_LINE,
+    SEGMENTS,
+    FormatRecord,
+    read_record,
+)
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.resp.quoting import quote, split_arguments
@@ -61,15 +68,20 @@ class Manifest:
         self.increments: list[ManifestEntry] = []
         self.history: list[ManifestEntry] = []
         self.is_verified: bool = False  # the file had a checksum, which matches
+        self.record: FormatRecord | None = None
 
     def copy(self) -> Manifest:
         """A copy that shares the entries, because they do not change after they were read or saved."""
         other = Manifest()
-        other.base = self.base
+        other.base, other.record = self.base, self.record
         other.segments = self.segments.copy()
         other.increments = self.increments.copy()
         other.history = self.history.copy()
         return other
+
+    def record_format(self) -> None:
+        """Say that this release writes the log, and which features its files have."""
+        self.record = FormatRecord(features=frozenset([SEGMENTS] if self.segments else []))
 
     def files(self) -> list[ManifestEntry]:
         """The files to load, in order."""
@@ -99,6 +111,8 @@ class Manifest:
             _put(entry, lines, checksum)
         if not lines:
             lines.append(NOTHING_YET)
+        if self.record is not None:
+            lines.insert(0, RECORD_LINE + self.record.text().encode() + b"\n")
         text = b"".join(lines)
         return b"#CRC64:%016x:%d\n" % (crc64(text), len(text)) + text if checksum else text
 
@@ -148,6 +162,7 @@ def parse_manifest(text: bytes, verify: bool = True) -> Manifest:
     """Parse a manifest.
 
     Raises FormatError, with the line number, for anything that Redis rejects, and if the checksum does not match.
+    Raises NewerFormat for a feature that this release does not know.
     """
     manifest = Manifest()
     if not text:
@@ -161,6 +176,8 @@ def parse_manifest(text: bytes, verify: bool = True) -> Manifest:
     highest = 0
     last: ManifestEntry | None = None
     for number, line in enumerate(lines, 1):
+        if line.startswith(RECORD_LINE):
+            manifest.record = read_record(line.removeprefix(RECORD_LINE).decode("ascii", "replace"))
         if line.startswith(b"#"):
             size = _SIZE.fullmatch(line)
             if size is not None and last is not None and manifest.is_verified:

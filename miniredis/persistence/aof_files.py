@@ -89,7 +89,8 @@ class AofFiles:
 
     def has_files(self) -> bool:
         return any(
-            not name.endswith((names.LOCK, names.SNAPSHOT_NOTE, names.USES, *_DISPOSABLE)) for name in self._names()
+            not name.endswith((names.LOCK, names.SNAPSHOT_NOTE, names.USES, names.GIT_ATTRIBUTES, *_DISPOSABLE))
+            for name in self._names()
         )
 
     def set_aside(self) -> str:
@@ -374,6 +375,7 @@ class AofFiles:
     def writing(self, manifest: Manifest) -> Callable[[], None]:
         """A function that writes this manifest, for any thread; the caller then sets `manifest`."""
         path = self.manifest_path()
+        manifest.record_format()
         text = manifest.format(self.config.flag("aof-checksum"))
         has_new_names = not set(self.manifest.files()).issuperset(manifest.files())
 

@@ -15,6 +15,11 @@ from typing import Final
 
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.format_record import (
+    AUX_FIELD,
+    NewerFormat,
+    read_record,
+)
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.replay import LogReplay
 from miniredis.formats import aof
@@ -38,6 +43,8 @@ class LoadError(Exception):
 def inaccessible(problem: OSError, path: str) -> LoadError:
     """The refusal for an error of the system; `path` stands in if the error names no file."""
     path = problem.filename or path
+    if isinstance(problem, NewerFormat):
+        return LoadError(f"{path}: {problem}")
     remedy = "Make room on its disk" if problem.errno in (errno.ENOSPC, errno.EDQUOT) else remedies.inaccessible(path)
     return LoadError(remedies.explained(f"{path}: {problem.strerror}", remedy))
 
@@ -65,6 +72,8 @@ class LoadedFile:
     uncovered: int = 0
     uncovered_crc: int = 0
     sequence: int = 0
+    #: Whether its commands are replayed as release 0.4 ran them; see upgrades.py.
+    has_old_renames: bool = False
 
     def is_segment(self) -> bool:
         """Also true for the swaps that follow the segments."""
@@ -221,7 +230,7 @@ class Loading:
         self._descriptor = disk.open_read(file.path)
         self._snapshot = None
         self._log = None
-        self._replay.begin()
+        self._replay.begin(file.has_old_renames)
         file.identity = disk.identity(file.path)
         if file.copy_path:
             self._copy = disk.open_new(file.copy_path)
@@ -310,6 +319,7 @@ class Loading:
 
     def _step_snapshot(self, file: LoadedFile, loader: SnapshotLoader) -> None:
         state = loader.run()
+        read_record(loader.aux.get(AUX_FIELD, b"").decode("ascii", "replace"))
         self.keys = self._keys_before + loader.keys
         if state == NEED_INPUT:
             chunk = self._read_more()

@@ -290,6 +290,8 @@ class Persistence:
             if save is None and config.save_points() and not config.int("hot-memory"):
                 self.snapshots.delete_outdated()
             self.snapshots.index_files.save()
+            if self.snapshots.changes() and self.disk.exists(path := self.snapshots.path()):
+                self.engine.log("notice", f"{path} is out of date; the append only file has all data")
         if is_logged:
             self.checkpoints.save_uses()
             self.close()

@@ -69,6 +69,7 @@ class Snapshots:
         self._has_offset: bool = True
         #: Identities of files that were loaded or written here; others must not be overwritten without a copy.
         self._known: set[tuple[int, int, int, int]] = set()
+        self._has_warned: bool = False
         self._path_at_start: str = ""
         self._copy_path: str = ""
         #: Writers of copies of data before it is replaced, with the paths of the copies.
@@ -363,6 +364,19 @@ class Snapshots:
     def save_points(self) -> list[tuple[int, int]]:
         """Data that is larger than memory, or than half of maxdisk, is saved whole only on request."""
         return self.engine.config.save_points() if self.has_room() else []
+
+    def warn_if_not_kept(self) -> None:
+        """A backup script may go on copying the file, and would never fail."""
+        config, path = self.engine.config, self.path()
+        is_expected = ("save" in config.chosen and config.save_points()) or self.disk.exists(path)
+        is_stale = bool(config.int("hot-memory") and is_expected)
+        if is_stale and not self._has_warned:
+            self.engine.log(
+                "warning",
+                f"{path} is not kept current: with hot-memory, neither save points nor a stop write it. Run SAVE or "
+                "BGSAVE before you copy it, or delete it",
+            )
+        self._has_warned = is_stale
 
     def changes(self) -> int:
         """The number of changes since the last file was written."""

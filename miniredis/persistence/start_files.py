@@ -34,12 +34,22 @@ from miniredis.config.config import Config
 from miniredis.config.values import Refused
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import PRIVATE_FOLDER, Folder
-from miniredis.data_folder.settings import LIMITS, NEED_LOG, DamagedSettings, read_settings, word_of
+from miniredis.data_folder.settings import (
+    LIMITS,
+    NEED_LOG,
+    OPEN_ONLY,
+    DamagedSettings,
+    keep_upgrade,
+    open_only,
+    read_settings,
+    word_of,
+)
 from miniredis.dispatch.executor import Engine
 from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import parse_manifest
 from miniredis.formats.rdb_file import RdbReader
+from miniredis.persistence import upgrades
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.loading import LoadedFile, LoadError
 from miniredis.persistence.snapshots import LOG_STATE, Snapshots
@@ -48,14 +58,16 @@ from miniredis.persistence.snapshots import LOG_STATE, Snapshots
 HEAD_BYTES: Final = 1 << 16
 
 
-def follow_folder(config: Config) -> list[tuple[str, str]]:
+def follow_folder(config: Config, disk: Disk | None = None) -> list[tuple[str, str]]:
     """Take the settings that `dir` remembers, unless they were given.  Returns levels and lines for the log."""
-    folder, taken = Folder(os.path.abspath(config.string("dir"))), []
+    folder, taken = Folder(os.path.abspath(config.string("dir")), disk), []
     refuses_log = "appendonly" in config.chosen and not config.flag("appendonly")
     try:
         settings = read_settings(folder)
+        keep_upgrade(folder, settings)
+        left = [name for name in open_only(settings) if name not in config.chosen]
         for name in settings:
-            if name not in config.chosen and not (refuses_log and name in LIMITS):
+            if name not in (*config.chosen, *left, OPEN_ONLY) and not (refuses_log and name in LIMITS):
                 config.assign(name, word_of(settings, name).encode("utf-8", "surrogateescape"))
                 taken.append(name)
     except (DamagedSettings, OSError, Refused, UnicodeError) as problem:
@@ -66,7 +78,13 @@ def follow_folder(config: Config) -> list[tuple[str, str]]:
                 config.assign(name, b"yes")
                 taken.append(name)
     shown = ", ".join(f"{name} {os.fsdecode(config.render(name))}" for name in taken)
-    return [("notice", f"As the folder remembers: {shown}")] if taken else []
+    lines = [("notice", f"As the folder remembers: {shown}")] if taken else []
+    if shown := ", ".join(f"{name} {word_of(settings, name)}" for name in left):
+        advice = "To use them, add them to the configuration, or give them to miniredis.open once more"
+        lines.append(
+            ("warning", f"Not used, since the folder remembers them only for miniredis.open: {shown}. {advice}")
+        )
+    return lines
 
 
 class StartFiles:
@@ -84,6 +102,19 @@ class StartFiles:
 
     def choose(self) -> list[LoadedFile]:
         """The files to load, in order.  Raises LoadError if they cannot be determined."""
+        files = self._newest()
+        if not files or not files[0].is_log or self.is_preloaded or not upgrades.depends_on_release(self.log_files):
+            return files
+        if self.is_snapshot_current():
+            self.engine.log("notice", f"{self.snapshots.path()} is loaded in place of the log of an earlier release")
+            return [self._snapshot(self.snapshots.path(), becomes_base=self.engine.config.flag("appendonly"))]
+        if not (number := upgrades.last_format(self.log_files)):
+            self.engine.log("warning", upgrades.UNKNOWN_RENAMES)
+        for file in files:
+            file.has_old_renames = 0 < number <= upgrades.LAST_WITH_OLD_RENAMES
+        return files
+
+    def _newest(self) -> list[LoadedFile]:
         preloaded = self.engine.config.string("preload-file")
         if preloaded:
             self.is_preloaded = True

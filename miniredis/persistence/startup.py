@@ -6,9 +6,12 @@ plan_load -> Loading.step... -> finish_load
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from typing import Final
 
 from miniredis.data_folder import names
+from miniredis.data_folder.folder import Folder
+from miniredis.data_folder.settings import demand_known_format
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
@@ -41,6 +44,7 @@ class Startup:
     def plan_load(self) -> Loading:
         """Decide which files to load.  Raises LoadError if that is impossible."""
         try:
+            demand_known_format(Folder(self.engine.config.string("dir"), self.disk))
             if self.engine.config.flag("appendonly"):
                 self.live.claim_files()
             elif self.checkpoints.room.has_limits():
@@ -105,6 +109,7 @@ class Startup:
         self.checkpoints.load_uses()
         if not self.checkpoints.is_passive:
             engine.config.follow(["aof-history-seconds", "appendonly"], self.history.warn_without_log)
+            engine.config.follow(["hot-memory", "save"], self.snapshots.warn_if_not_kept)
 
     def _set_aside_unread(self) -> None:
         start = self.start_files
@@ -120,6 +125,9 @@ class Startup:
             loaded = []  # these files are not our log: start a new one with its own base
             if not self.checkpoints.store.segments:
                 self._set_aside_unread()
+        if loaded and loaded[0].has_old_renames:  # new commands must not follow them
+            loaded[0].copy_path = files.temporary_path(os.getpid())
+            self.snapshots.write(loaded[0].copy_path, is_log_base=False)
         if loaded and loaded[0].copy_path:
             base = self._base_from_snapshot(loaded[0].copy_path)
             manifest = files.with_base(base, files.manifest.next_increment_sequence())
@@ -143,6 +151,9 @@ class Startup:
             base.size = self.disk.size(files.path(base.name))
             manifest.base = base
             files.save(manifest)
+        if files.manifest.record is None and not files.unread_strays():
+            with suppress(OSError):  # the disk is full, and the next manifest has the record
+                files.save(files.manifest)
         log = self.live.new_log()
         if files.manifest.increments:
             last = loaded[-1]

@@ -59,7 +59,7 @@ def test_damaged_settings_are_named(tmp_path: Path, text: str) -> None:
     with pytest.raises(Unusable, match=r"settings\.json is damaged"):
         remembered(folder)
     folder.write("settings.json", '{"databases": [["3"]], "loadmodule": [["other"]]}')
-    assert remembered(folder) == {"databases": [["3"]]}
+    assert remembered(folder) == {"databases": [["3"]], "open-only": [["databases"]]}
 
 
 def test_torn_settings_or_a_flipped_bit_never_give_other_values(tmp_path: Path) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import pickle
 import shutil
+import subprocess
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -225,3 +226,16 @@ def test_an_exit_without_close_waits_for_the_last_save(temporary: Path, tmp_path
     assert not is_served(tmp_path / "app")
     assert b"from-handler" in (tmp_path / "app" / "dump.rdb").read_bytes()
     eventually(lambda: not os.listdir(temporary))
+
+
+@pytest.mark.slow
+def test_git_does_not_convert_the_line_ends_of_a_folder(temporary: Path) -> None:
+    with miniredis.open("project/db", aof_history_seconds=100) as db:
+        db.client().set("greeting", "hello" * 300_000)
+    git = "git -C project -c core.autocrlf=input -c user.name=a -c user.email=a@example.org -c commit.gpgsign=false"
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
+    for words in ("init -q", "add .", "commit -qm data", "clone -q . ../clone"):
+        subprocess.run(f"{git} {words}".split(), check=True, env=environment)
+    logs = [path for path in Path("project").rglob("*.aof") if path.is_file()]
+    assert any("history" in str(path) for path in logs)
+    assert all(path.read_bytes() == Path("clone", *path.parts[1:]).read_bytes() for path in logs)

@@ -69,3 +69,10 @@ def test_the_url_that_release_0_3_gave_for_its_folder_stays_valid(release: str, 
             with miniredis.open(folder):
                 assert not sockets_in(folder)
         assert not sockets_in(folder) and not link.is_symlink()
+
+
+@pytest.mark.slow
+def test_the_folder_of_a_server_is_not_taken_for_one_of_0_3(tmp_path: Path) -> None:
+    (tmp_path / "appendonlydir").mkdir()
+    with miniredis.open(tmp_path):
+        assert not sockets_in(tmp_path)

@@ -21,6 +21,7 @@ from miniredis.cluster.protocol.view import ClusterView
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, expand_includes, read_lines
 from miniredis.config.rewriter import rewrite
+from miniredis.data_folder.format_record import NewerFormat
 from miniredis.dispatch.acl.acl import AccessControl, AclError
 from miniredis.dispatch.acl.acl_rules import RuleError
 from miniredis.formats.crc64 import crc64
@@ -213,7 +214,7 @@ def run_manifest(data: bytes) -> None:
     for verify in (True, False):
         try:
             manifest = parse_manifest(data, verify)
-        except FormatError:
+        except (FormatError, NewerFormat):
             continue
         for checksum in (True, False):
             again = parse_manifest(manifest.format(checksum))

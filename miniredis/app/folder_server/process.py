@@ -20,6 +20,7 @@ from miniredis.app.folder_server.socket_watch import SocketWatch
 from miniredis.app.platform import build_warning
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start
+from miniredis.data_folder.copying import keep_line_ends
 from miniredis.data_folder.folder import LOG_FILE, Purpose
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.write_refusals import refuse_writes
@@ -137,6 +138,7 @@ class EmbeddedProcess(ServerProcess):
             self._die(cause_of(problem))
             return
         self._settings.keep()
+        self._keep_line_ends()
         with suppress(OSError):  # the disk is full
             self._folder.note_serving()
         self._power_cuts.keep_note()
@@ -224,7 +226,11 @@ class EmbeddedProcess(ServerProcess):
     def _note_orderly_end(self) -> None:
         with suppress(OSError):
             if self._has_own_folder():
+                self._keep_line_ends()
                 self._folder.note_orderly_end()
+
+    def _keep_line_ends(self) -> None:
+        keep_line_ends(self.server.disk, self.server.persistence.persistence.files.folder())
 
     def _has_own_folder(self) -> bool:
         """False if the folder was replaced.  Raises `OSError` if it is gone."""

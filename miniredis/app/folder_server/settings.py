@@ -16,7 +16,15 @@ from miniredis.app.programs.help import hint_for
 from miniredis.config.config import NAMED, Config, SetFailed
 from miniredis.config.reader import ConfigError, Line, printable
 from miniredis.data_folder.folder import LOG_FILE, Directives, Folder
-from miniredis.data_folder.settings import REMEMBERED, SETTINGS_FILE, DamagedSettings, read_settings, settings_text
+from miniredis.data_folder.settings import (
+    OPEN_ONLY,
+    REMEMBERED,
+    SETTINGS_FILE,
+    DamagedSettings,
+    open_only,
+    read_settings,
+    settings_text,
+)
 from miniredis.embedded.channel import LOOPBACK, Launch
 from miniredis.embedded.keywords import NO_SNAPSHOT, WITHHELD
 
@@ -106,7 +114,11 @@ class Settings:
         with suppress(OSError):
             if not self.folder.read(".gitignore"):
                 self.folder.write(".gitignore", GIT_IGNORE)
+        self.folder.record_format()
         lasting = self.remembered | {name: lines for name, lines in kept.items() if name in REMEMBERED}
+        lasting.pop(OPEN_ONLY, None)
+        if left := [name for name in open_only(self.remembered) if name not in kept]:
+            lasting[OPEN_ONLY] = [left]
         if lasting != self.remembered:
             with suppress(OSError):
                 self.folder.write(SETTINGS_FILE, settings_text(lasting), is_lasting=True)
@@ -125,7 +137,7 @@ def remembered(folder: Folder) -> Directives:
 def _configuration(directives: Directives) -> Config:
     lines = []
     for name, given in directives.items():
-        for words in given if name != NO_SNAPSHOT else []:
+        for words in given if name not in (NO_SNAPSHOT, OPEN_ONLY) else []:
             encoded = [word.encode("utf-8", "surrogateescape") for word in words]
             lines.append(Line("", 0, b" ".join([name.encode(), *encoded]), name, encoded))
     config = Config()

@@ -59,6 +59,7 @@ class Backup:
         self.engine.storage.on_data_replaced.append(
             lambda functions: self._lose("The data was replaced by a primary's")
         )
+        self.engine.storage.on_unlogged_change.append(self._note_unlogged_change)
 
     def is_under_way(self) -> bool:
         return self.state in UNDER_WAY
@@ -178,15 +179,18 @@ class Backup:
         disk = self.disk
         try:
             log.write_out(with_checksum=True)
+            if not disk.holds(log.descriptor, log.path, log.size):
+                raise OSError(0, "Another program has changed its files")
+            base.size, increment.size = disk.size(self._path(base.name)), log.size
             self._detach(log)
             descriptor, log.descriptor = log.descriptor, -1
-            base.size, increment.size = disk.size(self._path(base.name)), log.size
         except OSError as problem:
             self._fail(problem.strerror or str(problem))
             raise error(b"Can't seal the backup: " + self.problem.encode()) from None
         manifest = Manifest()
         manifest.base = base
         manifest.increments = [increment]
+        manifest.record_format()
         text = manifest.format(self.engine.config.flag("aof-checksum"))
         path = self._path(self._manifest_name)
 
@@ -253,6 +257,10 @@ class Backup:
         if log in self.engine.delivery.log_sinks:
             self.engine.delivery.log_sinks.remove(log)
             self.engine.delivery.refresh_listening()
+
+    def _note_unlogged_change(self) -> None:
+        if self._log is not None:
+            self._fail("A change could not be logged")
 
     def _lose(self, reason: str) -> None:
         if self.is_under_way():

@@ -24,6 +24,9 @@ from typing import Final
 from miniredis.data_folder import names
 from miniredis.data_folder.copying import copy_in_steps, take_file
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.format_record import (
+    FormatRecord,
+)
 from miniredis.data_folder.settings import AUX_BYTES, identity
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import (
@@ -129,6 +132,7 @@ class Archive:
                     generation.increments.append(ManifestEntry(entry.name, entry.sequence, INCREMENT))
             elif not entry.name.endswith((SEGMENT_SUFFIX, SWAPS_SUFFIX)):
                 found.append(Manifest())
+                found[-1].record = manifest.record and FormatRecord(manifest.record.number)
                 found[-1].base = ManifestEntry(entry.name, entry.sequence, BASE)
         there = [each for each in found if all(self.disk.exists(path_in(self.log_folder, f)) for f in each.files())]
         return [each for each in there if each.increments and self.has_whole_base(each)]
@@ -173,6 +177,7 @@ class Archive:
             disk.remove_folder(self.current)
             disk.make_folder(self.current)
             contents = Contents(Manifest(), now_s)
+            contents.files.record = old.record
             contents.files.segments = hold(disk, self.log_folder, old.segments, self.current)
             if old.base is not None:
                 (contents.files.base,) = hold(disk, self.log_folder, [old.base], self.current)

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from miniredis.data_folder import names
-from miniredis.data_folder.copying import pass_on_settings, take_file
+from miniredis.data_folder.copying import keep_line_ends, pass_on_settings, take_file
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import Directives
 from miniredis.formats.manifest import BASE, INCREMENT, Manifest, ManifestEntry
@@ -79,6 +79,8 @@ def write_folder(disk: Disk, point: Point, new: str, settings: Directives, revie
         folder = os.path.join(temporary, names.LOG_FOLDER)
         disk.make_folder(folder)
         manifest = Manifest()
+        manifest.record = point.generation.record
+        keep_line_ends(disk, folder)
         if (base := point.generation.base) is not None:
             manifest.base = ManifestEntry(names.base(PREFIX, 1, base.name.endswith(b".rdb")), 1, BASE)
         for entry in point.generation.segments:

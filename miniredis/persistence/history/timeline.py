@@ -56,6 +56,16 @@ class Flush:
     time_s: int | None = None
 
 
+def _lack_of_first_files(generation: Manifest, sizes: list[int]) -> str:
+    """Why the base and the segments are not all data on which the increments build; empty if they are."""
+    if generation.base is not None and os.fsdecode(generation.base.name).endswith((names.SEGMENT, names.SWAPS)):
+        return "release 0.4 has replaced these files, and has kept only the last of their segments"
+    for entry, size in zip(generation.files(), sizes[: len(sizes) - len(generation.increments)], strict=False):
+        if size < entry.size:
+            return f"{os.fsdecode(entry.name)} has {size} bytes, but {entry.size} were written"
+    return ""
+
+
 class Timeline:
     """All that is known about one log, oldest first.  Raises OSError and FormatError."""
 
@@ -166,6 +176,9 @@ class Timeline:
             if self._is_moved(problem):
                 raise
             self._leave_out(str(problem))
+            return None
+        if lack := _lack_of_first_files(generation, sizes):
+            self._leave_out(f"{folder}: {lack}")
             return None
         for index, entry in enumerate(generation.increments):
             size = sizes[index - len(generation.increments)]

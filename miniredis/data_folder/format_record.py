@@ -1,0 +1,72 @@
+"""The record that says which format wrote some files, and which features a reader must know: `6 segments`.
+
+A reader refuses the files if it does not know a feature, whatever the number is.  The number selects the steps of an
+upgrade.  So a change that an older reader would misread needs a name in FEATURES, and that name must be in the record
+before a file makes use of it.
+
+Each set of files that is replaced or copied as a whole has its own record, which is committed with it:
+
+    the log, a generation of its history, a backup     the line `#FORMAT:` of the manifest
+    an RDB file                                        the aux field `miniredis-format`, only if it needs a feature
+    the remembered settings                            the entry `format` of settings.json
+    the locks and sockets of `miniredis.open`          .miniredis/format
+
+Redis, Valkey and releases before 0.6 skip the record, and drop it when they replace its file.  To make them refuse a
+log, use persistence/checkpoints/other_readers.py.  Only files without a record are examined for their release.
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from typing import Final, NamedTuple
+
+from miniredis import __version__
+from miniredis.data_folder.disk import Disk
+
+FORMAT: Final = 6
+#: The base has no keys, and the first increments have one record for each.
+SEGMENTS: Final = "segments"
+FEATURES: Final = frozenset({SEGMENTS})
+RECORD_LINE: Final = b"#FORMAT:"
+AUX_FIELD: Final = b"miniredis-format"
+#: The first line that a server of a release without records has logged.
+_BANNER: Final = re.compile(rb"miniredis 0\.([1-5])\.[0-9]+ \(")
+_LOG_END_BYTES: Final = 4 << 20
+
+
+class NewerFormat(OSError):
+    """The files are not damaged, so nothing may repair or replace them."""
+
+    def __str__(self) -> str:
+        return str(self.strerror)
+
+
+class FormatRecord(NamedTuple):
+    number: int = FORMAT
+    features: frozenset[str] = frozenset()
+
+    def text(self) -> str:
+        return " ".join([str(self.number), *sorted(self.features)])
+
+
+def read_record(text: str) -> FormatRecord | None:
+    """None if the text is no record.  Raises NewerFormat."""
+    number, *features = text.split() or [""]
+    if not re.fullmatch("[0-9]{1,9}", number):
+        return None
+    if unknown := ", ".join(sorted(set(features) - FEATURES)):
+        reason = f"it has format {number}, with features that miniredis {__version__} does not know ({unknown})"
+        raise NewerFormat(0, f"{reason}. Use a newer release")
+    return FormatRecord(int(number), frozenset(features))
+
+
+def logged_format(disk: Disk, log_path: str) -> int:
+    """The format of the last release without records that has written to this text log; 0 if it names none."""
+    for path in (log_path, log_path + ".1"):
+        with suppress(OSError):
+            size = disk.size(path)
+            start = max(size - _LOG_END_BYTES, 0)
+            if size and (found := _BANNER.findall(disk.read_part(path, start, size - start))):
+                return int(found[-1])
+    return 0

@@ -1,0 +1,117 @@
+"""A folder says which format it has; one that does not is examined once."""
+
+import json
+import shutil
+
+import pytest
+
+from miniredis.config.config import Config
+from miniredis.data_folder.copying import pass_on_settings
+from miniredis.data_folder.folder import Folder
+from miniredis.data_folder.format_record import FORMAT, FormatRecord, NewerFormat
+from miniredis.data_folder.settings import read_settings, settings_text
+from miniredis.formats.manifest import parse_manifest
+from miniredis.persistence.checks.check_aof import LogCheck, Options
+from miniredis.persistence.loading import LoadError
+from miniredis.persistence.start_files import follow_folder
+
+MANIFEST = "appendonlydir/appendonly.aof.manifest"
+NEWER = FormatRecord(FORMAT + 1, frozenset({"segments", "wormholes"}))
+RENAMING = """TS.CREATE a; TS.CREATE b; TS.CREATERULE a b AGGREGATION sum 10; TS.ADD a 1 1; TS.ADD a 11 2; rename b c;
+TS.ADD a 21 3; TS.ADD a 31 4"""
+
+
+def record_of(folder):
+    return parse_manifest((folder / MANIFEST).read_bytes()).record
+
+
+def set_record(folder, record):
+    manifest = parse_manifest((folder / MANIFEST).read_bytes())
+    manifest.record = record
+    (folder / MANIFEST).write_bytes(manifest.format(checksum=True))
+
+
+def contents(folder):
+    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def test_the_manifest_names_the_features_in_use(begin):
+    server = begin()
+    assert record_of(server.folder).text() == "6"
+    server.client().run("SET a 1")
+    server.checkpoint()
+    assert record_of(server.folder).text() == "6 segments"
+    for record, kept in [(None, "6 segments"), (FormatRecord(FORMAT + 1), "7")]:
+        set_record(server.folder, record)
+        again = begin("copy")
+        assert (again.digest(), record_of(again.folder).text()) == (server.digest(), kept)
+
+
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+@pytest.mark.parametrize("place", ["manifest", "snapshot", "settings.json", "format"])
+def test_an_unknown_feature_refuses_the_start_and_changes_nothing(begin, place, appendonly):
+    server = begin()
+    folder = server.folder
+    if place == "snapshot":
+        server.persistence.snapshots.aux = lambda is_log_base: [(b"miniredis-format", NEWER.text().encode())]
+    assert server.persistence.stop(save=True)
+    if place == "manifest":
+        set_record(folder, NEWER)
+    elif place == "snapshot":
+        shutil.rmtree(folder / "appendonlydir")
+    else:
+        (folder / ".miniredis").mkdir()
+        text = NEWER.text() if place == "format" else json.dumps({"format": [[NEWER.text()]]})
+        (folder / ".miniredis" / place).write_text(text)
+    before = contents(folder)
+    with pytest.raises(LoadError, match=r"format 7.*\(wormholes\). Use a newer release$"):
+        begin(appendonly=appendonly)
+    if place == "manifest":
+        with pytest.raises(NewerFormat):
+            LogCheck(str(folder / MANIFEST), Options(fix=True, force=True), print).run()
+    assert contents(folder) == before
+
+
+@pytest.mark.parametrize("sign", ["snapshot", "text log"])
+@pytest.mark.parametrize(("release", "samples"), [("0.4.0", b"*1"), ("0.5.0", b"*3")])
+def test_a_renamed_series_has_the_samples_that_its_release_gave_it(begin, release, samples, sign):
+    server = begin()
+    client = server.client()
+    client.session.replays_old_renames = release == "0.4.0"
+    assert not any(client.run(line).startswith(b"-") for line in RENAMING.split(";"))
+    assert server.persistence.stop(save=sign == "snapshot")
+    set_record(server.folder, None)
+    if sign == "text log":
+        (server.folder / "miniredis.log").write_text(f"miniredis {release} (compiled)\nminiredis 0.6.0 (compiled)\n")
+    client = begin().client()
+    assert client.run("TS.RANGE c - +").startswith(samples)
+    for line in ["SELECT 1", *RENAMING.split(";")]:
+        client.run(line)
+    client = begin().client()
+    assert [client.run(line)[:2] for line in ("TS.RANGE c - +", "SELECT 1", "TS.RANGE c - +")] == [
+        samples,
+        b"+O",
+        b"*3",
+    ]
+
+
+def taken_by_a_server(folder):
+    config = Config()
+    config.assign("dir", bytes(folder))
+    levels = dict(follow_folder(config))
+    return config.int("maxmemory"), config.int("databases"), config.string("dbfilename"), "warning" in levels
+
+
+@pytest.mark.parametrize("release", ["unknown", "0.4.0", "0.5.0", "0.6.0"])
+def test_a_server_applies_only_the_settings_that_the_servers_of_their_release_applied(tmp_path, release):
+    settings = {"maxmemory": [["4m"]], "databases": [["2"]], "dbfilename": [["own.rdb"]]}
+    (folder := Folder(str(tmp_path))).create()
+    folder.write("settings.json", (settings_text if release == "0.6.0" else json.dumps)(settings))
+    (tmp_path / "dump.rdb").touch()
+    expected = (4_000_000, 2, "own.rdb", False) if release in ("0.5.0", "0.6.0") else (0, 16, "dump.rdb", True)
+    for logged in (f"miniredis {release} (compiled)", ""):
+        (tmp_path / "miniredis.log").write_text(logged)
+        assert taken_by_a_server(tmp_path) == expected
+    assert read_settings(folder).items() >= settings.items()
+    pass_on_settings(folder.disk, read_settings(folder), str(tmp_path / "backup"))
+    assert taken_by_a_server(tmp_path / "backup")[:2] == expected[:2]

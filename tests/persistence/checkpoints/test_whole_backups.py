@@ -1,0 +1,119 @@
+"""A backup is whole, or something says that it is not."""
+
+import os
+import shutil
+from random import Random
+
+import pytest
+
+from miniredis.data_folder.disk import Disk
+from miniredis.formats.manifest import BASE
+from miniredis.persistence.history.archive import read_contents
+from miniredis.persistence.history.timeline import Timeline
+
+
+def overwrite(server, count=30):
+    client = server.client()
+    for number in range(count):
+        assert client.call(b"SET", b"%d" % (number % 20), os.urandom(100_000)) == b"+OK\r\n"
+        server.poll()
+
+
+def figure(server, name):
+    return int(server.client().run("INFO persistence").split(b"\n%b:" % name.encode())[1].split()[0])
+
+
+@pytest.mark.parametrize("limit", [{"hot_memory": "1mb"}, {"maxdisk": "8mb"}, {}])
+def test_the_files_stay_while_automatic_rewrites_are_off(begin, tmp_path, limit):
+    server = begin(auto_aof_rewrite_min_size="1mb", **limit)
+    overwrite(server)
+    server.checkpoint()
+    server.client().run("CONFIG SET auto-aof-rewrite-percentage 0")
+    listed, checkpoints = list(server.folder.glob("appendonlydir/*")), figure(server, "aof_checkpoints")
+    overwrite(server, 50)
+    assert figure(server, "hot_bytes") < 1_500_000 or "hot_memory" not in limit
+    (copy := tmp_path / "backup/appendonlydir").mkdir(parents=True)
+    for path in listed:
+        shutil.copy(path, copy)
+    assert begin(dir=str(copy.parent)).digest() == begin("copy").digest() == server.digest()
+    server.client().run("CONFIG SET auto-aof-rewrite-percentage 100")
+    for _ in range(3):
+        server.poll()
+    assert figure(server, "aof_checkpoints") > checkpoints
+    assert begin("copy").digest() == server.digest()
+
+
+def test_a_log_beyond_maxdisk_is_replaced_with_a_warning(begin):
+    server = begin(maxdisk="3mb", auto_aof_rewrite_percentage="0")
+    overwrite(server, 70)
+    assert server.said("A copy of them that is being made now will not load")
+    assert figure(server, "aof_checkpoints") == 2
+
+
+def running_checkpoint(begin):
+    server = begin().stepwise()
+    server.client().run("SET a 1")
+    server.persistence.rewriter.begin()
+    return server
+
+
+def test_a_backup_script_sees_the_checkpoint_that_it_must_wait_for(begin):
+    server, random = running_checkpoint(begin), Random(0)
+    assert not figure(server, "aof_rewrite_in_progress")
+    server.client().run("CONFIG SET auto-aof-rewrite-percentage 0")
+    while figure(server, "aof_rewrite_in_progress"):
+        server.step(random)
+    assert (figure(server, "aof_checkpoints"), figure(server, "aof_checkpoint_in_progress")) == (1, 0)
+
+
+def test_a_cancelled_checkpoint_is_no_failure(begin):
+    server = running_checkpoint(begin)
+    assert server.client().run("CONFIG SET appendonly no") == b"+OK\r\n"
+    server.persistence.check_invariants()
+    assert not server.persistence.checkpoints.failure and not figure(server, "aof_rewrites_consecutive_failures")
+
+
+def test_a_snapshot_that_is_not_kept_current_is_warned_of(begin):
+    warning = "dump.rdb is not kept current"
+    assert not begin(hot_memory="1mb").said(warning)
+    assert begin(hot_memory="1mb", save="60 1").said(warning)
+    server = begin()
+    server.client().run("SAVE")
+    assert not server.said(warning)
+    server.client().run("CONFIG SET hot-memory 1mb")
+    assert server.said(warning) and begin(hot_memory="1mb").said(warning)
+
+
+@pytest.mark.parametrize("fault", ["unlogged change", "deleted file"])
+def test_an_incomplete_backup_cannot_be_sealed(begin, fault):
+    server = begin(appendonly="no", forkless_policy="prefer-forkless")
+    server.client().run("BACKUP START")
+    server.wait_for_child()
+    if fault == "deleted file":
+        next(server.folder.glob("*/*.incr.aof")).unlink()
+    else:
+        for listener in server.engine.storage.on_unlogged_change:
+            listener()
+    assert server.client().run("BACKUP SEAL").startswith(b"-ERR")
+
+
+@pytest.mark.parametrize("fault", ["release 0.4", "were written"])
+def test_a_generation_without_all_its_segments_is_out_of_reach(begin, fault):
+    server = begin(aof_history_seconds="1000")
+    for number in range(3):
+        server.client().run(f"SET {number} value")
+        server.poll(5)
+        server.client().run("BGREWRITEAOF")
+        server.poll()
+    now_s = server.engine.keyspace.now_ms // 1000
+    folder = max(server.folder.glob("*.history/*/1*"))
+    contents = read_contents(Disk(), str(folder))
+    last = contents.files.segments[-1]
+    assert Timeline(Disk(), server.persistence.files.manifest_path(), now_s).point_at(now_s - 2)
+    if fault == "release 0.4":
+        contents.files.base, contents.files.segments, last.kind = last, [], BASE
+    else:
+        last.size += 1
+    (folder / "contents.manifest").write_bytes(contents.format())
+    timeline = Timeline(Disk(), server.persistence.files.manifest_path(), now_s)
+    assert timeline.point_at(now_s - 2) is None and fault in timeline.problems[0]
