@@ -388,6 +388,10 @@ class ValueRegistry:
             self.import_type(module_type_name(module_id))
         return self._modules.get(module_id)
 
+    def saves_as(self, module_id: int) -> bool:
+        """Whether values that were loaded with this ID are saved with it again, and not in a newer encoding."""
+        return self._modules.get(module_id) in self._by_class.values()
+
     def why_unknown(self, module_id: int) -> str:
         """Why `module_codec` has no codec for this ID."""
         name = module_type_name(module_id)

@@ -33,6 +33,8 @@ from miniredis.persistence.functions import StoredFunctions
 
 CHUNK: Final = 1 << 20
 COMMANDS_A_STEP: Final = 500
+#: The aux field of a base without keys.
+CHECKPOINT_FIELD: Final = b"checkpoint"
 MAGICS: Final = (b"REDIS", b"VALKEY", b"VCS")
 
 
@@ -335,7 +337,9 @@ class Loading:
             self.functions.load(loader.functions)
             loader.replace_module_data()
             self._complete_copy(file, loader.reader.offset())
-            if file.is_log:
+            if file.is_log and CHECKPOINT_FIELD in loader.aux:
+                self._finish_file()  # the rest is for other servers (checkpoints/other_readers.py)
+            elif file.is_log:
                 self.is_unmarked_first_release = is_first_release_base(loader.aux, loader.reader.version)
                 base = loader.reader.offset()
                 self._begin_log(file, base, loader.reader.rest())

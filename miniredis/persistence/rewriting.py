@@ -19,8 +19,10 @@ from typing import Final
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.aof import after_line
 from miniredis.formats.manifest import LAST_SEGMENT_SEQUENCE, Manifest, ManifestEntry
+from miniredis.formats.rdb_versions import FORMS
 from miniredis.persistence.aof_log import DISPLACED, AofLog
 from miniredis.persistence.checkpoints.checkpoints import Merge
+from miniredis.persistence.checkpoints.recoding import mark_outdated
 from miniredis.persistence.checkpoints.writer import CheckpointWriter
 from miniredis.persistence.child import Child
 from miniredis.persistence.history.keeper import Keeper
@@ -43,6 +45,8 @@ class Operation(Enum):
 
 class Phase(Enum):
     IDLE = auto()
+    #: Before the checkpoint of BGREWRITEAOF: values in an outdated encoding are read, to be written again.
+    RECODING = auto()
     #: The manifest gets an increment for the writes that the new files will not have.
     NEW_TAIL = auto()
     #: Files are written that no manifest lists.
@@ -107,6 +111,8 @@ class Rewriter:
 
     def _checkpoint(self) -> Iterator[object]:
         checkpoints = self.checkpoints
+        if self.wants_compaction:
+            yield from self._recode()
         tail = yield from self._begin_tail(follows_segments=True)
 
         # This is the moment of the checkpoint: the writer sees the keys as they are now, and the tail has the rest.
@@ -173,6 +179,23 @@ class Rewriter:
         self.checkpoints.note_written()
 
     # -- their steps
+
+    def _recode(self) -> Iterator[object]:
+        self.phase = Phase.RECODING
+        for step in mark_outdated(self.checkpoints.store, FORMS[self.engine.config.text("rdb-format")]):
+            yield step
+            self._end_if_cancelled()
+            if self.checkpoints.is_spill_due():
+                self.phase = Phase.WRITING
+                yield from self._spill()
+                self.phase = Phase.RECODING
+                yield None  # a script may have completed the spill
+                self._end_if_cancelled()
+                self.checkpoints.review(is_busy=True)
+        if not self._may_write():
+            raise OSError(errno.EBUSY, "the data is being replaced")
+        self._demand_own_files()
+        self.phase = Phase.NEW_TAIL
 
     def _begin_tail(self, follows_segments: bool) -> Generator[object, None, int]:
         """Let later writes go to an empty increment, and return its sequence."""
@@ -301,6 +324,9 @@ class Rewriter:
     def _pause(self) -> Iterator[object]:
         """Wait for the next `poll`."""
         yield PAUSE
+        self._end_if_cancelled()
+
+    def _end_if_cancelled(self) -> None:
         if self._is_cancelled:
             raise OSError(errno.EINTR, "it was cancelled")
 

@@ -325,6 +325,8 @@ class Snapshots:
 
     def poll(self) -> None:
         """Called ten times per second."""
+        if self.engine.config.int("maxdisk") and self.changes():
+            self.warn_if_not_kept()
         if self._copies:
             self.end_copies(waits=False)
         child = self.child
@@ -368,15 +370,16 @@ class Snapshots:
     def warn_if_not_kept(self) -> None:
         """A backup script may go on copying the file, and would never fail."""
         config, path = self.engine.config, self.path()
-        is_expected = ("save" in config.chosen and config.save_points()) or self.disk.exists(path)
-        is_stale = bool(config.int("hot-memory") and is_expected)
-        if is_stale and not self._has_warned:
+        limit = "hot-memory" if config.int("hot-memory") else "data of more than half of maxdisk"
+        if self._has_warned or self.has_room():
+            return
+        if ("save" in config.chosen and config.save_points()) or self.disk.exists(path):
+            self._has_warned = True
             self.engine.log(
                 "warning",
-                f"{path} is not kept current: with hot-memory, neither save points nor a stop write it. Run SAVE or "
+                f"{path} is not kept current: with {limit}, neither save points nor a stop write it. Run SAVE or "
                 "BGSAVE before you copy it, or delete it",
             )
-        self._has_warned = is_stale
 
     def changes(self) -> int:
         """The number of changes since the last file was written."""

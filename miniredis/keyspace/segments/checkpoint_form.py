@@ -12,7 +12,12 @@ from miniredis.formats import lzf
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.large_values import large_value
 from miniredis.formats.rdb_primitives import Incompressible, RdbSink, RdbSource
-from miniredis.formats.rdb_versions import REDIS_7_2_RDB_VERSION, rdb_version_of
+from miniredis.formats.rdb_versions import (
+    FIELD_EXPIRY_RDB_VERSION,
+    REDIS_7_2_RDB_VERSION,
+    VALKEY_RDB_VERSION,
+    rdb_version_of,
+)
 from miniredis.formats.registry import LargeValue
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
@@ -41,6 +46,8 @@ class CheckpointForm(Form):
         super().__init__(keyspace, compress)
         self._store = store
         self.output = output
+        #: Whether hashes whose fields expire get the format of Valkey.
+        self.is_for_valkey = False
         self._sink = RdbSink(compress, Incompressible())
         self._kinds: dict[bytes, Kind] = {}
         self._failed_probes: int = 0
@@ -87,6 +94,8 @@ class CheckpointForm(Form):
     def _version_for(self, value: object) -> int:
         """The lowest, except where a reply would show what it lacks: when the consumers of a stream were active."""
         version = rdb_version_of(self.registry.codec(value).code_for(value))
+        if self.is_for_valkey and version == FIELD_EXPIRY_RDB_VERSION:
+            return VALKEY_RDB_VERSION
         if self._store.limit > 0 and isinstance(value, StreamValue) and value.groups:
             return max(version, REDIS_7_2_RDB_VERSION)
         return version

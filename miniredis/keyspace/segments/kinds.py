@@ -8,6 +8,7 @@ from miniredis.datatypes.value import Value
 from miniredis.formats.rdb_file import TYPE_STRING
 from miniredis.formats.rdb_primitives import RdbSource
 from miniredis.formats.rdb_versions import (
+    FIELD_EXPIRY_RDB_VERSION,
     FIRST_FIELD_EXPIRY_CODE,
     RDB_VERSION,
     REDIS_7_2_RDB_VERSION,
@@ -62,11 +63,13 @@ class Kind(Value):
 
     def needed_version(self) -> int:
         """The lowest version of an RDB file that can hold such a value."""
+        if self.version >= VALKEY_RDB_VERSION:
+            return FIELD_EXPIRY_RDB_VERSION
         return RDB_VERSION if self.version <= REDIS_7_2_RDB_VERSION else self.version
 
-    def is_valid_in(self, version: int) -> bool:
+    def is_valid_in(self, registry: ValueRegistry, version: int) -> bool:
         """Whether the stored bytes can be copied to an RDB file of this version."""
-        if self.has_extension or version < self.version:
+        if self.has_extension or version < self.version or (self.module_id and not registry.saves_as(self.module_id)):
             return False
         is_common = self.code == PLAIN or (self.code < FIRST_FIELD_EXPIRY_CODE and self.code != TYPE_MODULE_2)
         return is_common or version < VALKEY_RDB_VERSION

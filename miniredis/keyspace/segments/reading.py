@@ -127,9 +127,10 @@ class StoredKeys:
             self._left.pop()[0].readers -= 1
 
     def _convert(self, read: ReadBlock, states: bytes, version: int) -> list[object]:
-        keys, block = read.keys, read.block
+        keys, block, registry = read.keys, read.block, self.backing.shared.keyspace.values
+        copied = [kind for kind in keys.kinds if kind.is_valid_in(registry, version)]
         self.keys = len(states.translate(None, _NOT_LIVE))
-        if copy_records is not None and read.is_whole and all(kind.is_valid_in(version) for kind in keys.kinds):
+        if copy_records is not None and read.is_whole and len(copied) == len(keys.kinds):
             entries, codes = (
                 keys.data[block.entries_start : block.entries_end],
                 bytes([each.code for each in keys.kinds]),
@@ -140,10 +141,10 @@ class StoredKeys:
         for at, entry in enumerate(keys.entries(block)):
             if states[at] >= FIRST_KIND:
                 data = read.value(entry, self.backing)
-                if entry.kind.is_valid_in(version):
+                if entry.kind in copied:
                     self._copy(entry, data, sink)
                 else:
-                    found.append(StoredValue(entry, entry.kind.decode(self.backing.shared.keyspace.values, data)))
+                    found.append(StoredValue(entry, entry.kind.decode(registry, data)))
         self.keys -= len(found)
         return [sink.take(), *found]
 

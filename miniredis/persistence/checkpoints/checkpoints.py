@@ -2,7 +2,7 @@
 
 The files.  The manifest of the append-only file lists, and any Redis loads:
 
-    base        an RDB file without keys: functions, definitions of indexes, marks of BLESS
+    base        an RDB file without keys: functions, definitions of indexes, marks of BLESS; see other_readers.py
     segments    immutable files of SET, RESTORE and DEL, one *record* for each key (keyspace/segments/text.py).  Each is
                 of one database, and has a disposable key list beside it, from which a start learns its keys.
     swaps       only after SWAPDB: brings the databases of the segments to their present numbers
@@ -62,6 +62,7 @@ from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.formats.manifest import SWAPS_SUFFIX, ManifestEntry
+from miniredis.formats.rdb_versions import FORMS, VALKEY_RDB_VERSION
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments import merging, uses
 from miniredis.keyspace.segments.backing import TableBacking
@@ -284,7 +285,9 @@ class Checkpoints:
     def _form(self, keyspace: Keyspace) -> CheckpointForm:
         self.room.begin()
         output = Output(segment_bytes(self.store.data_bytes()))
-        return CheckpointForm(self.store, keyspace, output, self._engine.config.flag("rdbcompression"))
+        form = CheckpointForm(self.store, keyspace, output, self._engine.config.flag("rdbcompression"))
+        form.is_for_valkey = FORMS[self._engine.config.text("rdb-format")] >= VALKEY_RDB_VERSION
+        return form
 
     def begin(self) -> CheckpointWriter:
         """Write the keys as they are now."""

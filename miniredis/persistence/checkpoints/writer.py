@@ -14,7 +14,9 @@ from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
 from miniredis.keyspace.snapshot_forms import RdbForm
 from miniredis.persistence.aof_files import AofFiles
+from miniredis.persistence.checkpoints import other_readers
 from miniredis.persistence.checkpoints.segment_files import SegmentFiles, append, entry_of, file_of
+from miniredis.persistence.loading import CHECKPOINT_FIELD
 from miniredis.persistence.snapshots import Snapshots
 from miniredis.persistence.task import in_background
 from miniredis.persistence.writers import new_label
@@ -39,7 +41,7 @@ class CheckpointWriter:
         self._segments = segments
         self._form = form
         # The state of a log (log_state.py) knows the base, but no segment: so each checkpoint's base is unique.
-        aux = [*snapshots.aux(is_log_base=True), (b"checkpoint", os.urandom(8).hex().encode())]
+        aux = [*snapshots.aux(is_log_base=True), (CHECKPOINT_FIELD, os.urandom(8).hex().encode())]
         self._base = RdbForm(engine.keyspace, aux, snapshots.functions.sources(), 0, form.compress, checksum=True)
         self._snapshot = forkless_snapshots(engine).begin(form)
         self.label = new_label()
@@ -59,19 +61,22 @@ class CheckpointWriter:
     def write_base(self, path: str) -> Generator[object, None, list[ManifestEntry]]:
         """Returns the segments of this moment, for the manifest."""
         backings = self._form.backings
-        entries = [entry_of(segment) for backing in backings.values() for segment in backing.segments]
+        segments = [segment for backing in backings.values() for segment in backing.segments]
+        entries = [entry_of(segment) for segment in segments]
         entries.sort(key=lambda entry: entry.sequence)
         base, sink = self._base, RdbSink(self._form.compress)
+        kinds = other_readers.kinds_in(segments)
+        base.version = other_readers.base_version(kinds)
         yield from base.head(sink)
         yield from base.tail(sink)
-        texts = {path: base.frame(sink.take()) + base.finish()}
+        texts = {path: base.frame(sink.take()) + base.finish() + other_readers.guards(kinds)}
         if text := swaps({index: backing.database for index, backing in backings.items()}):
             entry = self._segments.new_entry(SWAPS_SUFFIX)
             entry.size = len(text)
             entries.append(entry)
             texts[self._files.path(entry.name)] = text
 
-        files = [file_of(segment) for backing in backings.values() for segment in backing.segments]
+        files = [file_of(segment) for segment in segments]
 
         def write() -> None:
             for file in files:

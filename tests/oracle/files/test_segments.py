@@ -1,12 +1,13 @@
 """Redis and Valkey load a folder of checkpoints, and the snapshot that is copied from it."""
 
 import shutil
+from functools import partial
 
 import pytest
 
 from persistence.harness import FILL, DiskServer
 
-from oracle.servers import redis8_server, redis_server, valkey_server
+from oracle.servers import redis8_server, redis_server, reference_server, valkey_server
 
 LIBRARY = b"#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 ROUNDS = [
@@ -39,3 +40,47 @@ def test_a_real_server_has_the_same_data(tmp_path, request, start, appendonly):
     theirs = server.connect()
     assert theirs(b"DEBUG", b"DIGEST") == ours.digest()
     assert theirs(b"FCALL", b"one", b"0") == b":1\r\n"
+
+
+SERVERS = {
+    "7.0": redis_server,
+    "8": redis8_server,
+    "valkey": valkey_server,
+    **{name: partial(reference_server, name) for name in ("search", "series")},
+}
+EXPIRING = "HSETEX {} EX 9999 FIELDS 1 field value"
+
+
+@pytest.mark.parametrize(
+    ("lines", "loading", "refusing"),
+    [
+        (EXPIRING.format("k"), "8", "7.0 valkey"),
+        (f"CONFIG SET rdb-format valkey-9; {EXPIRING.format('k')}", "valkey", "7.0 8"),
+        (f"{EXPIRING.format('k')}; CONFIG SET rdb-format valkey-9; {EXPIRING.format('other')}", "", "8 valkey"),
+        (f"{EXPIRING.format('k')}; SET k plain", "7.0 valkey", ""),
+        ("XGROUP CREATE k group 0 MKSTREAM", "8 valkey", "7.0"),
+        ("ARSET k 0 item", "8", "valkey"),
+        ("VADD k VALUES 2 1 2 item", "8", "valkey"),
+        ("JSON.SET k $ 1; FT.SUGADD words word 1", "search", "8 valkey"),
+        ("TS.ADD k 1 1", "series", "8"),
+        ("BF.ADD k item; CMS.INITBYDIM sketch 5 5", "search", "8"),
+    ],
+)
+def test_a_real_server_loads_all_keys_or_refuses_the_folder(tmp_path, request, lines, loading, refusing):
+    ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb").load()
+    request.addfinalizer(ours.persistence.close)
+    for line in lines.split(";"):
+        assert not ours.client().run(line).startswith(b"-")
+        ours.checkpoint()
+    for name in f"{loading} {refusing}".split():
+        server = SERVERS[name]("--appendonly", "yes")
+        request.addfinalizer(server.remove)
+        server.stop()
+        shutil.rmtree(server.folder / "appendonlydir")
+        shutil.copytree(tmp_path, server.folder, dirs_exist_ok=True)
+        server.start_again()
+        if name in refusing.split():
+            assert server.process.wait(20) == 1, name
+        else:
+            server.wait_ready()
+            assert server.connect()(b"DBSIZE") == ours.client().run("DBSIZE"), name

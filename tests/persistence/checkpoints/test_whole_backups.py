@@ -77,6 +77,8 @@ def test_a_snapshot_that_is_not_kept_current_is_warned_of(begin):
     warning = "dump.rdb is not kept current"
     assert not begin(hot_memory="1mb").said(warning)
     assert begin(hot_memory="1mb", save="60 1").said(warning)
+    overwrite(cache := begin("copy", maxdisk="3mb", save="60 1"))
+    assert cache.said(warning)
     server = begin()
     server.client().run("SAVE")
     assert not server.said(warning)

@@ -1,0 +1,59 @@
+"""Makes Redis and Valkey refuse a checkpoint that they would load only in part.
+
+They skip a RESTORE that fails.  But they refuse an RDB file of an unknown version, and an unknown command.  So the base
+has the version that the records need, and ends with a *guard* for each module: a command that reads a missing key.
+This server skips the guards, since it checks the types of the records themselves.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from miniredis.formats.aof import checksum_record, encode_command
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.rdb_versions import RDB_VERSION, REDIS_7_2_RDB_VERSION, VALKEY_RDB_VERSION
+from miniredis.keyspace.segments.key_list import CHANGED, FIRST_KIND
+from miniredis.keyspace.segments.kinds import Kind
+from miniredis.keyspace.segments.segment import Segment
+
+#: Valkey's module for filters has BF.EXISTS, but other types.
+_REDIS_BLOOM: Final = b"CF.EXISTS miniredis:guard item"
+GUARDS: Final = {
+    b"ReJSON-RL": b"JSON.TYPE miniredis:guard",
+    b"TSDB-TYPE": b"TS.QUERYINDEX miniredis=guard",
+    b"vectorset": b"VCARD miniredis:guard",
+    b"trietype0": b"FT.SUGLEN miniredis:guard",
+    **dict.fromkeys([b"MBbloom--", b"MBbloomCF", b"CMSk-TYPE", b"TopK-TYPE", b"TDIS-TYPE"], _REDIS_BLOOM),
+}
+ONLY_MINIREDIS: Final = b"ZTTL miniredis:guard MEMBERS 1 member"
+#: The filters of release 0.1 have the names of Redis's types, and this encoding.
+OWN_ENCODING: Final = 600
+_ENCODING_MASK: Final = 1023
+
+
+def kinds_in(segments: Iterable[Segment]) -> list[Kind]:
+    """The kinds of the records that a reader may need.  The state of a changed record does not tell its kind."""
+    return [
+        kind
+        for segment in segments
+        for number, kind in enumerate(segment.kinds)
+        if FIRST_KIND + number in segment.states or CHANGED in segment.states
+    ]
+
+
+def base_version(kinds: list[Kind]) -> int:
+    return max([kind.version for kind in kinds], default=RDB_VERSION)
+
+
+def guards(kinds: list[Kind]) -> bytes:
+    commands = set()
+    for_valkey = base_version(kinds) >= VALKEY_RDB_VERSION
+    for kind in kinds:
+        is_only_for_redis = REDIS_7_2_RDB_VERSION < kind.version < VALKEY_RDB_VERSION
+        if (for_valkey and is_only_for_redis) or kind.module_id & _ENCODING_MASK == OWN_ENCODING:
+            commands.add(ONLY_MINIREDIS)
+        elif kind.module_id:
+            commands.add(GUARDS.get(kind.type_name(), ONLY_MINIREDIS))
+    text = b"".join([encode_command(command.split()) for command in sorted(commands)])
+    return text + checksum_record(crc64(text), len(text)) if text else b""
