@@ -12,13 +12,12 @@ from typing import Final
 
 from miniredis.datatypes.frozen import HeldBytes
 from miniredis.datatypes.table import Table
-from miniredis.datatypes.value import Value
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.dump import dump_value
 from miniredis.formats.errors import FormatError
 from miniredis.formats.large_values import large_value
 from miniredis.formats.rdb_file import shown_key
-from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_versions import REDIS_7_2_RDB_VERSION, rdb_version_of
 from miniredis.formats.registry import CommandSink, LargeValue
 from miniredis.keyspace.database import Database, value_memory
@@ -125,6 +124,15 @@ class Batches:
         raise NotImplementedError
 
 
+def _extension_in(aux_field: bytes) -> bytes:
+    if not aux_field:
+        return b""
+    source = RdbSource(aux_field)
+    source.read_byte()  # its opcode
+    source.read_string()  # its name
+    return source.read_string()
+
+
 class SlotForm(Form):
     """Writes to `output` and not to the view's sinks, since the order of the keys does not matter."""
 
@@ -205,8 +213,6 @@ class SlotForm(Form):
             return None
         if isinstance(value, bytearray) and len(value) <= MAX_COPIED_BYTES:
             value = bytes(value)
-        if self.receiver.needs_whole_values and isinstance(value, Value) and value.has_expiries():
-            return None  # the steps lack the extension
         return large_value(self.registry, value, self._version_for(value), held)
 
     def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
@@ -227,6 +233,8 @@ class SlotForm(Form):
 
     def _restore_in_steps(self, saved: SavedKey, code: int, version: int, large: LargeValue) -> Iterator[None]:
         sink = RdbSink(compress=False)
+        yield from large.save_extension(sink)
+        extension = _extension_in(sink.take())
         sink.write_byte(code)
         parts: list[bytes] = []
         crc = 0
@@ -234,7 +242,7 @@ class SlotForm(Form):
             parts.append(sink.take())
             crc = crc64(parts[-1], crc)
             yield
-        end = sink.take() + version.to_bytes(2, "little")
+        end = sink.take() + extension + version.to_bytes(2, "little")
         self._select_table(saved.table)
         self._restore(saved, b"".join([*parts, end, crc64(end, crc).to_bytes(8, "little")]))
         self._mark_as_kept(saved)

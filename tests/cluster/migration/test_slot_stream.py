@@ -113,20 +113,30 @@ def test_a_value_arrives_with_its_changes(
         shards.step()
         if shards.source.client.session.waiting is not None or shards.export.stream.is_behind():
             break
-    shards.assert_same()
+    if kind != "t-digest":
+        shards.assert_same()
+        return
+    # Its digest shows when its buffer was merged, which reads do too.
+    ranks = call(shards.source.client, "TDIGEST.RANK k 100 9999")
+    shards.finish()
+    assert call(shards.target.client, "TDIGEST.RANK k 100 9999") == ranks
 
 
 @pytest.mark.parametrize("target", [MemoryTarget, EarlierRelease])
 def test_transactions_scripts_databases_and_unnamed_keys_arrive(target: type[MemoryTarget]) -> None:
     shards = Shards(target)
     shards.write("TS.CREATE k", "TS.CREATE {k}sums", "TS.CREATERULE k {k}sums AGGREGATION sum 10", "BF.ADD {k}f a")
-    shards.write("FT.CREATE i SCHEMA f TAG", "HSET {k}document f v", "HSET c f v", "HSET {06S}stays f v")
+    local = shards.source.server.connect()
+    local.session.is_replaying = True  # the other shard is not asked
+    run_all(local, ["FT.CREATE i SCHEMA f TAG"])
+    shards.write("HSET {k}document f v", "HSET c f v", "HSET {06S}stays f v")
     shards.source.engine.commands.rename(b"append", b"extend")
     shards.begin()
     call(shards.source.server.connect(), "BLMOVE {k}jobs {k}taken LEFT LEFT 0")
     shards.write("MULTI", "INCR {k}n", "SELECT 1", "EXTEND {k}n x", "EXEC", "SELECT 0", "RPUSH {k}jobs 2 1 3")
     shards.write("TS.ADD k 1 5", "TS.ADD k 11 5", "COPY {k}f {k}f DB 1", "MOVE {k}first 1", "SPUBLISH k hello")
-    shards.write("EVAL redis.set_repl(0);redis.call('INCR','{k}n') 0", "FT.DROPINDEX i DD", "SADD {k}document x")
+    shards.write("EVAL redis.set_repl(0);redis.call('INCR','{k}n') 0")
+    run_all(local, ["FT.DROPINDEX i DD", "SADD {k}document x"])
     shards.write("SORT {k}jobs STORE {k}sorted", "LMOVE {k}sorted {k}taken LEFT LEFT")
     shards.assert_same()
 
