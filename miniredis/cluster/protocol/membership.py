@@ -35,12 +35,18 @@ MAX_GOSSIP = 100
 MIN_HANDSHAKE_MS = 1000
 #: A pong time that is further in the future than this is ignored.
 CLOCK_SLACK_MS = 500
+#: A report that a node was forgotten may seem this much newer than it is: it has whole seconds, and is on its way.
+REPORT_SLACK_MS = 2000
 
 
 class Membership:
     def __init__(self, view: ClusterView, failures: FailureDetector) -> None:
         self.view = view
         self.failures = failures
+        #: After CLUSTER RESET, others may have us on their blacklists until this time; only a MEET gets past these.
+        self.meets_all_until_ms = 0
+        #: The nodes that were met while they were on our blacklist, with the time at which that entry would have ended.
+        self._rejoined: dict[bytes, int] = {}
 
     # -- meeting
 
@@ -87,7 +93,8 @@ class Membership:
                 view.remove(node)
                 return False
             view.rename(node, header.node_id)
-            view.blacklist.pop(node.id, None)
+            if node.id in view.blacklist:
+                self._rejoined[node.id] = view.blacklist.pop(node.id)
             node.flags = node.flags & ~(HANDSHAKE | MEET | PRIMARY | REPLICA) | header.flags & (PRIMARY | REPLICA)
             node.shard_id = header.shard_id or self.random_id()
             node.port, node.tls_port = header.port, header.tls_port  # we had only one port, of an unknown kind
@@ -168,6 +175,8 @@ class Membership:
         node = view.find(node_id)
         now_ms, most_ms = view.world.now_ms(), view.world.settings.blacklist_ms
         for_ms = min(for_s * 1000, most_ms)
+        if node_id in self._rejoined and now_ms + for_ms <= self._rejoined[node_id] + REPORT_SLACK_MS:
+            return
         if node is None or node in (view.myself, view.myself.primary) or node.created_ms > now_ms - most_ms + for_ms:
             return
         view.blacklist[node_id] = now_ms + for_ms
@@ -248,5 +257,7 @@ class Membership:
     def _add(self, entry: Gossip, now_ms: int) -> None:
         node = ClusterNode(entry.node_id, entry.flags & (PRIMARY | REPLICA) or PRIMARY, now_ms)
         node.ip, node.port, node.tls_port, node.bus_port = entry.ip, entry.port, entry.tls_port, entry.bus_port
+        if now_ms < self.meets_all_until_ms:
+            node.flags |= MEET
         self.view.add(node)
         self.view.save_later()

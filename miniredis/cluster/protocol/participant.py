@@ -217,6 +217,7 @@ class Participant(Heartbeats):
         """CLUSTER RESET: remove the other nodes; `is_hard`: also take a new name."""
         view = self.view
         self.world.leave_shard()
+        self.membership.meets_all_until_ms = self.world.now_ms() + self.world.settings.blacklist_ms
         if view.myself.is_replica:
             view.make_primary(view.myself)
             self.world.promote()
