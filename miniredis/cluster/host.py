@@ -124,6 +124,10 @@ class EngineEnvironment(Environment):
         record = self.stored_record()
         return record if self.view is not None and record.shard_id == self.view.myself.shard_id else NO_RECORD
 
+    def is_handing_over(self) -> bool:
+        pause = self.engine.pause
+        return (pause.is_on() and pause.reason == FOR_SLOT_MIGRATION) or self.record.slots(Kind.OFFER) != 0
+
     def has_slot_record(self) -> bool:
         record = self.record
         return bool(record.owned or record.transfers or record.copies & ~record.given)
@@ -270,8 +274,14 @@ class EngineEnvironment(Environment):
         return sum(index.count(slot) for index in self.indexes)
 
     def used_slots(self) -> set[int]:
-        databases = self.engine.keyspace.databases
-        return set[int]().union(*[each.slots.used() for each in databases if each.slots is not None and each.size()])
+        return set(slots_of(self._used_mask()))
+
+    def _used_mask(self) -> int:
+        mask = 0
+        for database in self.engine.keyspace.databases:
+            if database.slots is not None and database.size():
+                mask |= database.slots.used_mask()
+        return mask
 
     def is_moving_keys(self) -> bool:
         return bool(self.engine.admission.gates & GATE_HELD_KEYS)
@@ -375,8 +385,8 @@ class EngineEnvironment(Environment):
         assert self.view is not None
         record, databases = self.record, self.engine.keyspace.databases
         ours = record.slots(Kind.IMPORTING) | (record.owned if is_replica else 0)
-        strays = self.used_slots() - self.view.myself.head().slots
-        foreign = {slot for slot in strays if states[slot] == ELSEWHERE and not ours >> slot & 1}
+        strays = slots_of(self._used_mask() & ~mask_of(self.view.myself.head().ranges) & ~ours)
+        foreign = {slot for slot in strays if states[slot] == ELSEWHERE}
         foreign.update(slots_of(record.copies), self.importing, *self.announced.values())
         changed = foreign ^ databases[0].foreign_slots
         for database in databases:

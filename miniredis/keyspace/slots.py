@@ -41,12 +41,14 @@ class KeysBySlot:
 
     def __init__(self) -> None:
         self._slots: list[set[bytes] | None] = [None] * SLOTS
+        self._digits = bytearray(b"0" * SLOTS)  # 1 for each slot with keys
 
     def add(self, key: bytes) -> None:
         slot = key_slot(key)
         keys = self._slots[slot]
         if keys is None:
             self._slots[slot] = {key}
+            self._digits[slot] = ord("1")
         else:
             keys.add(key)
 
@@ -57,6 +59,7 @@ class KeysBySlot:
             keys.discard(key)
             if not keys:
                 self._slots[slot] = None
+                self._digits[slot] = ord("0")
 
     def count(self, slot: int) -> int:
         keys = self._slots[slot]
@@ -75,5 +78,10 @@ class KeysBySlot:
         """The slots that have keys."""
         return list(compress(range(SLOTS), self._slots))
 
+    def used_mask(self) -> int:
+        """As `used`, with a bit for each slot; it is much faster."""
+        return int(self._digits[::-1], 2)
+
     def clear(self) -> None:
+        self._digits = bytearray(b"0" * SLOTS)
         self._slots = [None] * SLOTS

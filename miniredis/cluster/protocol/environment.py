@@ -99,6 +99,10 @@ class Environment:
     def keys_in(self, slot: int) -> int:
         return 0
 
+    def is_handing_over(self) -> bool:
+        """Whether the target of a migration is about to claim our slots; a new epoch of ours could beat that claim."""
+        return False
+
     def has_slot_record(self) -> bool:
         """Whether the data says that our shard owns or moves slots.  A claim on the bus then deletes no key."""
         return False

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import groupby
+
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.messages import (
     Header,
@@ -16,7 +18,6 @@ from miniredis.cluster.protocol.node import (
     ClusterNode,
     Link,
 )
-from miniredis.cluster.protocol.ranges import slots_in
 from miniredis.cluster.protocol.sending import Sender
 from miniredis.cluster.protocol.view import ClusterView
 
@@ -191,17 +192,16 @@ class Heartbeats(Sender):
         if sender.is_primary:
             view.take_claims(sender, header.config_epoch, header.slots)
         # Send an UPDATE to a node that claims slots which another one owns with a higher epoch.
-        for slot in slots_in(header.slots):
-            owner = view.owners[slot]
-            if owner is None or owner is sender or owner.config_epoch <= header.config_epoch:
-                continue
-            self.send_to(sender, Update(self.header(), owner.id, owner.config_epoch, owner.ranges))
-            break
+        for first, last in () if sender.ranges == header.slots else header.slots:
+            for owner, _ in groupby(view.owners[first : last + 1]):
+                if owner is not None and owner is not sender and owner.config_epoch > header.config_epoch:
+                    self.send_to(sender, Update(self.header(), owner.id, owner.config_epoch, owner.ranges))
+                    return
 
     def _settle_collision(self, sender: ClusterNode) -> None:
         """Resolve equal config epochs of two primaries: the one with the smaller name takes a new epoch."""
         myself = self.myself
-        if sender.id <= myself.id:
+        if sender.id <= myself.id or self.world.is_handing_over():
             return
         self.view.current_epoch += 1
         myself.config_epoch = self.view.current_epoch

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from miniredis.cluster.protocol.client_address import SAME_AS_NODES
-from miniredis.cluster.protocol.ranges import Ranges, ranges_of
+from miniredis.cluster.protocol.ranges import Ranges, ranges_of, toggled
 
 if TYPE_CHECKING:  # each server imports this module, but only the nodes of a cluster send messages
     from miniredis.cluster.protocol.messages import Message
@@ -39,6 +39,7 @@ class ClusterNode:
 
     __slots__ = (
         "_ranges",
+        "_were_ranges_read",
         "bus_port",
         "client",
         "config_epoch",
@@ -83,6 +84,7 @@ class ClusterNode:
         self.primary: ClusterNode | None = None
         self.replicas: list[ClusterNode] = []
         self.slots: set[int] = set()
+        self._were_ranges_read = False
         self._ranges: Ranges | None = ()
         self.config_epoch = 0
         self.created_ms = now_ms
@@ -132,6 +134,7 @@ class ClusterNode:
     def ranges(self) -> Ranges:
         if self._ranges is None:
             self._ranges = ranges_of(self.slots)
+        self._were_ranges_read = True
         return self._ranges
 
     def port_by(self, tls: bool) -> int:
@@ -140,18 +143,31 @@ class ClusterNode:
         return wanted or other
 
     def take_slot(self, slot: int) -> None:
-        self.slots.add(slot)
-        self._ranges = None
+        if slot not in self.slots:
+            self.slots.add(slot)
+            self._note_change(slot)
 
     def lose_slot(self, slot: int) -> None:
-        self.slots.discard(slot)
-        self._ranges = None
+        if slot in self.slots:
+            self.slots.remove(slot)
+            self._note_change(slot)
+
+    def _note_change(self, slot: int) -> None:
+        """A reshard reads the ranges after each slot.  After several changes it is faster to compute them anew."""
+        self._ranges = toggled(self._ranges, slot) if self._ranges is not None and self._were_ranges_read else None
+        self._were_ranges_read = False
 
     def take_slots(self, first: int, last: int) -> None:
+        if first == last:
+            self.take_slot(first)
+            return
         self._ranges = None if self.slots else ((first, last),)
         self.slots.update(range(first, last + 1))
 
     def lose_slots(self, first: int, last: int) -> None:
+        if first == last:
+            self.lose_slot(first)
+            return
         self.slots.difference_update(range(first, last + 1))
         self._ranges = None
 

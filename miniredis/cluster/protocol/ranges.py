@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 
 from miniredis.keyspace.slots import SLOTS
@@ -22,6 +23,16 @@ def ranges_of(slots: Iterable[int]) -> Ranges:
     if first >= 0:
         found.append((first, last))
     return tuple(found)
+
+
+def toggled(ranges: Ranges, slot: int) -> Ranges:
+    """With a slot that they lack, or without one that they have."""
+    at = bisect_left(ranges, (slot + 1, 0))
+    begin = max(at - 1, 0)
+    edges = {edge for first, last in ranges[begin : at + 1] for edge in (first, last + 1)}
+    new = sorted(edges ^ {slot, slot + 1})
+    near = tuple((first, after - 1) for first, after in zip(new[::2], new[1::2], strict=True))
+    return ranges[:begin] + near + ranges[at + 1 :]
 
 
 def slots_in(ranges: Ranges) -> Iterator[int]:

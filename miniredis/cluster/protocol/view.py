@@ -6,7 +6,9 @@ them.  `is_dirty` and `must_sync` tell `settle` what to save.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterator
+from itertools import accumulate, groupby, pairwise
 
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.node import FAIL, MIGRATE_TO, MYSELF, PFAIL, PRIMARY, REPLICA, ClusterNode
@@ -254,18 +256,15 @@ class ClusterView:
 
     def _runs(self, claimed: Ranges) -> Iterator[tuple[int, int]]:
         """Split a claim into ranges whose slots have the same result."""
-        owners = self.owners
+        special = sorted({*self.importing_from, *self.unclaimed})
         for first, last in claimed:
-            owner = owners[first]
-            if (
-                not self.importing_from
-                and not self.unclaimed
-                and owners[first : last + 1].count(owner) == last + 1 - first
-            ):
-                yield first, last
-            else:
-                for slot in range(first, last + 1):
-                    yield slot, slot
+            edges = {first, last + 1}
+            for slot in special[bisect_left(special, first) : bisect_left(special, last + 1)]:
+                edges.update((slot, slot + 1))
+            lengths = [len(list(run)) for _, run in groupby(self.owners[first : last + 1])]
+            edges.update(accumulate(lengths, initial=first))
+            for begin, after in pairwise(sorted(edges)):
+                yield begin, after - 1
 
     # -- epochs
 

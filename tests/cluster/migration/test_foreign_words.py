@@ -344,3 +344,22 @@ def test_redis_gets_no_slots_while_its_task_is_being_cancelled() -> None:
     pair = cancelled_before_the_task_is_known()
     assert pair.source.call("CLUSTER", "SYNCSLOTS", "CONF", "NODE-ID", pair.target.id) == OK
     assert pair.source.call("CLUSTER", "SYNCSLOTS", "SYNC", "a" * 40, 0, 10) == b"-ERR The migration was cancelled\r\n"
+
+
+def test_slots_are_granted_only_when_the_target_knows_the_epoch_of_the_source() -> None:
+    pair = Pair(VALKEY)
+    view = pair.source.view
+    view.myself.config_epoch = view.current_epoch = 10  # as after a collision with another new node
+    pair.push()
+    pair.run()
+    pair.assert_moved()
+
+
+def test_the_source_keeps_its_epoch_during_a_handover() -> None:
+    pair = Pair(VALKEY, 0)
+    first, second = sorted((pair.source, pair.third), key=lambda node: node.id)
+    first.world.pause_writes(1000, is_migration=True)
+    epoch = first.view.myself.config_epoch = second.view.myself.config_epoch = 3
+    second.participant.announce_to(second.view.peers())
+    pair.joined.pump()
+    assert first.view.myself.config_epoch == epoch
