@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -84,6 +85,19 @@ def test_starting_a_process(start: Start, bench_row: Row) -> None:
         seconds.append(float(subprocess.check_output([program("python"), "-I", "-c", code])))
 
     bench_row("start against importing the reactor", ratio(start_server, import_reactor, lambda: sum(seconds)), 1.5)
+
+
+@pytest.mark.timeout(900)
+def test_opening_a_million_keys(tmp_path: Path, bench_row: Row) -> None:
+    """Scripts that open a folder, read one value of 100 bytes and close it."""
+
+    def script(name: str, code: str = "r.get('key:7')") -> Callable[[], object]:
+        text = f"import miniredis, sys\nwith miniredis.open(sys.argv[1]) as db:\n r = db.client(protocol=2)\n {code}"
+        return lambda: subprocess.run([sys.executable, "-P", "-c", text, tmp_path / name], check=True)
+
+    script("full", "for at in range(0, 10**6, 1000): r.mset({f'key:{at + n}': b'x' * 100 for n in range(1000)})")()
+    factor = ratio(script("full"), script("empty"), time.perf_counter)
+    bench_row("open, GET and close with a million keys against none, wall time", factor, 1.3)
 
 
 def test_idling(start: Start, bench_row: Row) -> None:

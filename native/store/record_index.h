@@ -32,6 +32,7 @@
 #define INDEX_MERGE_LOAD 24           /* and at which two are merged */
 #define INDEX_STEP 8                  /* a segment grows by so many slots */
 #define INDEX_NEAR 7                  /* nearly all slots are within so many of their guess */
+#define INDEX_LINE 8                  /* the slots in a cache line */
 #define INDEX_UNEVEN 256              /* a longer segment got its keys in order, so interpolation would mislead */
 
 typedef struct {
@@ -91,6 +92,20 @@ index_prefetch(const Index *index, uint32_t position)
     prefetch_to_read(segment->slots + (rank < INDEX_NEAR ? 0 : rank - INDEX_NEAR));
     prefetch_to_read(segment->slots + rank);
     prefetch_to_read(segment->slots + (rank + INDEX_NEAR < segment->count ? rank + INDEX_NEAR : segment->count - 1));
+}
+
+/* Prefetch the slots that the insertion of a position compares or moves. */
+static inline void
+index_prefetch_insertion(const Index *index, uint32_t position)
+{
+    const size_t place = index_place(index, position);
+    const Segment *segment = &index->segments[place];
+    const uint32_t guess = index_guess(index, place, position);
+    if (segment->count == 0 || segment->count > INDEX_UNEVEN)
+        return;
+    for (uint32_t rank = guess < INDEX_NEAR ? 0 : guess - INDEX_NEAR; rank < segment->count; rank += INDEX_LINE)
+        prefetch_to_write(segment->slots + rank);
+    prefetch_to_write(segment->slots + segment->count);
 }
 
 /* The rank of the first slot of a segment that has at least this position. */

@@ -725,8 +725,11 @@ METHOD(load_cold)
                 break;
             positions[count] = table_position(entry->key);
             position = input.at - start;
+            /* Nearly all keys are new.  Their slots arrive while the next keys are hashed. */
+            prefetch_to_read(&table->index.segments[index_place(&table->index, positions[count])]);
+            if (count > 0)
+                index_prefetch_insertion(&table->index, positions[count - 1]);
         }
-        table_prefetch(table, positions, count);
         for (at = 0; at < count; at++, record++) {
             memcpy(put_number((unsigned char *)address + ADDRESS_PREFIX, (unsigned long long)record, 2), entries[at].location, LOCATION_BYTES);
             if (listed_store(table, &entries[at], positions[at], address, (int)stamp_flag, &replaced) < 0)
