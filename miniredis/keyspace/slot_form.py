@@ -12,6 +12,7 @@ from typing import Final
 
 from miniredis.datatypes.frozen import HeldBytes
 from miniredis.datatypes.table import Table
+from miniredis.datatypes.value import Value
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.dump import dump_value
 from miniredis.formats.errors import FormatError
@@ -47,6 +48,8 @@ class Receiver:
         self.modules: set[bytes] | None = None
         #: A miniredis up to 0.5 expires and evicts keys during an import, so no command may rely on an earlier one.
         self.needs_whole_values: bool = False
+        #: The keys that a Redis has got with expiring fields.  It expires these during an import, with the same effect.
+        self.volatile_keys: set[bytes] = set()
 
 
 class CommandQueue(CommandSink):
@@ -178,8 +181,10 @@ class SlotForm(Form):
         lowest = rdb_version_of(self.registry.codec(value).code_for(value))
         return lowest if self.receiver.needs_whole_values else max(lowest, REDIS_7_2_RDB_VERSION)
 
-    def _code_of(self, key: bytes, value: object, version: int) -> int:
-        """Raises FormatError if the target cannot take the value."""
+    def _admit(self, key: bytes, value: object, version: int) -> int:
+        """Note a value that will be sent, and return its type code.  Raises FormatError if the target lacks that."""
+        if self.receiver.modules is not None and isinstance(value, Value) and value.has_expiries():
+            self.receiver.volatile_keys.add(key)
         module = self.registry.codec(value).module_name()
         if module and self.receiver.modules is not None and module not in self.receiver.modules:
             raise FormatError(f"it lacks the module {module.decode()}: {shown_key(key)}")
@@ -195,7 +200,7 @@ class SlotForm(Form):
             self.output.command([b"SET", saved.key, value, *expiry])
         else:
             version = self._version_for(value)
-            self._code_of(saved.key, value, version)
+            self._admit(saved.key, value, version)
             self._restore(saved, dump_value(self.registry, value, compress=False, version=version))
         self._mark_as_kept(saved)
 
@@ -217,7 +222,7 @@ class SlotForm(Form):
 
     def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
         version = self._version_for(value)
-        code = self._code_of(saved.key, value, version)
+        code = self._admit(saved.key, value, version)
         if self.receiver.needs_whole_values or not large.has_pieces:
             return self._restore_in_steps(saved, code, version, large)
         return self._write_pieces(saved, version, large)

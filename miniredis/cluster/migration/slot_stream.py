@@ -48,9 +48,9 @@ FLUSHED: Final = b"The database was flushed"
 FLUSHES: Final = (b"flushall", b"flushdb", b"swapdb")
 #: These read what they do not name: other keys, or an index.
 NEVER_SENT: Final = (b"sort", b"ft.add", b"ft.safeadd")
-#: Redis and Valkey have the commands before this version in common, and the following ones.
+#: Redis and Valkey have the commands before this version in common, and those for expiring fields.
 FORK_VERSION: Final = "7.4"
-COMMON_LATER: Final = (b"hpexpireat", b"hpersist", b"hsetex")
+FIELD_EXPIRY: Final = (b"hpexpireat", b"hpersist", b"hsetex")
 #: The payloads of these may be too new for the target.
 WITH_PAYLOAD: Final = (b"restore", b"restore-asking")
 #: Options of common commands that only one of the two has.
@@ -69,7 +69,7 @@ LONGEST_OPTION: Final = 9
 def _is_common(command: Command, argv: list[bytes]) -> bool:
     """Whether both Redis and Valkey run this command as we do."""
     name = command.name
-    if command.flags & MODULE or name in WITH_PAYLOAD or (command.since >= FORK_VERSION and name not in COMMON_LATER):
+    if command.flags & MODULE or name in WITH_PAYLOAD or (command.since >= FORK_VERSION and name not in FIELD_EXPIRY):
         return False
     options = LATER_OPTIONS.get(name)
     return options is None or not any(len(word) <= LONGEST_OPTION and word.upper() in options for word in argv)
@@ -132,6 +132,7 @@ class SlotStream(Batches):
         self._output.clear()
         self._changes.clear()
         self._stale.clear()
+        self.receiver.volatile_keys.clear()
         self._stale_bytes = 0
         self._throttle.release(self)
 
@@ -207,7 +208,9 @@ class SlotStream(Batches):
         slot = key_slot(places[0][1])
         stale = self._stale.get(slot)
         for index, key in places:
-            if key_slot(key) != slot or (index > 0 and receiver.modules is not None):
+            if key_slot(key) != slot or key in receiver.volatile_keys:
+                return False
+            if receiver.modules is not None and (index > 0 or command.name in FIELD_EXPIRY):
                 return False
             if stale is not None and index in stale and key in stale[index]:
                 return False

@@ -363,3 +363,24 @@ def test_the_source_keeps_its_epoch_during_a_handover() -> None:
     second.participant.announce_to(second.view.peers())
     pair.joined.pump()
     assert first.view.myself.config_epoch == epoch
+
+
+@pytest.mark.parametrize(
+    ("before", "change", "sent"),
+    [
+        ("HSET k f 1", "HINCRBY k f 1", b"HINCRBY"),
+        ("HSETEX k EX 9 FIELDS 1 f 1", "HSET k f 2", b"RESTORE"),
+        ("HSET k f 1", "HEXPIRE k 9 FIELDS 1 f", b"RESTORE"),
+        ("XADD k 1 f v", "XADD k ACKED MAXLEN 1 2 f v", b"RESTORE"),
+    ],
+)
+def test_redis_gets_a_key_again_if_a_command_might_differ_there(before: str, change: str, sent: bytes) -> None:
+    node = formed(1).nodes[7001]
+    node.call(*before.split())
+    stream = SlotStream(node.engine, [7629], pytest.fail)
+    stream.receiver.version, stream.receiver.modules = 14, set()
+    stream.begin()
+    stream.prepare(1000)
+    stream.take(1000, 10)
+    node.call(*change.split())
+    assert sent in stream.take(1000, 10)[0]
