@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from miniredis import operating_system
 from miniredis.config.saved_text import plain_text
+from miniredis.data_folder import names
 from miniredis.data_folder.disk import Disk
 
 
@@ -53,5 +54,11 @@ class NodesFile:
             return b""
 
     def save(self, text: bytes, sync: bool) -> None:
-        """Replace the file atomically.  Raises `OSError`."""
-        self._disk.replace(self.path, text, is_lasting=sync)
+        """Replace the file atomically.  Without `sync` a power cut may bring the old one back.  Raises `OSError`."""
+        if sync:
+            self._disk.replace(self.path, text)
+            return
+        temporary = self.path + names.TEMPORARY
+        with self._disk.synced_file(temporary, like=self.path) as write:  # or the name could outlast the bytes
+            write(text)
+        self._disk.rename(temporary, self.path)
