@@ -107,7 +107,8 @@ class Admission:
             self.rules[GATE_WRITES_REFUSED].apply(session, command, argv)
         if gates & GATE_REPLICA and flags & WRITE:
             raise ReplyError(b"READONLY You can't write against a read only replica.")
-        if gates & GATE_STALE and not flags & STALE:
+        # A takeover fetches its data from a member without a primary; PSYNC itself refuses all others.
+        if gates & GATE_STALE and not flags & STALE and not (gates & GATE_SYNC and command.name == b"psync"):
             raise ReplyError(b"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
         if gates & GATE_LOADING and not flags & LOADING:
             raise loading()
