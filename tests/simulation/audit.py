@@ -1,0 +1,105 @@
+"""The checks at the end of a round, while no client sends: replicas, logs and indexes equal the data."""
+
+import shutil
+
+from simulation.backups import loaded_by, spare_machine
+from simulation.choices import value_of
+from simulation.contents import DEFINITIONS, NEVER, places_of, states_of
+from simulation.mirror import stored_in
+from simulation.wire import Error, words_of
+
+#: The figures of INFO that show unfinished work.
+JOBS = """rdb_bgsave_in_progress aof_rewrite_in_progress aof_rewrite_scheduled loading blocked_clients
+aof_buffer_length""".split()
+QUERIES = {
+    "doc": ["FT.SEARCH docs * NOCONTENT LIMIT 0 999", "FT.SEARCH docs hello|(@g:{red}) NOCONTENT LIMIT 0 999"],
+    "json": ["FT.SEARCH trees world NOCONTENT LIMIT 0 999"],
+    "ts": ["TS.QUERYINDEX area=red"],
+}
+#: A disk gets at most so many bytes for each byte of a change, and these for each second.
+AMPLIFICATION, BYTES_A_SECOND = 12, 2000
+#: More open files than this, beside those of segments, are a leak.
+MAX_OPEN_FILES = 12
+
+
+async def audit(site) -> None:
+    await site.demand(lambda: _unfinished_work(site), 30)
+    data = _compare_data(site)
+    site.ledger.close_round(data)
+    for machine in site.machines:
+        machine.is_behind = False
+        _check_costs(site, machine)
+    if site.settings["appendonly"] == "yes":
+        await _compare_log(site, site.chance.choice(site.machines))
+    for query in [query for kind in sorted({*site.plan.kinds} & {*QUERIES}) for query in QUERIES[kind]]:
+        for machine in site.machines:
+            reply = await machine.call(*query.split())  # outside of a cluster, the witness checks it
+            if site.is_cluster and machine.is_primary and query.startswith("FT"):
+                _compare_with_shards(site, machine, query, reply, data)
+
+
+def _unfinished_work(site) -> str:
+    for machine in site.machines:
+        figures, primary = machine.info("clients", "persistence"), site.followed_by(machine) or machine
+        if jobs := [name for name in JOBS if figures.get(name, "0") != "0"]:
+            return f"{machine} has {jobs[0]}"
+        if len({each.service.replication.replication.offset() for each in (machine, primary)}) > 1:
+            return f"{machine} is behind {primary}"
+        if excess := machine.witness.room.excess():
+            return excess
+    return next(filter(None, (client.audit() for client in site.clients)), "")
+
+
+def _compare_data(site) -> dict:
+    """Returns the states of all keys that the installation serves."""
+    served, stored = {}, {}
+    for machine in site.machines:
+        with machine.process.inspected():
+            stored[machine] = states_of(machine.engine, places_of(machine.engine))
+    for machine in site.machines:
+        if primary := site.followed_by(machine):
+            site.ledger.require_equal(stored[machine], stored[primary], f"The replica {machine} differs from {primary}")
+        for area in machine.witness.promises.trails:
+            states = {place: state for place, state in stored[machine].items() if site.area_of(place) == area}
+            plain = machine.witness.mirror.states[area]
+            site.ledger.require_equal(states, plain, f"{machine} differs from the plain engine")
+            served |= plain
+    return served
+
+
+async def _compare_log(site, machine) -> None:
+    spare = spare_machine(site)
+    shutil.copytree(machine.disk.folder, spare.disk.folder, dirs_exist_ok=True)
+    with machine.process.inspected():
+        stored = {area: stored_in(machine, area) for area in site.areas}
+    for area, states in (await loaded_by(spare)).items():
+        site.ledger.require_equal(states, stored[area], f"The log of {machine} differs from its data")
+    site.world.counts["checked logs"] += 1
+
+
+def _compare_with_shards(site, machine, query: str, reply, data: dict) -> None:
+    if isinstance(reply, Error) or site.plan.features & {"flushes", "maxmemory", "maxdisk"}:
+        return
+    expected = set()
+    for primary in site.primaries():
+        with primary.process.inspected():
+            plain = primary.witness.plain
+            plain.copy_from(machine.engine, DEFINITIONS)
+            keys = value_of(plain.execute(plain.session, words_of(query)), 2)[1:]
+        expected |= {key for key in keys if site.area_of((0, key)) in primary.witness.promises.trails}
+    wrong = [
+        key for key in sorted(expected ^ set(reply[1:])) if all(fact[0] == NEVER for fact in data.get((0, key), ()))
+    ]
+    if wrong or reply[0] != len(set(reply[1:])):
+        site.world.fail(f"The indexes differ from the data: {query} on {machine} has or lacks {wrong}", *wrong[:1])
+
+
+def _check_costs(site, machine) -> None:
+    world, figures = site.world, machine.info("persistence")
+    open_files = len(machine.process.open_files()) - int(figures.get("aof_segments", 0))
+    world.require(open_files <= MAX_OPEN_FILES, f"{machine} keeps {open_files} files open")
+    copies = site.full_copies + world.now * (site.settings["save"] == "1 1")
+    allowed = AMPLIFICATION * site.changed_bytes + copies * site.peak_bytes + BYTES_A_SECOND * (world.now + 10)
+    world.require(
+        machine.disk.written <= allowed, f"{machine} has written {machine.disk.written}, over {allowed:.0f} bytes"
+    )

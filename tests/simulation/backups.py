@@ -1,0 +1,116 @@
+"""Takes backups under load as the manual says, and starts a server on each."""
+
+import os
+import shutil
+from contextlib import suppress
+
+from simulation.excuses import OUTAGES
+from simulation.mirror import stored_in
+from simulation.process import End
+from simulation.wire import Error, fields_of
+from simulation.world import Cause
+
+
+def spare_machine(site):
+    """A machine outside of the installation, for a copy of somebody's files."""
+    spare = site.new_machine()
+    spare.settings = {"cluster-enabled": "no", "min-sync-replicas": "0", "maxmemory": "0", "maxdisk": "0"}
+    spare.settings |= {"aof-checkpoints": "yes"} if "maxdisk" in site.plan.features else {}
+    spare.is_spare = True
+    return spare
+
+
+async def loaded_by(spare) -> dict:
+    """The states of each area after a start."""
+    spare.disk.sync_all()
+    spare.start()
+    await spare.site.demand(lambda: "" if spare.is_ready else f"{spare} does not load its copy", 20)
+    with spare.process.inspected():
+        stored = {area: stored_in(spare, area) for area in spare.site.areas}
+    spare.process.end(End.KILL)
+    spare.disk.replace_with(None)
+    return stored
+
+
+async def back_up(site, chance) -> None:
+    machine, world = site.primary_of(chance.choice(site.areas)), site.world
+    if not machine.is_primary:
+        return
+    spare, witness, number = spare_machine(site), machine.witness, site.ledger.number
+    way = chance.choice([_snapshot, _sealed, *[_log_files] * (site.settings["appendonly"] == "yes")])
+    world.tell("operator", f"copies {machine} to {spare}:{way.__name__.replace('_', ' ')}")
+    if way is _log_files:
+        number = witness.promises.written
+    try:
+        is_taken = await way(machine, spare)
+    except FileNotFoundError as problem:
+        is_taken = False
+        world.require(world.causes & OUTAGES, f"A file vanishes during a backup: {problem}")
+    if is_taken and machine.is_primary and machine.witness is witness:
+        wanted, stored = witness.promises.since(number), await loaded_by(spare)
+        for area, moments in wanted.items():
+            site.ledger.require_moment(stored[area], moments, f"The backup of {machine} is not whole")
+        world.counts["checked backups"] += 1
+
+
+async def _has_finished(machine, *figures: str) -> bool:
+    process = machine.process
+
+    def problem() -> str:
+        is_busy = process.is_alive and machine.is_ready and "1" in map(machine.info("persistence").get, figures)
+        return f"{machine} has {figures[0]}" * is_busy
+
+    await machine.site.demand(problem)
+    return process.is_alive and machine.is_ready
+
+
+async def _snapshot(machine, spare) -> bool:
+    saves = machine.info("persistence")["rdb_saves"]
+    if isinstance(await machine.call("BGSAVE"), Error) or not await _has_finished(machine, "rdb_bgsave_in_progress"):
+        return False
+    figures = machine.info("persistence")
+    if (
+        figures["rdb_last_bgsave_status"] != "ok"
+        or figures["rdb_saves"] == saves
+        or "flushes" in spare.site.plan.features
+    ):
+        return False
+    shutil.copy2(os.path.join(machine.disk.folder, machine.engine.config.string("dbfilename")), spare.disk.folder)
+    return True
+
+
+async def _sealed(machine, spare) -> bool:
+    await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP", "BACKUP START"])
+    for _ in range(50):
+        status = await machine.call("BACKUP", "STATUS")
+        if isinstance(status, Error) or fields_of(status)[b"state"] not in (b"pending", b"snapshotting"):
+            break
+        await machine.world.sleep(0.1)
+    sealed, paths = await machine.call_all(["BACKUP SEAL", "BACKUP LIST"])
+    is_taken = sealed == b"OK" and not isinstance(paths, Error)
+    if is_taken:
+        os.mkdir(folder := os.path.join(spare.disk.folder, "backup"))
+        copies = [shutil.copy2(path.decode(), folder) for path in paths]
+        spare.settings["preload-file"] = "aof:" + next(path for path in copies if path.endswith(".manifest"))
+    await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP"])
+    return is_taken
+
+
+async def _log_files(machine, spare) -> bool:
+    """The recipe of Redis: turn automatic rewrites off, wait for a running one, and copy one file after the other."""
+    site, world, name = machine.site, machine.world, machine.engine.config.string("appenddirname")
+    before = site.settings.get("auto-aof-rewrite-percentage", "100")
+    await site.configure({"auto-aof-rewrite-percentage": "0"})
+    try:
+        if not await _has_finished(machine, "aof_rewrite_in_progress", "aof_rewrite_scheduled"):
+            return False
+        source, target = os.path.join(machine.disk.folder, name), os.path.join(spare.disk.folder, name)
+        os.mkdir(target)
+        names = sorted(entry.name for entry in os.scandir(source) if entry.is_file())
+        for file in site.chance.sample(names, len(names)):
+            with suppress(FileNotFoundError):
+                shutil.copy2(os.path.join(source, file), target)
+            await world.sleep(0.2 / len(names))
+        return not world.causes & {*OUTAGES, Cause.STORAGE}
+    finally:
+        await site.configure({"auto-aof-rewrite-percentage": before})

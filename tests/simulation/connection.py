@@ -1,0 +1,160 @@
+"""A client's connection.  It compares each reply with what the witness of the server has told it to expect."""
+
+from dataclasses import dataclass, field
+
+from twisted.internet.defer import Deferred
+from twisted.internet.protocol import Protocol
+
+from simulation.excuses import is_explained
+from simulation.network import Connector
+from simulation.story import shown, shown_difference
+from simulation.wire import LOST, Error, Push, encode, parse, words_of
+
+OPERATOR = "AUTH operator secret"
+
+
+class ClientHost:
+    """The machine of all clients, which is never busy and never fails."""
+
+    host, is_alive, lacks_descriptors = "10.0.1.1", True, False
+
+    @staticmethod
+    def post(call, *arguments) -> None:
+        call(*arguments)
+
+
+@dataclass(eq=False)
+class Request:
+    argv: list[bytes]
+    #: The causes of the time in which it was sent.
+    causes: set
+    has_run: bool = False
+    #: Whether it was blocked and got what it waited for.
+    was_served: bool = False
+    #: It has begun, but has changed nothing, and may still be refused.
+    is_refusable: bool = False
+    #: The ledger's number of its change.
+    change: int = 0
+    #: The replies that are right; None if any is.  They are compared after `normal`, or else byte by byte.
+    expected: list[bytes] | None = None
+    normal: object = None
+    #: Called when its client has the reply.
+    on_acknowledged: list = field(default_factory=list)
+    reply: object = None
+
+
+class Connection(Protocol):
+    def __init__(self, site, machine, name: str, is_checked: bool = True) -> None:
+        self.site, self.world, self.machine, self.name = site, site.world, machine, name
+        #: Whether its errors need an explanation.
+        self.is_checked = is_checked
+        self.requests: list[Request] = []
+        self.is_lost = False
+        self.on_push = None
+        #: The messages that the server has published to it, and that have not arrived.
+        self.due_messages: list[bytes] = []
+        self.witness = None
+        self._answered = 0
+        self._done: Deferred | None = None
+        self._buffer = b""
+        self._connector = Connector(site.network, ClientHost, (machine.host, 6379), self, 1.0)
+
+    def buildProtocol(self, address) -> Protocol:
+        return self
+
+    def clientConnectionFailed(self, connector, reason) -> None:
+        self.connectionLost(reason)
+
+    def connectionMade(self) -> None:
+        address = self.transport.getHost()
+        self.site.connections[b"%b:%d" % (address.host.encode(), address.port)] = self
+        self.witness = self.machine.witness
+        self._send(self.requests)
+
+    def _send(self, requests: list[Request]) -> None:
+        self.transport.write(b"".join([encode(request.argv) for request in requests]))
+
+    async def ask(self, commands: list) -> list:
+        """Send a pipeline, and return its replies."""
+        if self.is_lost:
+            return [LOST] * len(commands)
+        requests = [Request(words_of(command), self.world.causes) for command in commands]
+        self.requests += requests
+        if self.connected:
+            self._send(requests)
+        self._done = Deferred()
+        await self._done
+        return [request.reply for request in requests]
+
+    def unanswered(self) -> Request | None:
+        return self.requests[self._answered] if self._answered < len(self.requests) else None
+
+    def close(self) -> None:
+        self.is_checked = False
+        if self.connected:
+            self.transport.abortConnection()
+        else:
+            self._connector.stopConnecting()
+
+    def connectionLost(self, reason=None) -> None:
+        self.is_lost = True
+        while request := self.unanswered():
+            self._answer(request, LOST, b"")
+
+    def dataReceived(self, data: bytes) -> None:
+        self._buffer += data
+        while self._buffer:
+            try:
+                reply, end = parse(self._buffer)
+            except EOFError:
+                return
+            raw, self._buffer = self._buffer[:end], self._buffer[end:]
+            if isinstance(reply, Push) and not reply[0].endswith(b"subscribe"):
+                self.on_push(reply)
+            elif request := self.unanswered():
+                self._answer(request, reply, raw)
+            else:
+                self.world.fail(f"{self.name} gets a reply without a request from {self.machine}: {shown(raw)}")
+
+    def _answer(self, request: Request, reply, raw: bytes) -> None:
+        request.reply = reply
+        self._judge(request, reply, raw)
+        self._answered += 1
+        if self.unanswered() is None:
+            self._done.callback(None)
+
+    def _judge(self, request: Request, reply, raw: bytes) -> None:
+        world, expected = self.world, request.expected
+        world.digest.update(b"%f %b %b" % (world.now, request.argv[0], raw if expected else raw[:1]))
+        world.counts["commands"] += 1
+        if expected is None:
+            is_right = not isinstance(reply, Error) and (request.has_run or reply == b"QUEUED" or not self.witness)
+        elif request.normal is not None and raw not in expected:
+            is_right = request.normal(reply) in [request.normal(parse(each)[0]) for each in expected]
+        else:
+            is_right = raw in expected
+        if is_right:
+            world.counts["errors of commands" if isinstance(reply, Error) else "right replies"] += 1
+            for call in request.on_acknowledged:
+                call()
+            return
+        asked = f"{self.name} sends {shown(request.argv)} to {self.machine}"
+        if not isinstance(reply, Error):
+            normal = request.normal or (lambda reply: reply)
+            wanted = normal(parse(expected[-1])[0]) if expected else "no reply yet"
+            world.fail(f"Wrong reply: {asked}{shown_difference(normal(reply), wanted)}", *self._keys_of(request))
+        elif not self.is_checked or is_explained(reply, request, self):
+            world.counts[f"refused: {reply.code}"] += 1
+        else:
+            world.fail(f"Nothing explains {shown(reply)}: {asked}; expected {shown(expected)}", *self._keys_of(request))
+
+    def transaction_of(self, request: Request) -> list[Request]:
+        """The requests between MULTI and this EXEC."""
+        end = start = self.requests.index(request, self._answered)
+        while start > 0 and self.requests[start - 1].argv != [b"MULTI"]:
+            start -= 1
+        return self.requests[start:end]
+
+    def _keys_of(self, request: Request) -> list[bytes]:
+        requests = self.transaction_of(request) if request.argv[0] == b"EXEC" else [request]
+        return [word for each in requests for word in each.argv if word.startswith(b"{")]

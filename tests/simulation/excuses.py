@@ -1,0 +1,65 @@
+"""Which errors a limit or a mishap explains.  Any other error must be the plain engine's too."""
+
+from simulation.wire import Error
+from simulation.world import Cause
+
+#: What can change or take away a primary.
+OUTAGES = {Cause.RESTART, Cause.NETWORK, Cause.STALL, Cause.DISK, Cause.FAILOVER, Cause.PASSWORD}
+#: Errors after which it is unknown whether the command has run.
+UNKNOWN_OUTCOMES = {
+    "LOST": OUTAGES | {Cause.RESHARD},
+    "UNCONFIRMED": OUTAGES,
+    "UNBLOCKED": OUTAGES,
+}
+#: Errors of commands that have not run, or have only waited.
+REFUSALS = {
+    "LOADING": OUTAGES,
+    "MASTERDOWN": OUTAGES,
+    "NOREPLICAS": OUTAGES,
+    "NOQUORUM": OUTAGES,
+    "READONLY": OUTAGES,
+    "CLUSTERDOWN": OUTAGES | {Cause.RESHARD},
+    "MOVED": OUTAGES | {Cause.RESHARD},
+    "ASK": {Cause.RESHARD},
+    "TRYAGAIN": OUTAGES | {Cause.RESHARD},
+    "MISCONF": {Cause.DISK},
+    "NOAUTH": {Cause.PASSWORD},
+    "WRONGPASS": {Cause.PASSWORD},
+}
+#: Parts of errors that have no code of their own.
+TEXTS = {
+    b"non local key": OUTAGES | {Cause.RESHARD},
+    b"cluster is down": OUTAGES | {Cause.RESHARD},
+    b"replica instances": OUTAGES,
+    b"appendonly is disabled": {Cause.STORAGE},
+}
+DISK_TEXTS = (b"Input/output error", b"Too many open files", b"No space left")
+REFUSED_TRANSACTION = b"EXECABORT Transaction discarded because of: "
+
+
+def is_of_disk(message: bytes) -> bool:
+    return any(text in message for text in DISK_TEXTS)
+
+
+def is_explained(error: Error, request, connection) -> bool:
+    causes = request.causes | connection.world.causes
+    error = Error(error.removeprefix(REFUSED_TRANSACTION))
+    if error.code in UNKNOWN_OUTCOMES:
+        return bool(causes & UNKNOWN_OUTCOMES[error.code])
+    if request.expected and not request.is_refusable:
+        return False
+    if error.code == "EXECABORT":
+        return any(isinstance(each.reply, Error) for each in connection.transaction_of(request))
+    if error.code == "NOSCRIPT":
+        return True  # the cache of scripts promises nothing
+    if error.code == "OOM":
+        return Cause.DISK in causes or connection.witness.room.may_refuse()
+    if error.code == "NOPERM" or b"ACL failure" in error:
+        return connection.witness.forbids(connection, request)
+    if is_of_disk(error):
+        return Cause.DISK in causes
+    if connection.site.is_cluster and request.has_run and request.argv[0].startswith((b"FT.", b"TS.")):
+        return True  # it has asked other shards; the audit asks again
+    return bool(causes & REFUSALS.get(error.code, set())) or any(
+        text in error and causes & TEXTS[text] for text in TEXTS
+    )

@@ -1,0 +1,287 @@
+"""An installation: its machines, how they are set up, and whether they are healthy."""
+
+import traceback
+
+from miniredis.commands.declaration import READONLY
+from miniredis.dispatch.write_refusals import disk_refuses_writes
+from miniredis.keyspace.slots import LEAVING, OURS, SLOTS, key_slot
+from simulation import directives, resharding, templates
+from simulation.contents import DEFINITIONS
+from simulation.excuses import is_of_disk
+from simulation.ledger import Ledger, Loss
+from simulation.machine import PORT, Machine
+from simulation.network import Network
+from simulation.wire import Error
+from simulation.world import Cause
+
+#: All clients together send about one pipeline in this time after an event, and ever fewer while nothing happens.
+BUSY_PAUSE_S = 0.005
+#: How long anything may take that no mishap hinders.
+PATIENCE_S = 50
+
+
+class Site:
+    """One server, or a primary whose replicas the operator or sentinels direct."""
+
+    is_cluster = False
+    tags = "ab"
+
+    def __init__(self, world, plan) -> None:
+        self.world, self.plan, self.chance = world, plan, world.chance("site")
+        self.network = Network(world, max(self.chance.choice([1 << 12, 1 << 16, 1 << 20]), 4 * plan.large_bytes))
+        self.ledger = Ledger(world)
+        self.is_synchronous = plan.installation in ("group", "sync-cluster")
+        self.settings = directives.BASE | plan.settings | {"min-sync-replicas": str(int(self.is_synchronous))}
+        self._areas = {b"{%c}" % tag: key_slot(bytes([tag])) * self.is_cluster for tag in self.tags.encode()}
+        self.areas = sorted(set(self._areas.values()))
+        self.machines: list[Machine] = []
+        self.sentinels: list[Machine] = []
+        self.clients: list = []
+        #: By the address of their client's side.
+        self.connections: dict = {}
+        self.is_quiet = True
+        self.last_event = 0.0
+        #: The replica to which the operator is handing over.
+        self.successor = None
+        #: The bytes that changes justify on each disk, and the number of times that all data may be written.
+        self.changed_bytes = self.full_copies = self.peak_bytes = 0
+        self.has_mishaps = self.is_moving = False
+        #: A machine with a copy of its folder.
+        self.old_folder: tuple | None = None
+        self.commands = self._victim = None
+        self._machine_count = 0
+        self._primary = None
+
+    def new_machine(self, is_sentinel: bool = False) -> Machine:
+        self._machine_count += 1
+        return Machine(self, self._machine_count, is_sentinel)
+
+    def area_of(self, place) -> int | None:
+        if place == DEFINITIONS:
+            return None if self.is_cluster else 0
+        return self._areas.get(place[1][:3])
+
+    def pause_s(self) -> float:
+        return min(BUSY_PAUSE_S * (1 + 60 * (self.world.now - self.last_event) ** 2) * len(self.clients), 0.6)
+
+    def is_read(self, argv: list[bytes]) -> bool:
+        return bool(self.commands.find(argv).flags & READONLY)
+
+    def begin_round(self, has_mishaps: bool) -> None:
+        self.is_quiet, self.has_mishaps, self.last_event = False, has_mishaps, self.world.now
+        self._victim = self.chance.choice(self.machines)
+
+    def survives_any_crash(self) -> bool:
+        """A synchronous group stops for good if two members lose data."""
+        return not self.is_synchronous or (self.settings["appendonly"], self.settings["appendfsync"]) == (
+            "yes",
+            "always",
+        )
+
+    def victim(self, chance) -> Machine:
+        """A machine that may go down now."""
+        return chance.choice(self.machines + self.primaries()) if self.survives_any_crash() else self._victim
+
+    # -- what witnesses report
+
+    def allow_loss(self, loss: Loss) -> None:
+        if not self.is_synchronous:
+            self.ledger.allowed_loss = max(self.ledger.allowed_loss, loss)
+
+    def note_promotion(self, machine: Machine) -> None:
+        self.world.tell("operator", f"{machine} has become a primary")
+        self.world.counts["promotions"] += 1
+        if machine is not self.successor or self.world.causes & {Cause.NETWORK, Cause.STALL, Cause.RESTART}:
+            self.allow_loss(Loss.SINCE_AUDIT)
+
+    def note_change(self, engine, place) -> None:
+        """A checkpoint writes the whole value after any change of it."""
+        self.peak_bytes = max(self.peak_bytes, engine.keyspace.keys_memory() + 2000)
+        if place != DEFINITIONS and self.plan.features & {"checkpoints", "hot-memory", "maxdisk"}:
+            table = engine.keyspace.databases[place[0]].table
+            self.changed_bytes += table.memory_of(place[1]) if table.contains(place[1]) else 0
+
+    def report_defect(self, text: str, defect: BaseException) -> None:
+        if not (Cause.DISK in self.world.causes and is_of_disk(f"{defect} {defect!r}".encode())):
+            self.world.fail(f"{text}\n{''.join(traceback.format_exception(defect))}")
+
+    # -- set-up
+
+    async def set_up(self) -> None:
+        installation = self.plan.installation
+        count = {"single": 1, "group": 3}.get(installation) or self.chance.choice([2, 3])
+        self.machines = [self.new_machine() for _ in range(count)]
+        self.direct_to(self.machines[0])
+        if installation == "sentinels" or (installation == "group" and self.chance.random() < 0.4):
+            self.sentinels = [self.new_machine(is_sentinel=True) for _ in range(3)]
+        watching = [f"monitor main {self._primary.host} {PORT} 2", "auth-user main operator", "auth-pass main secret"]
+        watching += ["down-after-milliseconds main 1200", "failover-timeout main 4000"]
+        await self.start_all(self.machines)
+        await self.demand(self._replication_problem)
+        for sentinel in self.sentinels:
+            sentinel.write_configuration([f"sentinel {line}" for line in watching])
+            sentinel.start()
+        for machine in self.machines if self.sentinels else ():
+            machine.settings.clear()
+
+    async def start_all(self, machines: list[Machine]) -> None:
+        for machine in machines:
+            machine.start()
+        await self.demand(lambda: "" if all(each.is_ready for each in machines) else "a server does not start")
+        self.commands = machines[0].witness.plain.engine.commands
+
+    async def define(self) -> None:
+        for machine in self.primaries():
+            if "scripts" in self.plan.features:
+                await machine.call("FUNCTION", "LOAD", templates.LIBRARY)
+        for kind, index in zip(("doc", "json"), templates.INDEXES, strict=True):
+            if kind in self.plan.kinds:
+                await self.primaries()[0].call(*index.split())
+
+    async def demand(self, problem, seconds: float = PATIENCE_S) -> None:
+        text = await self.world.until(problem, seconds)
+        self.world.require(not text, f"No progress in {seconds} s: {text}")
+
+    async def insist(self, machine: Machine, *words):
+        """Repeat a command until it succeeds."""
+        began = self.world.now
+        while isinstance(reply := await machine.call(*words), Error):
+            self.world.require(self.world.now < began + PATIENCE_S, f"No progress: {machine} refuses {words}: {reply}")
+            await self.world.sleep(0.1 + (self.world.now - began) / 4)
+        return reply
+
+    async def configure(self, settings: dict[str, str]) -> None:
+        """Change directives on one server after the other, and for their next starts."""
+        self.world.tell("operator", f"sets {settings}")
+        self.settings |= settings
+        for machine in self.chance.sample(self.machines, len(self.machines)) if settings else ():
+            await self.insist(machine, "CONFIG", "SET", *[word for pair in settings.items() for word in pair])
+
+    # -- roles
+
+    def primaries(self) -> list[Machine]:
+        return [machine for machine in self.machines if machine.is_primary]
+
+    def primary_of(self, slot: int = 0) -> Machine:
+        return self.chance.choice(self.primaries() or self.machines)
+
+    def followed_by(self, machine: Machine) -> Machine | None:
+        """The machine that this one replicates."""
+        if not machine.is_ready or machine.is_primary:
+            return None
+        host = machine.service.replication.replication.primary_address()[0]
+        return next((each for each in self.machines if each.host == host), None)
+
+    def shard_of(self, primary: Machine) -> list[Machine]:
+        return [primary, *[each for each in self.machines if self.followed_by(each) is primary]]
+
+    def direct_to(self, primary: Machine) -> None:
+        """Choose the primary; `repair` tells the servers."""
+        self._primary = primary
+        for machine in self.machines:
+            machine.settings = {} if machine is primary else {"replicaof": f"{primary.host} {PORT}"}
+
+    async def repair(self) -> None:
+        """Do what the manual leaves to the operator."""
+        for machine in [] if self.sentinels else self.machines:
+            if machine is self._primary and machine.is_ready and not machine.is_primary:
+                await machine.call("REPLICAOF", "NO", "ONE")
+            elif machine is not self._primary and machine.is_ready and self.followed_by(machine) is not self._primary:
+                await machine.call("REPLICAOF", self._primary.host, PORT)
+
+    # -- health
+
+    def problem(self) -> str:
+        """Why a client could still get an error; empty if the installation is healthy."""
+        for machine in self.machines + self.sentinels:
+            if not machine.is_ready:
+                return f"{machine} does not run"
+        for machine in self.machines:
+            if disk_refuses_writes(machine.engine.admission) or machine.info("persistence").get("disk_full") == "1":
+                return f"{machine} refuses writes"
+            log = machine.engine.replying.log_buffer
+            if self.settings["appendonly"] == "yes" and (log is None or not log.has_base):
+                return f"{machine} has no complete log"
+        return self._replication_problem() or self._problem_of_roles()
+
+    def _replication_problem(self) -> str:
+        for machine in self.machines:
+            figures, primary = machine.info("replication"), self.followed_by(machine)
+            if figures.get("master_failover_state", "no-failover") != "no-failover":
+                return f"{machine} is in a failover"
+            if figures.get("sync_problem") or figures.get("sync_available") == "0":
+                return f"the group of {machine} is not whole: {figures['sync_problem']}"
+            if machine.is_primary:
+                online = [text for text in figures.values() if "state=online" in text and "lag=0" in text]
+                voters = figures["sync_voters"].count(",") if self.is_synchronous else len(online)
+                if not len(online) == voters == len(self.shard_of(machine)) - 1:
+                    return f"{machine} lacks a replica"
+            elif primary is None or not primary.is_primary or figures["master_link_status"] != "up":
+                return f"{machine} has no primary"
+        return ""
+
+    def _problem_of_roles(self) -> str:
+        if len(self.primaries()) != 1:
+            return f"there are {len(self.primaries())} primaries"
+        wanted = f"status=ok,address={self.primaries()[0].host}:{PORT},slaves={len(self.machines) - 1},sentinels=3"
+        for sentinel in self.sentinels:
+            if wanted not in (seen := sentinel.peek("INFO sentinel").decode()):
+                return f"the sentinel {sentinel} sees {seen}"
+            if b"failover_in_progress" in sentinel.peek("SENTINEL MASTER main"):
+                return f"the sentinel {sentinel} is in a failover"
+        return ""
+
+
+class ClusterSite(Site):
+    is_cluster = True
+    tags = "abcd"
+
+    async def set_up(self) -> None:
+        self.settings |= {"cluster-enabled": "yes", "cluster-databases": str(self.plan.databases)}
+        shapes = [(2, 2), (1, 1, 2)] if self.is_synchronous else [(0, 0), (1, 1), (1, 0, 0), (1, 1, 1)]
+        shape = self.chance.choice(shapes)
+        self.machines = [self.new_machine() for _ in range(len(shape) + sum(shape))]
+        await self.start_all(self.machines)
+        primaries, replicas = self.machines[: len(shape)], self.machines[len(shape) :]
+        for number, machine in enumerate(primaries):
+            first, end = (SLOTS * part // len(shape) for part in (number, number + 1))
+            await self.insist(machine, "CLUSTER", "SET-CONFIG-EPOCH", number + 1)
+            await self.insist(machine, "CLUSTER", "ADDSLOTSRANGE", first, end - 1)
+        for machine in self.machines:
+            await self.introduce(machine)
+        for primary, count in zip(primaries, shape, strict=True):
+            for _ in range(count):
+                await self.insist(replicas.pop(), "CLUSTER", "REPLICATE", self.id_of(primary))
+
+    async def introduce(self, machine: Machine) -> None:
+        for other in self.machines:
+            if other is not machine:
+                await self.insist(
+                    machine, "CLUSTER", "MEET", other.host, PORT, self.settings.get("cluster-port", 16379)
+                )
+
+    def id_of(self, machine: Machine) -> str:
+        return machine.peek("CLUSTER MYID").split()[1].decode()
+
+    def owners_of(self, slot: int) -> list[Machine]:
+        return [each for each in self.primaries() if each.witness.mirror.slot_state(slot) in (OURS, LEAVING)]
+
+    def primary_of(self, slot: int = 0) -> Machine:
+        return self.chance.choice(self.owners_of(slot) or self.machines)
+
+    async def repair(self) -> None:
+        await resharding.close_open_slots(self)
+
+    def _problem_of_roles(self) -> str:
+        views = set()
+        for machine in self.machines:
+            nodes = machine.peek("CLUSTER NODES").decode()
+            if b"cluster_state:ok" not in machine.peek("CLUSTER INFO") or "fail" in nodes or "[" in nodes:
+                return f"the cluster is not whole for {machine}:\n{nodes}"
+            views.add(
+                frozenset((words[0], words[3], *words[8:]) for words in map(str.split, nodes.splitlines()) if words[1:])
+            )
+        for slot in self.areas:
+            if len(self.owners_of(slot)) != 1:
+                return f"the slot {slot} has {len(self.owners_of(slot))} owners"
+        return "" if len(views) == 1 else f"the nodes disagree: {views}"

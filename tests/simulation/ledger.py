@@ -1,0 +1,127 @@
+"""All states that the data has had on any primary, and which of them clients were told.
+
+An *area* is the data that changes atomically: everything, or in a cluster one slot.  Two rules hold:
+
+1. What a server gets from a file, a primary or another shard is a *moment* of the area: all of its keys as they once
+   were between two commands.
+2. A primary acknowledges nothing about a key whose state is older than the last acknowledged one, unless the settings
+   allow that loss.
+"""
+
+from collections import defaultdict
+from dataclasses import dataclass, field
+from enum import IntEnum
+
+from simulation.contents import ABSENT, NEVER, agree, differences, readable
+from simulation.story import shown_difference
+
+
+class Loss(IntEnum):
+    """How much may have been lost since the last audit, at which all replicas had everything."""
+
+    NONE = 0
+    SINCE_AUDIT = 1
+    ANY = 2
+
+
+@dataclass
+class Moment:
+    number: int
+    states: dict
+    #: The keys that were evicted next, in an unknown order.
+    evicted: set = field(default_factory=set)
+
+
+class Ledger:
+    def __init__(self, world) -> None:
+        self.world = world
+        #: Orders all moments and all changes of keys.
+        self.number = 0
+        self.moments: dict[int, list[Moment]] = defaultdict(lambda: [Moment(0, {})])
+        self.allowed_loss = Loss.NONE
+        #: By place: its states since the last audit with their numbers, and the number of the acknowledged one.
+        self._histories: dict = defaultdict(lambda: [(0, ABSENT)])
+        self._acknowledged: dict = {}
+
+    # -- moments
+
+    def add_moment(self, area: int, states: dict) -> Moment:
+        self.number += 1
+        self.moments[area].append(Moment(self.number, dict(states)))
+        return self.moments[area][-1]
+
+    def require_moment(self, states: dict, moments: list[Moment], complaint: str) -> None:
+        """Fail unless `states` is one of these moments."""
+        now_ms, telling = self.world.latest_ms, []
+
+        def differs(moment: Moment, place) -> bool:
+            if place in moment.evicted and place not in states:
+                return False
+            return not agree(states.get(place, ABSENT), moment.states.get(place, ABSENT), now_ms)
+
+        for moment in reversed(moments):
+            if not any(differs(moment, place) for place in telling):
+                telling = [place for place in states | moment.states if differs(moment, place)]
+                if not telling:
+                    return
+        nearest = min(reversed(moments), key=lambda moment: len(differences(states, moment.states, now_ms)))
+        self.require_equal(states, nearest.states, complaint)
+
+    def require_equal(self, found: dict, expected: dict, complaint: str) -> None:
+        if places := differences(found, expected, self.world.latest_ms):
+            both = [readable(states.get(places[0], ABSENT)) for states in (found, expected)]
+            text = f"{complaint}: {len(places)} differ, {places[:4]}{shown_difference(*both)}"
+            self.world.fail(text, places[0][1])
+
+    # -- keys
+
+    def record(self, place, state: frozenset) -> int:
+        self.number += 1
+        self._histories[place].append((self.number, state))
+        return self.number
+
+    def _allowed(self, place):
+        floor = 0 if self.allowed_loss else self._acknowledged.get(place, 0)
+        for number, state in reversed(self._histories[place]):
+            yield number, state
+            if number <= floor:
+                return
+
+    def number_of(self, place, state: frozenset) -> int | None:
+        """The number of a state that a primary may have now; None if it has lost an acknowledged write."""
+        if self.allowed_loss is Loss.ANY:
+            return 0
+        found = None
+        for number, known in self._allowed(place):
+            if known is state and state:
+                return number
+            if agree(known, state, self.world.latest_ms):
+                found = number
+        return found
+
+    def note_migrated(self, place, state: frozenset) -> None:
+        """MIGRATE sends the remaining time of a key, so its expiry shifts."""
+
+        def timeless(facts: frozenset) -> frozenset:
+            return frozenset((NEVER if end == expiry else end, expiry < 0, rest) for end, expiry, rest in facts)
+
+        if any(agree(timeless(known), timeless(state), self.world.latest_ms) for _, known in self._allowed(place)):
+            self.record(place, state)
+
+    def acknowledge(self, place, number: int) -> None:
+        self._acknowledged[place] = max(self._acknowledged.get(place, 0), number)
+
+    def report_loss(self, place, state: frozenset, who: object) -> None:
+        *_, (_, oldest) = self._allowed(place)
+        both = shown_difference(readable(state), readable(oldest))
+        self.world.fail(f"An acknowledged write is lost: {who} has {place}{both}", place[1])
+
+    def close_round(self, states: dict) -> None:
+        """Check what the primaries have when all is quiet.  From now on nothing of it may be lost."""
+        for place in list(self._histories | states):
+            if self.number_of(place, states.get(place, ABSENT)) is None:
+                self.report_loss(place, states.get(place, ABSENT), "the installation")
+        self._histories.clear()
+        self._histories.update({place: [(0, state)] for place, state in states.items()})
+        self._acknowledged.clear()
+        self.allowed_loss = Loss.NONE

@@ -1,0 +1,191 @@
+"""A machine with a disk and a clock, on which one server after the other runs."""
+
+import os
+import re
+from itertools import count
+from pathlib import Path
+
+from miniredis.app.process import ServerProcess
+from miniredis.app.programs.options import start_or_exit
+from miniredis.app.service import ListenFailed
+from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.engine_commands.info import render_info
+from miniredis.resp.encoder import encode_reply
+from simulation.connection import OPERATOR, Connection
+from simulation.disk import Disk
+from simulation.ledger import Loss
+from simulation.process import End, Process
+from simulation.story import shown
+from simulation.wire import Error, words_of
+from simulation.witness import Witness
+from simulation.world import Cause
+
+PORT = 6379
+CALL_TIMEOUT_S = 20
+#: The figures of INFO that show how often a rare path was taken.
+COUNTED = """evicted_keys expired_keys expired_subkeys sync_full sync_partial_ok aof_rewrites rdb_saves aof_checkpoints
+aof_merges cold_hits cold_errors disk_delayed_reads disk_delayed_writes""".split()
+#: The invariants of persistence are checked after one in so many turns.
+CHECKED_TURNS = 16
+
+
+class Machine:
+    def __init__(self, site, number: int, is_sentinel: bool = False) -> None:
+        self.site, self.world, self.network = site, site.world, site.network
+        self.name, self.host, self.is_sentinel = f"m{number}", f"10.0.0.{number}", is_sentinel
+        self.disk = Disk(self.world, os.path.join(self.world.folder, self.name))
+        #: The time that a step of work takes.
+        self.step_s = self.disk.chance.choice([2e-6, 2e-5, 1e-4, 3e-4])
+        self.clock_error_s = 0.0
+        self.boots = 0
+        self.process = self.server = self.service = self.engine = self.witness = None
+        #: The witness of the last process with data, which knows what the next one must load.
+        self.promises = None
+        #: Whether it may lack what the installation had at the last audit.
+        self.is_behind = False
+        #: The operator keeps it stopped.
+        self.is_held = False
+        #: Directives that override those of the installation.
+        self.settings: dict[str, str] = {}
+        #: Whether it only tries a copy of another machine's files.
+        self.is_spare = False
+        self.is_ready = False
+        self._pids = count(1000)
+        self._turns = 0
+
+    def __str__(self) -> str:
+        return self.name
+
+    def new_pid(self) -> int:
+        return next(self._pids)
+
+    @property
+    def is_up(self) -> bool:
+        return self.process is not None and self.process.is_alive
+
+    @property
+    def is_primary(self) -> bool:
+        return self.is_ready and not self.engine.role.is_replica
+
+    @property
+    def config_file(self) -> Path:
+        return Path(self.disk.folder, "redis.conf")
+
+    # -- start
+
+    def start(self) -> None:
+        self.world.tell("operator", f"{self} starts")
+        self.network.dark.discard(self.host)
+        if not self.is_sentinel:
+            self._write_configuration()
+        self.service = self.engine = self.witness = None
+        self.process = Process(self)
+        self.process.post(self._boot)
+
+    def _write_configuration(self) -> None:
+        """Of the old file only the primary stays, which sentinels write there."""
+        old = (
+            self.config_file.read_text()
+            if self.config_file.exists() and self.site.sentinels and not self.is_spare
+            else ""
+        )
+        settings = self.site.settings | self.settings
+        lines = [f"{name} {value or repr('')}" for name, value in settings.items()]
+        self.write_configuration([*lines, *self.site.plan.lines, *re.findall("(?m)^replicaof .*", old)])
+
+    def write_configuration(self, lines: list[str]) -> None:
+        self.config_file.write_text("".join(f"{line}\n" for line in lines))
+        self.disk.note_lasting(self.config_file.name)
+
+    def _boot(self) -> None:
+        words = [str(self.config_file), "--bind", self.host, "--port", str(PORT), "--protected-mode", "no"]
+        try:
+            self.server = ServerProcess(start_or_exit(words, "miniredis-server", self.is_sentinel), self.process)
+            self.service, self.engine = self.server.server, self.server.engine
+            self.service.tunes_collector = False
+            self.service.on_ready = [self._loaded]
+            self.engine.log.write, self.engine.log.write_event = self._log, self._log
+            self.witness = None if self.is_sentinel or self.is_spare else Witness(self)
+            self.service.startService()
+        except (ListenFailed, SystemExit):
+            self.process.exit(1)
+
+    def _loaded(self) -> None:
+        self.is_ready = True
+        if self.witness is not None:
+            with self.world.observing():
+                self.witness.begin(self.promises)
+
+    def _log(self, level: str, text: str, client_id: int = 0, defect: BaseException | None = None) -> None:
+        if self.is_up and level != "debug":
+            self.world.tell(f"{self} log", text)
+            if defect is not None:
+                self.site.report_defect(f"{self}: {text}", defect)
+
+    def after_turn(self) -> None:
+        if not self.is_ready or self.witness is None:
+            return
+        if not self.is_up:
+            self.witness.after_last_turn()
+        else:
+            self.witness.after_turn()
+            self._turns += 1
+            if self._turns % CHECKED_TURNS == 0:
+                self.service.persistence.persistence.check_invariants()
+            if self.engine.stats.counters.unexpected_errors and Cause.DISK not in self.witness.causes:
+                self.world.fail(f"{self} has counted an unexpected error")
+
+    # -- end
+
+    def ended(self, how: End) -> None:
+        world = self.world
+        world.tell("operator", f"{self} {how.value}")
+        world.require(how is not End.EXIT or Cause.DISK in world.causes, f"{self} exits without a fault of its disk")
+        if not self.is_spare:
+            world.causes.add(Cause.RESTART)
+        if self.is_ready and self.witness is not None:
+            self.promises = self.witness.promises
+            self.is_behind |= self.engine.role.is_replica
+        if self.promises is not None and not self.promises.survive(how):
+            self.is_behind = True
+            if self.is_primary:
+                self.site.allow_loss(Loss.ANY)
+        self.is_ready = False
+        if how is End.POWER:
+            self.boots += 1
+            self.network.dark.add(self.host)
+            self.disk.lose_power()
+
+    def replace_folder(self, copy: str | None) -> None:
+        self.disk.replace_with(copy)
+        self.promises, self.is_behind = None, True
+
+    # -- for the operator
+
+    def info(self, *sections: str) -> dict[str, str]:
+        with self.process.inspected():
+            text = render_info(self.engine, [section.encode() for section in sections]).decode()
+        return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
+
+    def count_figures(self) -> None:
+        figures = self.info("stats", "persistence")
+        self.world.counts.update({name: int(figures.get(name, 0)) for name in COUNTED})
+
+    def peek(self, command: str) -> bytes:
+        """The encoded reply to a question, without a connection and without any time passing."""
+        with self.process.inspected():
+            argv, session = words_of(command), self.engine.own_session(ClientConnection())
+            return encode_reply(self.engine.commands.find(argv).code(session.context, argv), 2)
+
+    async def call(self, *words, database: int = 0):
+        return (await self.call_all([*[f"SELECT {database}"] * (database > 0), words]))[-1]
+
+    async def call_all(self, commands: list) -> list:
+        """The replies to commands of the operator, on a connection of their own; an `Error` where there is none."""
+        connection = Connection(self.site, self, "admin", is_checked=False)
+        self.world.at(self.world.now + CALL_TIMEOUT_S, connection.close)
+        replies = await connection.ask([OPERATOR] * (not self.is_sentinel) + commands)
+        connection.close()
+        if isinstance(replies[-1], Error):
+            self.world.tell(f"{self} log", f"({shown(words_of(commands[-1])[:4])} gets {shown(replies[-1])})")
+        return replies[-len(commands) :]

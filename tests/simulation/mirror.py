@@ -1,0 +1,137 @@
+"""Keeps the data of a plain engine equal to that of one server, and enters its changes into the ledger.
+
+While the server is the primary of an area, only commands, expiry and eviction may change it.  Otherwise the area is read
+from the server when it is needed, and must be a moment that the ledger knows.
+"""
+
+from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
+from miniredis.keyspace.slots import COMING, LEAVING, OURS
+from simulation.contents import ABSENT, DEFINITIONS, agree, places_of, state_at, states_of
+from simulation.ledger import Loss
+
+
+def stored_in(machine, area: int) -> dict:
+    """The states that a server itself has."""
+    return states_of(
+        machine.engine, [place for place in places_of(machine.engine) if machine.site.area_of(place) == area]
+    )
+
+
+class Mirror:
+    def __init__(self, machine, plain, promises, room) -> None:
+        self.machine, self.site, self.world, self.engine = machine, machine.site, machine.world, machine.engine
+        self.ledger, self.plain, self.promises, self.room = self.site.ledger, plain, promises, room
+        #: For each area, the states that the plain engine has.
+        self.states: dict[int, dict] = {area: {} for area in self.site.areas}
+        #: Counts the times that the plain engine got data without a command.
+        self.copies = 0
+        self._removals = self._removal_counts()
+        self._was_replica = self.engine.role.is_replica
+
+    def slot_state(self, area: int) -> int:
+        return self.machine.service.cluster.world.routing.states[area] if self.machine.service.cluster else OURS
+
+    def leads(self, area: int) -> bool:
+        return not self.engine.role.is_replica and self.slot_state(area) in (OURS, LEAVING, COMING)
+
+    def set_time(self) -> None:
+        keyspace = self.plain.engine.keyspace
+        keyspace.clock.now_ms = self.engine.keyspace.clock.now_ms
+        keyspace.set_frozen(self.engine.keyspace.is_frozen)
+        keyspace.set_expire_policy(EXPIRE_HIDE if self.engine.role.is_replica else EXPIRE_DELETE)
+
+    def follow(self) -> None:
+        """Notice what has happened since the last command: a new role, other slots, expiry, eviction."""
+        if self._was_replica != self.engine.role.is_replica:
+            self._was_replica = self.engine.role.is_replica
+            if not self._was_replica:
+                self.site.note_promotion(self.machine)
+        for area in self.site.areas:
+            if not self.leads(area):
+                self.promises.trails.pop(area, None)
+            elif area not in self.promises.trails:
+                self.adopt(area)
+        self.follow_removals()
+
+    def adopt(self, area: int, used=()) -> None:
+        """`used`: the places that are copied in any case, with what their states leave out."""
+        self.set_time()
+        stored, known, leads = stored_in(self.machine, area), self.states[area], self.leads(area)
+        self.ledger.require_moment(stored, self.ledger.moments[area], f"{self.machine} has data that never was")
+        for place in stored | known:
+            if leads or place in used or stored.get(place) != known.get(place):
+                self.plain.copy_from(self.engine, place)
+        self.states[area] = stored
+        self.copies += 1
+        self.world.counts["checked copies"] += 1
+        if leads:
+            self.promises.trails[area] = [self.ledger.add_moment(area, stored)]
+            if self.machine.is_behind:
+                self.site.allow_loss(Loss.ANY)
+
+    def _removal_counts(self) -> tuple[int, ...]:
+        statistics = self.engine.keyspace.statistics
+        return statistics.evicted, statistics.expired_fields, statistics.expired, self.engine.keyspace.total_keys()
+
+    def follow_removals(self) -> None:
+        before, self._removals = self._removals, self._removal_counts()
+        if before == self._removals:
+            return
+        databases, now_ms = self.engine.keyspace.databases, self.world.latest_ms
+        held = [place for area in self.promises.trails for place in self.states[area] if place != DEFINITIONS]
+        gone = [place for place in held if not databases[place[0]].table.contains(place[1])]
+        evicted = [place for place in gone if not agree(self.state(place), ABSENT, now_ms)]
+        if len(evicted) > self._removals[0] - before[0]:
+            self.world.fail(f"Keys vanish on {self.machine}: {evicted[:4]}", evicted[0][1])
+        elif evicted:
+            self.room.check_evicted(evicted)
+        for place in gone:
+            self.promises.trails[self.site.area_of(place)][-1].evicted.add(place)
+            self.plain.remove(place)
+        self.enter_changes(gone)
+        for place in held if before[1] != self._removals[1] and self.machine.is_up else ():
+            self.follow_expired_items(place)
+
+    def follow_expired_items(self, place) -> None:
+        """The server may have deleted more or fewer of them, which shows when its clock is set back."""
+        state, now_ms = self.state(place), self.world.latest_ms
+        if any(fact[0] <= now_ms for fact in state):
+            stored = state_at(self.engine, place)
+            if agree(stored, state, now_ms) and stored != state_at(self.plain.engine, place):
+                self.plain.copy_from(self.engine, place)
+                self.copies += 1
+
+    def follow_transfer(self, places: list) -> None:
+        """Another node has sent these keys, or has got them."""
+        places = [place for place in places if self.site.area_of(place) in self.promises.trails]
+        for place in places:
+            self.plain.copy_from(self.engine, place)
+            self.copies += 1
+        self.enter_changes(places, is_transfer=True)
+
+    def state(self, place) -> frozenset:
+        return self.states[self.site.area_of(place)].get(place, ABSENT)
+
+    def enter_changes(self, places, is_transfer: bool = False) -> None:
+        """Enter what has changed at these places of the plain engine as one step."""
+        changed = {}
+        for place in places:
+            area = self.site.area_of(place)
+            if area not in self.promises.trails:
+                continue
+            old, new = self.state(place), state_at(self.plain.engine, place)
+            if old == new:
+                continue
+            changed[area] = self.states[area]
+            if new:
+                self.states[area][place] = new
+            else:
+                del self.states[area][place]
+            self.site.note_change(self.plain.engine, place)
+            if is_transfer:
+                if new:
+                    self.ledger.note_migrated(place, new)
+            elif self.ledger.number_of(place, old) is not None:
+                self.ledger.record(place, new)
+        for area, states in changed.items():
+            self.promises.trails[area].append(self.ledger.add_moment(area, states))

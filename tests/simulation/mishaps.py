@@ -1,0 +1,104 @@
+"""What goes wrong.  Each mishap is a coroutine that ends when its fault has passed."""
+
+from simulation.network import RESET
+from simulation.process import End
+from simulation.world import Cause
+
+
+def _duration_s(chance) -> float:
+    """Shorter than the timeouts of failovers, or longer."""
+    return chance.choice([0.05, 0.3, 0.3, 1.5, 4.5])
+
+
+async def _take_down(site, chance, machines: list, how: End) -> None:
+    site.world.causes.add(Cause.RESTART)
+    for machine in machines:
+        machine.is_held = True
+        machine.process.doom = how, chance.choice([0, 3, 10, 30])
+    await site.world.sleep(chance.choice([0, 0.2]))
+    for machine in machines:
+        machine.process.end(how)
+    await site.world.sleep(_duration_s(chance) if len(site.machines) > 1 else 0)
+    for machine in machines:
+        machine.is_held = False
+
+
+async def kill(site, chance) -> None:
+    await _take_down(site, chance, [chance.choice([site.victim(chance)] * 9 + site.sentinels)], End.KILL)
+
+
+async def cut_power(site, chance) -> None:
+    is_blackout = site.survives_any_crash() and chance.random() < 0.3
+    await _take_down(site, chance, site.machines + site.sentinels if is_blackout else [site.victim(chance)], End.POWER)
+
+
+async def partition(site, chance) -> None:
+    site.world.causes.add(Cause.NETWORK)
+    hosts = [machine.host for machine in site.machines + site.sentinels]
+    side = chance.sample(hosts, chance.choice([1, len(hosts) // 2]))
+    cuts = {(one, other) for one in side for other in hosts if other not in side}
+    cuts |= {(other, one) for one, other in cuts} if chance.random() < 0.7 else set()
+    site.world.tell("operator", f"{side} are cut off")
+    site.network.cuts |= cuts
+    await site.world.sleep(_duration_s(chance))
+    site.network.cuts -= cuts
+
+
+async def break_connections(site, chance) -> None:
+    site.world.causes.add(Cause.NETWORK)
+    for transport in list(site.network.transports):
+        if chance.random() < 0.3:
+            transport.close(RESET)
+
+
+async def stall(site, chance) -> None:
+    site.world.causes.add(Cause.STALL)
+    machine, seconds = chance.choice(site.machines + site.sentinels), _duration_s(chance)
+    site.world.tell("operator", f"{machine} stalls for {seconds} s")
+    machine.process.busy_until = max(machine.process.busy_until, site.world.now + seconds)
+    await site.world.sleep(seconds)
+
+
+async def set_clock(site, chance) -> None:
+    machine = chance.choice(site.machines)
+    machine.clock_error_s = chance.choice([-30, -1, 0.5, 3])
+    site.world.tell("operator", f"the clock of {machine} is wrong by {machine.clock_error_s} s")
+    await site.world.sleep(0.3)
+    machine.clock_error_s = 0
+
+
+async def slow_disk(site, chance) -> None:
+    site.world.causes.add(Cause.STALL)
+    disk = chance.choice(site.machines).disk
+    disk.delay_s = 0.2
+    await site.world.sleep(_duration_s(chance))
+    disk.delay_s = disk.usual_delay_s
+
+
+async def _break_disk(site, chance, failing: dict[str, float]) -> None:
+    site.world.causes.add(Cause.DISK)
+    machine = site.victim(chance)
+    site.world.tell("operator", f"the disk of {machine} {f'fails {failing}' if failing else 'fills up'}")
+    machine.disk.failing = failing
+    if not failing:
+        machine.disk.capacity = machine.disk.used_bytes() + chance.choice([0, 2000, 20000])
+    await site.world.sleep(chance.choice([0.05, 0.3, 1]))
+    machine.disk.heal()
+
+
+async def fill_disk(site, chance) -> None:
+    await _break_disk(site, chance, {})
+
+
+async def fail_disk(site, chance) -> None:
+    await _break_disk(site, chance, {chance.choice(["read", "write", "sync", "rename"]): chance.choice([0.1, 1])})
+
+
+async def take_descriptors(site, chance) -> None:
+    await _break_disk(site, chance, {"open": chance.choice([0.3, 1])})
+
+
+def mishaps_of(site) -> list:
+    found = [kill, kill, cut_power, cut_power, break_connections, stall, set_clock]
+    found += [slow_disk, fill_disk, fail_disk, fail_disk, take_descriptors]
+    return found + [partition] * 3 * (len(site.machines) > 1)

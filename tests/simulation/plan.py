@@ -1,0 +1,98 @@
+"""What a seed chooses before the run: the installation, its features and directives, and the kinds of data."""
+
+from importlib import import_module
+
+from miniredis.dispatch.stats.memory_usage import EMPTY_BYTES
+from simulation import directives
+from simulation.calls import KINDS
+
+#: A seed has the one at its remainder.
+INSTALLATIONS = ("single", "replicas", "cluster", "sentinels", "single", "group", "cluster", "sync-cluster")
+#: The share of the runs that have each feature.  Leaving some out lets the others reach deeper states.
+FEATURES = {
+    "log": 0.8,
+    "checkpoints": 0.3,
+    "hot-memory": 0.45,
+    "maxdisk": 0.15,
+    "maxmemory": 0.25,
+    "save points": 0.3,
+    "tiny": 0.7,
+    "password": 0.3,
+    "guest": 0.4,
+    "renamed": 0.15,
+    "events": 0.1,
+    "expiry": 0.7,
+    "flushes": 0.25,
+    "transactions": 0.7,
+    "scripts": 0.6,
+    "messages": 0.3,
+    "caching": 0.3,
+    "statistics": 0.3,
+    "flood": 0.2,
+}
+#: The memory of clients, scripts and empty indexes.
+IDLE_BYTES = 60_000
+USERS = ["user operator on >secret ~* &* +@all", "user guest on >secret ~{a}* %R~{b}* &* +@all -@dangerous -@sortedset"]
+
+
+class Plan:
+    def __init__(self, world, installation: str | None) -> None:
+        chance = world.chance("plan")
+        self.installation = installation or INSTALLATIONS[world.seed % len(INSTALLATIONS)]
+        self.features = {name for name, share in FEATURES.items() if chance.random() < share}
+        if "log" not in self.features:
+            self.features -= {"checkpoints", "hot-memory", "maxdisk"}
+        self.kinds = chance.sample(KINDS, chance.choice([2, 4, 8, len(KINDS)]))
+        self.kinds += [kind for kind in ("doc", "stream") if chance.random() < 0.4]
+        self.databases = chance.choice([1, 1, 2])
+        #: The size of a large string or item, and that which a value may reach.
+        self.large_bytes = chance.choice([100, 3000, 3000, 3000, 60_000])
+        self.largest_bytes = 20 * self.large_bytes + 20_000
+        shared = _some(chance, directives.SHARED, 0.3) | {"databases": str(self.databases)}
+        self.shared_lines = [f"{name} {value}" for name, value in shared.items()] + USERS
+        self.lines = self.shared_lines + ["rename-command RESTORE ''"] * ("renamed" in self.features)
+        self.settings = _some(chance, directives.FIXED, 0.2) | _some(chance, directives.CHANGING, 0.5)
+        self.settings |= self._of_features(chance)
+        self.constants = _some(chance, directives.CONSTANTS, 0.8) if "tiny" in self.features else {}
+
+    def _of_features(self, chance) -> dict[str, str]:
+        features = self.features
+        settings = {
+            "appendonly": "yes" if "log" in features else "no",
+            "appendfsync": chance.choice(["always", "always", "everysec", "everysec", "no"]),
+            "save": chance.choice(["1 1", "3600 1"]) if "save points" in features else "",
+            "aof-checkpoints": "yes" if "checkpoints" in features else "no",
+            "maxmemory-policy": chance.choice(directives.POLICIES),
+        }
+        settings |= {
+            name: self.limit(name, chance) for name in ("hot-memory", "maxdisk", "maxmemory") if name in features
+        }
+        if "password" in features:
+            settings |= {"requirepass": "first", "masterauth": "first"}
+        if chance.random() < 0.3:
+            settings |= {"masteruser": "operator", "masterauth": "secret"}
+        if self.installation == "replicas" and chance.random() < 0.2:
+            settings["min-replicas-to-write"] = "1"
+        if "events" in features and "cluster" not in self.installation:
+            settings |= {"stream-keyspace-events": "A", "stream-keyspace-events-maxlen": "10"}
+        return settings
+
+    def limit(self, name: str, chance) -> str:
+        size = int(self.largest_bytes * chance.choice([0.05, 0.3] if name == "hot-memory" else [0.5, 1, 3]))
+        return str(size + (EMPTY_BYTES + IDLE_BYTES if name == "maxmemory" else 0))
+
+    def set_constants(self) -> None:
+        for path, value in self.constants.items():
+            module_name, _, name = path.rpartition(".")
+            module = import_module(f"miniredis.{module_name}")
+            if module.__file__.endswith(".py"):
+                setattr(module, name, int(value))
+
+    def __str__(self) -> str:
+        settings = [f"{name} {value}" for name, value in self.settings.items()] + self.shared_lines[: -len(USERS)]
+        parts = [[self.installation], sorted(self.features), self.kinds, [f"{self.large_bytes} bytes"], settings]
+        return "; ".join(map(", ".join, parts))
+
+
+def _some(chance, values: dict[str, list[str]], share: float) -> dict[str, str]:
+    return {name: chance.choice(each) for name, each in values.items() if chance.random() < share}

@@ -1,0 +1,59 @@
+"""Checks the limits of one server: they hold, and neither evict nor refuse more than they must."""
+
+#: What a key may take beside its value, in the keyspace and in indexes; and the clients' buffers, which come and go.
+KEY_BYTES = 6000
+#: The time after a shortage for which a refusal may be on its way.
+LINGER_S = 10.0
+
+
+class Room:
+    def __init__(self, machine, plain) -> None:
+        self.machine, self.world, self.engine, self.plain = machine, machine.world, machine.engine, plain
+        self._short_at = -LINGER_S
+        self._refusals = 0
+        self._client_bytes = 0
+
+    def _is_short(self, extra_bytes: int) -> bool:
+        """Whether the data would pass a limit with so many more bytes, even if all values had left memory."""
+        config, figures = self.engine.config, self.machine.info("persistence")
+        memory = self.engine.memory.counted() + self._client_bytes + KEY_BYTES
+        memory += -int(figures.get("hot_bytes", 0)) if config.int("hot-memory") else extra_bytes
+        disk = int(figures.get("disk_data_bytes", 0)) + extra_bytes + KEY_BYTES
+        return 0 < config.int("maxmemory") < memory or 0 < config.int("maxdisk") < disk
+
+    def watch(self) -> None:
+        """Call this before each command and after each turn."""
+        self._client_bytes = max(self._client_bytes, self.engine.clients.memory.total)
+        config = self.engine.config
+        if (config.int("maxmemory") or config.int("maxdisk")) and self.world.now > self._short_at + 1:
+            refusals = self.engine.stats.error_counts.get(b"OOM", 0) + self.engine.stats.error_counts.get(
+                b"EXECABORT", 0
+            )
+            if refusals != self._refusals and self._is_short(self.machine.site.plan.largest_bytes):
+                self._short_at = self.world.now
+            self._refusals = refusals
+
+    def may_refuse(self) -> bool:
+        return self.world.now < self._short_at + LINGER_S or not self.machine.is_up
+
+    def check_evicted(self, places: list) -> None:
+        """The plain engine still has these keys."""
+        policy, largest = self.engine.config.string("maxmemory-policy"), 0
+        for index, key in places:
+            database = self.plain.engine.keyspace.databases[index]
+            is_spared = policy.startswith("volatile") and database.expiry(key) < 0
+            if policy == "noeviction" or is_spared or database.kept.contains(key):
+                self.world.fail(f"{self.machine} evicts {key} against the policy {policy}", key)
+            largest = max(largest, database.table.memory_of(key))
+        if not self._is_short(3 * largest):
+            self.world.fail(f"{self.machine} evicts more than it must: {len(places)} keys, {places[:3]}", places[0][1])
+
+    def excess(self) -> str:
+        """The limit that an idle server passes although it could keep it."""
+        config, figures = self.engine.config, self.machine.info("persistence")
+        used = {"hot-memory": int(figures.get("hot_bytes", 0))} if config.flag("appendonly") else {}
+        has_victims = any(db.size() > db.kept.size() for db in self.engine.keyspace.databases)
+        if self.machine.is_primary and config.string("maxmemory-policy").startswith("allkeys") and has_victims:
+            used |= {"maxmemory": self.engine.memory.counted(), "maxdisk": int(figures.get("disk_data_bytes", 0))}
+        passed = [f"{name}: {size}" for name, size in used.items() if 0 < config.int(name) < size - KEY_BYTES]
+        return f"{self.machine} stays above {passed[0]}" if passed else ""

@@ -1,0 +1,131 @@
+"""One run of the whole server: rounds of load, operations and mishaps, each followed by recovery and an audit."""
+
+from importlib import import_module
+from pkgutil import walk_packages
+
+from twisted.internet.defer import gatherResults
+from twisted.logger import globalLogBeginner
+
+from simulation import system
+from simulation.audit import audit
+from simulation.calls import KINDS, repertoire
+from simulation.clients import clients_of
+from simulation.installations import PATIENCE_S, ClusterSite, Site
+from simulation.mishaps import mishaps_of
+from simulation.operations import operations_of
+from simulation.plan import Plan
+from simulation.process import Ended
+from simulation.story import shown
+
+ROUNDS = 3
+
+
+def import_all() -> None:
+    """Import once what servers import when they need it: system.py must find it, and each seed would pay for it."""
+    import_module("twisted.internet.reactor")  # `LoopingCall` imports it, but nothing runs it
+    for name in ("cluster", "sentinel", "replication", "persistence", "modules", "scripting"):
+        package = import_module(f"miniredis.{name}")
+        for module in walk_packages(package.__path__, f"{package.__name__}."):
+            import_module(module.name)
+    for kind in [*KINDS, "generic"]:
+        repertoire(kind)
+
+
+def simulate(world, installation: str | None = None) -> None:
+    plan = Plan(world, installation)
+    world.tell("plan", str(plan))
+    plan.set_constants()
+    system.install(world)
+    site = (ClusterSite if "cluster" in plan.installation else Site)(world, plan)
+
+    def observe(event: dict) -> None:
+        if world.process is not None and not world.process.is_alive:
+            return
+        if "log_failure" in event and not isinstance(event["log_failure"].value, Ended):
+            site.report_defect("An exception is logged", event["log_failure"].value)
+        elif "text" in event and world.process is not None:
+            world.tell(f"{world.process.machine} log", event["text"])
+
+    globalLogBeginner.beginLoggingTo([observe], redirectStandardIO=False)
+    world.run(_story(site))
+
+
+async def _story(site) -> None:
+    world, chance = site.world, site.world.chance("story")
+    await site.set_up()
+    await site.demand(site.problem)
+    await site.define()
+    site.clients = clients_of(site)
+    for coroutine in [_supervise(site), *[client.run() for client in site.clients]]:
+        world.spawn(coroutine)
+    operations, mishaps = (chance.sample(each, len(each) * 2 // 3) for each in (operations_of(site), mishaps_of(site)))
+    for _ in range(ROUNDS):
+        site.begin_round(has_mishaps=chance.random() < 0.7)
+        await world.sleep(0.2)
+        chains = [chance.choices(operations, k=chance.choice([1, 3, 5]))]
+        chains += [
+            chance.choices(mishaps, k=chance.choice([1, 2])) for _ in range(chance.choice([1, 2]) * site.has_mishaps)
+        ]
+        await gatherResults([world.spawn(_act(site, chance, chain)) for chain in chains])
+        await _recover(site)
+        site.is_quiet = True
+        await site.demand(lambda: _waiting_client(site), 30)
+        await audit(site)
+    for machine in site.machines:
+        machine.count_figures()
+    world.counts["seconds"] = int(world.now)
+
+
+async def _act(site, chance, acts: list) -> None:
+    for act in acts:
+        await site.world.sleep(chance.uniform(0, 0.2))
+        site.world.tell("operator", act.__name__.replace("_", " "))
+        site.world.counts[f"did {act.__name__}"] += 1
+        site.last_event = site.world.now
+        site.full_copies += 3
+        await act(site, chance)
+
+
+async def _supervise(site) -> None:
+    """Start servers that have ended, as systemd does."""
+    while True:
+        await site.world.sleep(0.15)
+        for machine in site.machines + site.sentinels:
+            if not machine.is_up and not machine.is_held:
+                machine.start()
+
+
+async def _recover(site) -> None:
+    """Wait under load until the installation has been healthy for a while.  From then on no error has an excuse."""
+    world = site.world
+    began = world.now
+    settling_s = 2.0 if (site.is_cluster or site.sentinels) and world.causes else 0.3
+    checks = 0
+    while checks < settling_s * 5:
+        await world.sleep(0.2 if checks else 0.1 + (world.now - began) / 10)
+        checks += 1
+        if problem := site.problem():
+            world.require(world.now < began + PATIENCE_S, f"No progress after the mishaps: {problem}")
+            await site.repair()
+            checks = 0
+    for client in site.clients:
+        client.forget_primaries()
+    await _each_client_steps(site)
+    world.tell("operator", "finds all healthy")
+    world.causes, site.last_event = set(), world.now
+    await _each_client_steps(site)
+
+
+async def _each_client_steps(site) -> None:
+    steps = {client: client.steps for client in site.clients}
+    await site.demand(
+        lambda: any(each.steps == steps[each] for each in steps) and (_waiting_client(site) or "idle"), 30
+    )
+
+
+def _waiting_client(site) -> str:
+    for client in site.clients:
+        for machine, connection in client.connections.items():
+            if request := connection.unanswered():
+                return f"{machine} does not answer {shown(request.argv)} of {client.name}"
+    return ""

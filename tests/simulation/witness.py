@@ -1,0 +1,347 @@
+"""Sees in which order one server runs its commands, and tells each client which reply is right.
+
+A command is seen after its request was sent and before its reply arrives, so this order agrees with what clients saw.
+"""
+
+import traceback
+from functools import partial
+
+from twisted.internet.defer import Deferred
+
+from miniredis.commands.context import NOT_READY
+from miniredis.commands.declaration import BLOCKING, WRITE
+from miniredis.dispatch.gates import GATE_LOADING, GATE_MULTI
+from miniredis.resp.encoder import encode_reply
+from miniredis.resp.errors import ReplyError
+from simulation import choices
+from simulation.contents import DEFINITIONS, places_of
+from simulation.excuses import is_of_disk
+from simulation.mirror import Mirror, stored_in
+from simulation.plain import RUNNERS, Call, PlainEngine
+from simulation.promises import Promises
+from simulation.room import Room
+from simulation.story import shown
+from simulation.wire import Error
+
+#: Writes that change keys which they do not name.
+SWEEPING = (b"flush", b"swapdb", b"rm", b"ft.drop", b"ft._drop")
+
+
+class Witness:
+    def __init__(self, machine) -> None:
+        self.machine, self.site, self.world, self.engine = machine, machine.site, machine.world, machine.engine
+        self.plain = PlainEngine(self.site, machine.process, self._is_compared)
+        self.promises = Promises(machine)
+        self.room = Room(machine, self.plain)
+        self.mirror = Mirror(machine, self.plain, self.promises, self.room)
+        #: All causes in the life of this process.
+        self.causes: set = set()
+        #: By connection: its session in the plain engine, the channels that it has subscribed to, and `Mirror.copies`
+        #: at its WATCH.
+        self._sessions: dict = {}
+        self._channels: dict = {}
+        self._watched_at: dict = {}
+        #: The blocked requests with their waiters in both engines, and the reads that take several slices.
+        self._blocked: dict = {}
+        self._sliced: dict = {}
+        self._calls: list[Call | None] = []
+        self._wrap_commands()
+
+    def _wrap_commands(self) -> None:
+        for command in self.engine.commands:
+            if getattr(command.run, "func", None) != self._run:
+                command.run = partial(self._run, command, command.run)
+
+    def begin(self, promises: Promises | None) -> None:
+        """Check the data that the server has loaded against the promises of its predecessor."""
+        self.engine.commands.import_commands(b"")
+        self._wrap_commands()
+        for area, moments in promises.since(promises.written).items() if promises else ():
+            self.site.ledger.require_moment(
+                stored_in(self.machine, area), moments, f"{self.machine} has lost data on disk"
+            )
+            self.world.counts["checked recoveries"] += 1
+
+    def _is_compared(self, command) -> bool:
+        name = command.full_name
+        if name in choices.OF_ALL_KEYS:
+            return not self.site.is_cluster and "events" not in self.site.plan.features
+        if self.site.is_cluster and command.module and not command.key_specs:
+            return False  # it asks all shards
+        is_about_server = command.group in choices.UNCOMPARED_GROUPS and name not in choices.COMPARED
+        return not is_about_server and name not in choices.UNCOMPARED
+
+    # -- within the server
+
+    def _run(self, command, run, ctx, argv: list[bytes]):
+        session, calls = ctx.client, self._calls
+        if session.is_replaying and (self.engine.role.is_replica or not self.machine.is_ready):
+            return run(ctx, argv)
+        call, finish = Call(argv), None
+        if not calls:
+            finish = self._checking(self._prepare, command, session, call)
+        elif calls[-1] is not None:
+            calls[-1].inner.append(call)
+            self.world.tell(f"{self.machine} within", argv)
+        if command.full_name in choices.SEEDED:
+            call.random_state = ctx.keyspace.random.getstate()
+        calls.append(call if command.full_name in RUNNERS else None)
+        try:
+            call.reply = run(ctx, argv)
+            self.world.counts[f"ran {command.full_name.decode()}"] += 1
+            return call.reply
+        except ReplyError as problem:
+            call.reply = problem
+            raise
+        finally:
+            calls.pop()
+            if finish is not None:
+                self._checking(finish)
+
+    def _checking(self, check, *arguments):
+        with self.world.observing():
+            try:
+                return check(*arguments)
+            except Exception:
+                self.world.fail(f"A check of {self.machine} has failed\n{traceback.format_exc()}")
+
+    def after_turn(self) -> None:
+        self.causes |= self.world.causes
+        self.room.watch()
+        self._follow_unblocked()
+        self.mirror.follow()
+        self._serve_blocked()
+        self._follow_sliced()
+
+    def after_last_turn(self) -> None:
+        """The process has ended within this turn, but may have written its changes."""
+        self._follow_unblocked()
+        self.mirror.follow_removals()
+
+    def _prepare(self, command, session, call: Call):
+        """Returns what to do when the command has run."""
+        if not self.machine.is_up:
+            return None
+        if self.machine.is_ready:
+            self.after_turn()
+        connection = self.site.connections.get(session.connection.peer)
+        if connection is None:
+            if not self.site.is_cluster or not (command.flags & WRITE or command.name == b"exec"):
+                return None
+            self.world.tell(f"{self.machine} for a node", call.argv)
+            words = call.argv + [word for each in session.queued for word in each.argv]
+            return partial(self.mirror.follow_transfer, self._places(words))
+        request = connection.requests[session.commands_run - 1]
+        if request.argv != call.argv or request.has_run:
+            self.world.fail(f"{self.machine} runs {shown(call.argv)} out of the order of {connection.name}")
+        request.has_run = True
+        self.world.tell(f"{self.machine} {connection.name} db{session.context.db.index}", call.argv)
+        if not self._is_compared(command) or not self.machine.is_ready:
+            return partial(self._note_uncompared, connection, request, call)
+        own = self._session_of(connection, session)
+        own.context.may_block = bool(command.flags & BLOCKING) or command.name == b"ts.read"
+        words = call.argv
+        if command.name == b"exec":
+            if session.queue_is_bad or not session.gates & GATE_MULTI:
+                return None
+            queued = [each.argv for each in connection.transaction_of(request)]
+            words = [word for argv in queued for word in argv]
+        self._bring_up_to_date(self._places(words), command)
+        if command.name == b"exec":
+            for argv in [[b"MULTI"], *queued]:
+                self.plain.execute(own, argv)
+            if self._watched_at.get(connection) != self.mirror.copies and own.watched:
+                is_broken = session.watch_is_broken or self.engine.delivery.watching.expired_since(session)
+                self.plain.engine.delivery.unwatch(own)
+                own.watch_is_broken = is_broken
+        elif command.name == b"watch":
+            self._watched_at[connection] = self.mirror.copies
+        return partial(self._repeat, command, session, own, request, call)
+
+    def _session_of(self, connection, session):
+        """The same client in the plain engine."""
+        if connection not in self._sessions:
+            self._sessions[connection] = self.plain.new_session()
+        own = self._sessions[connection]
+        if session.user_name not in (own.user_name, b"default"):
+            self.plain.execute(own, [b"AUTH", session.user_name, b"secret"])
+        own.context.resp = session.context.resp
+        own.context.db = self.plain.engine.keyspace.databases[session.context.db.index]
+        return own
+
+    def _places(self, words: list[bytes], databases=None) -> list:
+        """The places that a command with these words may use; a series changes those that its rules lead to."""
+        keys = dict.fromkeys(word for word in words if self.site.area_of((0, word)) is not None)
+        places = [(index, key) for key in keys for index in databases or range(self.site.plan.databases)]
+        if any(b"}ts:" in key for key in keys):
+            places += [place for place in self.mirror.states[self.site.area_of(places[0])] if b"}ts:" in place[1]]
+        return places
+
+    def _bring_up_to_date(self, places: list, command) -> None:
+        mirror = self.mirror
+        mirror.set_time()
+        for area in {self.site.area_of(place) for place in places} if self.site.is_cluster else self.site.areas:
+            if not mirror.leads(area) and not self.engine.admission.gates & GATE_LOADING:
+                mirror.adopt(area, places)
+        if self.site.is_cluster and (command.group in ("scripting", "transactions") or command.module == b"search"):
+            self.plain.copy_from(self.engine, DEFINITIONS)
+        for place in places:
+            mirror.follow_expired_items(place)
+
+    def _repeat(self, command, session, own, request, call: Call) -> None:
+        plain, name = self.plain, command.full_name
+        self._follow_unblocked()
+        reply = plain.repeat(own, call)
+        self._enter(request, plain.calls, plain.has_written())
+        request.normal = _is_error if name in choices.ONLY_SUCCESS else choices.NORMAL_FORMS.get(name)
+        request.is_refusable = name in RUNNERS and len(plain.calls) == 1
+        if isinstance(reply, Deferred):
+            self._block(session, own, request, reply)
+        elif not (plain.was_hindered and isinstance(call.reply, ReplyError)):
+            request.expected = [encode_reply(reply, own.context.resp)]
+            if isinstance(call.reply, Deferred) and command.module and not command.flags & WRITE:
+                self._sliced[request] = own, None
+                self.world.counts["sliced reads"] += 1
+                call.reply.addBoth(self._end_sliced, request)
+        self._follow_sliced()
+
+    def _enter(self, request, calls: list, has_written: bool) -> None:
+        """Enter what the commands have changed, and note what their reply will acknowledge."""
+        mirror, ledger = self.mirror, self.site.ledger
+        named, changed = [], []
+        for command, index, argv in calls:
+            if command.full_name not in RUNNERS and command.name != b"watch":
+                named += [(index, argv[at]) for at in command.key_positions(argv)]
+            if has_written:
+                changed += self._places(argv, None if command.name in (b"move", b"copy") else [index])
+                if command.full_name.startswith(SWEEPING):
+                    changed += places_of(self.plain.engine) + [each for area in mirror.states.values() for each in area]
+                elif command.full_name.startswith((b"ft.", b"function")):
+                    changed.append(DEFINITIONS)
+        named = [place for place in named if self.site.area_of(place) in self.promises.trails]
+        for place in named:
+            if ledger.number_of(place, mirror.state(place)) is None:
+                request.on_acknowledged.append(partial(ledger.report_loss, place, mirror.state(place), self.machine))
+        before = ledger.number
+        mirror.enter_changes(changed)
+        for place in named:
+            number = ledger.number_of(place, mirror.state(place)) or 0
+            request.on_acknowledged.append(partial(ledger.acknowledge, place, number))
+        if ledger.number > before:
+            request.on_acknowledged.append(self.promises.of_write())
+            request.change = ledger.number
+            self.site.changed_bytes += sum(len(word) + 16 for _, _, argv in calls for word in argv)
+
+    def _note_uncompared(self, connection, request, call: Call) -> None:
+        verb, argv = call.argv[0], call.argv
+        if isinstance(call.reply, ReplyError):
+            return
+        if verb in (b"SUBSCRIBE", b"PSUBSCRIBE"):
+            self._channels.setdefault(connection, set()).add((verb[:1] == b"P", argv[1]))
+        elif verb in (b"UNSUBSCRIBE", b"PUNSUBSCRIBE"):
+            self._channels.get(connection, set()).discard((verb[:1] == b"P", argv[1]))
+        elif verb == b"PUBLISH":
+            for subscriber, channels in self._channels.items():
+                subscriber.due_messages += [argv[2] for _, channel in channels if channel == argv[1]]
+        elif verb == b"WAITAOF":
+            number = max(each.change for each in connection.requests)
+            request.on_acknowledged.append(lambda: request.reply[0] and self.promises.note_synced(number))
+        elif verb == b"SAVE" and not self.engine.config.flag("appendonly"):
+            request.on_acknowledged.append(partial(self.promises.note_synced, self.site.ledger.number))
+
+    def forbids(self, connection, request) -> bool:
+        """Whether the rights of the connection's user may refuse this request."""
+        if b"guest" not in connection.requests[0].argv:
+            return False
+        if request.argv[0].lower() in RUNNERS or request.argv[0].startswith((b"FT.", b"TS.")):
+            return True  # the command itself finds out what it uses
+        reply = self.plain.execute(self.plain.session, [b"ACL", b"DRYRUN", b"guest", *request.argv])
+        return choices.value_of(reply, 2) != b"OK"
+
+    # -- blocked clients
+
+    def _block(self, session, own, request, reply: Deferred) -> None:
+        waiter, twin = (
+            self.engine.clients.waiting.waiters.get(session.id),
+            self.plain.engine.clients.waiting.waiters[own.id],
+        )
+        request.expected, twin.argv = [], request.argv
+        if waiter is None:
+            self.plain.engine.blocking.forget(own)
+            return
+        self._blocked[request] = waiter, twin
+        waiter.serve = partial(self._serve, request, waiter.serve)
+        reply.addCallback(partial(self._checking, self._served, request, own, self.plain.calls))
+
+    def _serve(self, request, serve, ctx, key: bytes):
+        """The server tries to serve a blocked client."""
+        try:
+            reply = serve(ctx, key)
+        except ReplyError as problem:
+            request.was_served = not is_of_disk(problem.message)
+            raise
+        request.was_served = reply is not NOT_READY
+        return reply
+
+    def _served(self, request, own, calls: list, reply) -> None:
+        del self._blocked[request]
+        request.expected = [encode_reply(reply, own.context.resp)]
+        self.world.tell(f"{self.machine} unblocks", request.argv)
+        self.world.counts["served blocked clients"] += 1
+        self._enter(request, calls, has_written=True)
+
+    def _follow_unblocked(self) -> None:
+        """Let the clients go whose time is over, or who have left; then serve the others."""
+        for request, (waiter, twin) in list(self._blocked.items()):
+            if waiter.done and not request.was_served:
+                del self._blocked[request]
+                self.plain.engine.blocking.forget(twin.session)
+                request.expected, request.is_refusable = (
+                    [encode_reply(twin.timeout_reply, twin.session.context.resp)],
+                    True,
+                )
+        self._serve_blocked()
+
+    def _serve_blocked(self) -> None:
+        if self.plain.engine.clients.waiting.has_ready():
+            self.plain.serve_waiting()
+            self.mirror.set_time()
+
+    # -- reads in slices
+
+    def _follow_sliced(self) -> None:
+        """Such a read may show any state that the data has while it runs."""
+        if not self._sliced:
+            return
+        self.mirror.set_time()
+        now_ms = self.engine.keyspace.clock.now_ms
+        facts = [
+            (place, fact)
+            for states in self.mirror.states.values()
+            for place, state in states.items()
+            if place[1][3:].startswith((b"doc", b"json", b"vs", b"sug", b"ts")) or place == DEFINITIONS
+            for fact in state
+            if fact[0] > now_ms
+        ]
+        for request, (own, seen) in self._sliced.items():
+            if facts != seen:
+                self._sliced[request] = own, facts
+                if seen is not None:
+                    request.expected.append(encode_reply(self.plain.execute(own, request.argv), own.context.resp))
+
+    def _end_sliced(self, reply, request):
+        def look_again() -> None:
+            if self.machine.is_up and not self._calls:
+                self.after_turn()
+                if self.engine.role.is_replica and not self.engine.admission.gates & GATE_LOADING:
+                    self._bring_up_to_date(self._places(request.argv), self.engine.commands.find(request.argv))
+                    self._follow_sliced()
+            del self._sliced[request]
+            request.is_refusable = True
+
+        self._checking(look_again)
+        return reply
+
+
+def _is_error(reply) -> object:
+    return isinstance(reply, Error) and reply
