@@ -12,6 +12,11 @@ from miniredis.cluster.ownership.record import SlotRecord
 from miniredis.cluster.protocol.elections import Election, Voter
 from miniredis.cluster.protocol.failures import FailureDetector
 from miniredis.cluster.protocol.view import ClusterView
+from miniredis.keyspace.segments import merging
+from miniredis.keyspace.segments.backing import TableBacking
+from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
+from miniredis.persistence.checkpoints.checkpoints import Checkpoints
+from miniredis.persistence.checkpoints.segment_files import SegmentFiles
 from miniredis.replication.synchronous import terms
 from miniredis.replication.synchronous.commits import Commits
 from miniredis.replication.synchronous.group import SyncGroup
@@ -52,6 +57,14 @@ SUBJECTS = {
             *(Inquiries._decide_dispute, Inquiries._has_fresh_claims),
         ],
     ),
+    "storage": (
+        ["tests/persistence/checkpoints/test_storage_rules.py"],
+        [
+            *(TableBacking.cool, TableBacking.note_change, TableBacking.take_changed, CheckpointForm.write_missing),
+            *(merging.may_merge, merging.choose, merging._copy_block),
+            *(SegmentFiles.after_commit, SegmentFiles.take_unused, Checkpoints._delete_unused),
+        ],
+    ),
     "sentinels": (
         ["tests/sentinel/test_quorum_rules.py"],
         [
@@ -90,6 +103,10 @@ REASONS = {
     ],
     "A node that loses this change in a crash sees the promotion again.": [
         "ClusterView.take_promotion: self.save_later(sync=False)"
+    ],
+    "The numbers of segments begin at 1.": [
+        f"_copy_block: if {bound} oldest_dead <= entry.offset and not backing.address_of(table, entry.key):"
+        for bound in ("0 <", "1 <=")
     ],
     "The check only saves time.": ["FailureDetector.reports: never if not node.failure_reports:"],
     "Only a count above 0 is used.": ["check_objectively_down: agreeing = -1"],

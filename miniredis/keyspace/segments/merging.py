@@ -48,15 +48,25 @@ def _first(segments: list[Segment], size: int) -> list[Segment]:
     return segments
 
 
+def may_merge(backing: TableBacking) -> bool:
+    """A start still needs the records that a segment has replaced, until a manifest lists that segment."""
+    return all(each.is_committed for each in backing.segments)
+
+
 def choose(backing: TableBacking, size: int, is_short: bool, compacts_up_to: int) -> list[Segment]:
     """The segments to merge next, if any.  Segments up to the number `compacts_up_to` must lose all their waste."""
+    if not may_merge(backing):
+        return []
+    return _most_useful(backing, size, is_short, compacts_up_to)
+
+
+def _most_useful(backing: TableBacking, size: int, is_short: bool, compacts_up_to: int) -> list[Segment]:
+    """This only weighs costs: any choice keeps the data."""
     readable: list[Segment] = []
     oldest: list[Segment] = []  # merged in this order, they need none of their deletions
     dead = deletions = 0
     is_blocked = False
     for segment in backing.segments:
-        if not segment.is_committed:
-            return []
         if segment.unreadable_at == segment.dead_bytes:
             is_blocked = True
             continue

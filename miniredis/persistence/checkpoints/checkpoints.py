@@ -239,7 +239,8 @@ class Checkpoints:
         config = self._engine.config
         if config.int("auto-aof-rewrite-percentage") > 0 or self.is_closing or self.lacks_files:
             return False
-        if (self.room.reserve.is_spent or 0 < config.int("maxdisk") < tail) and not self._overrides_hold:
+        held = max(tail, sum(each.dead_bytes for each in self.store.segments.values() if not each.is_committed))
+        if (self.room.reserve.is_spent or 0 < config.int("maxdisk") < held) and not self._overrides_hold:
             self._overrides_hold = True
             self._engine.log("warning", HOLD_OVERRIDDEN)
         return not self._overrides_hold

@@ -4,6 +4,7 @@ from random import Random
 
 import pytest
 
+from miniredis.keyspace.segments import merging
 from miniredis.keyspace.segments.key_list import CHANGED, FIRST_KIND, weight_at
 from miniredis.keyspace.segments.segment import LOCATION, record_of
 from miniredis.testing.memory import MemoryServer
@@ -48,7 +49,7 @@ def test_replies_and_files_are_those_of_a_server_in_memory(begin, monkeypatch, s
 
     def choose(backing, *_):
         """Any choice must be correct."""
-        is_allowed = all(each.is_committed for each in backing.segments) and random.random() < 0.3
+        is_allowed = merging.may_merge(backing) and random.random() < 0.3
         return [each for each in backing.segments if is_allowed and random.random() < 0.3]
 
     def read_cached(disk, *place):
