@@ -262,7 +262,7 @@ bench: build/dist/installed $(TEST_VENV)/complete
 
 ## targets: times and ratios of times beside their targets; fails if one is missed, so it needs an idle machine
 targets: build/compiled/installed $(TEST_VENV)/complete
-	@PYTHONPATH=build/compiled $(PY) -P -m pytest -q -p no:cacheprovider --compiled --targets $(NIGHTLY_TOO) tests/system bench/targets.py $(ARGS)
+	@PYTHONPATH=build/compiled $(PY) -P -m pytest -q -p no:cacheprovider --compiled --targets $(NIGHTLY_TOO) tests/system bench/targets.py bench/room.py $(ARGS)
 
 ## docs: HTML in docs/_build
 docs: $(TEST_VENV)/installed

@@ -98,3 +98,13 @@ def test_an_unknown_limit_is_assumed_to_be_1024() -> None:
     server.capacity.limit = FileLimit(refuse, server.system.write)
     server.capacity.begin()
     assert server.config.int("maxclients") == 1024 - RESERVED
+
+
+def test_files_that_stay_open_get_descriptors_that_no_client_can_take() -> None:
+    server = Server(100, 150, clients=100)
+    server.capacity.begin()
+    assert server.capacity.reserve(16, connected=100)
+    assert (server.system.soft, server.config.int("maxclients")) == (116 + RESERVED, 100)
+    assert not server.capacity.reserve(16, connected=100)
+    assert server.capacity.reserve(16, connected=1)
+    assert server.config.int("maxclients") == 150 - 32 - RESERVED
