@@ -296,6 +296,7 @@ class Checkpoints:
         return CheckpointWriter(self._snapshots, self._files, self.segments, self._form(self._engine.keyspace))
 
     def note_written(self) -> None:
+        self.room.note_checkpoint()
         self.failure = ""
         self._merges_until = 3 * self.segments.written_bytes - 2 * self._written_before + 1
 

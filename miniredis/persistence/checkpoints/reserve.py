@@ -37,14 +37,15 @@ class Reserve:
         self._step: FileStep | None = None
         self._size = 0
         self._retry_ms = 0
+        self.is_disk_short = False
         #: Whether the reserve was given up: then commands that add data are refused.
         self.is_spent = False
 
     def _path(self) -> str:
         return self._files.path(self._files.prefix()) + names.RESERVE
 
-    def keep(self, needed: int, is_thrifty: bool) -> None:
-        """Let the file have at least this size, and not much more.  `is_thrifty`: only if the disk is nearly full."""
+    def keep(self, needed: int) -> None:
+        """Let the file have at least this size, and not much more."""
         now_ms = self._engine.keyspace.now_ms
         is_enough = now_ms < self._retry_ms if self._retry_ms else needed <= self._size <= 2 * needed
         if self._step is not None or is_enough:
@@ -55,8 +56,7 @@ class Reserve:
             # A failing attempt would fill the disk for a moment.
             if is_spent and disk.free_bytes(self._files.folder()) < size + MARGIN_BYTES:
                 raise OSError(errno.ENOSPC, "")
-            is_roomy = is_thrifty and disk.free_bytes(self._files.folder()) > ROOMY_BYTES
-            disk.allocate(path, MIN_BYTES if is_roomy else size)
+            disk.allocate(path, size)
 
         def follow(problem: OSError | None) -> None:
             self._step, self._size = None, size
@@ -69,6 +69,15 @@ class Reserve:
 
         self._step = step = FileStep(work, follow)
         self._in_thread(step.run, lambda problem: step.follow())
+
+    def look_at_disk(self) -> None:
+        """Update `is_disk_short` in the background."""
+        disk, folder = self._files.disk, self._files.folder()
+
+        def work() -> None:
+            self.is_disk_short = disk.free_bytes(folder) < ROOMY_BYTES
+
+        self._in_thread(work, lambda problem: None)
 
     def spend(self) -> bool:
         """The disk is full; return whether that has freed any room."""

@@ -268,13 +268,17 @@ class Room(RoomPolicy):
         elif not reserve.is_spent or not (is_busy or self.needs_reserve):
             data = store.data_bytes()
             if self.has_limits():
-                reserve.keep(store.unsaved + min(segment_size, data // 4) + MIN_BYTES, is_thrifty=False)
+                reserve.keep(store.unsaved + min(segment_size, data // 4) + MIN_BYTES)
             else:
-                reserve.keep(RESERVING_BYTES, is_thrifty=True)
+                reserve.keep(RESERVING_BYTES if reserve.is_disk_short else MIN_BYTES)
         is_stuck = len(failure) > 0 and store.pressure() >= WAITING_PRESSURE
         stuck = b"MISCONF Errors writing a checkpoint: " + ascii(failure).encode() if is_stuck else b""
         self.gate.refusal = FULL_DISK if reserve.is_spent else stuck
         self.gate.release_writers(is_forced=not is_busy)
+
+    def note_checkpoint(self) -> None:
+        if self._has_reserve() and not self.has_limits():
+            self.reserve.look_at_disk()
 
     def drop_reserve(self) -> None:
         self.reserve.release()
