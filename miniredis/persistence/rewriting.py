@@ -442,6 +442,8 @@ class Rewriter:
     def finish_checkpoints(self) -> None:
         """Write the checkpoint and the merges that a folder should get when it is closed, and block meanwhile."""
         self.checkpoints.is_closing = True
+        if self.operation is not Operation.REWRITE and self._may_write():
+            self.finish()  # it may fail for keys that were deleted since, so the next one gets its own chance
         self._forget_delay()
         failures = self.failures
         self.advance()

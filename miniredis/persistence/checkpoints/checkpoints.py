@@ -207,6 +207,8 @@ class Checkpoints:
         for backing in [] if is_busy else [each for each in self.store.backings if each.is_abandoned]:
             if not any(map(self.segments.is_listed, backing.segments)):
                 self.store.drop(backing)
+            for segment in backing.segments:  # on a full disk, the next manifest may need their room
+                segment.is_replaced = segment.is_replaced or not self.segments.is_listed(segment)
         for file in self.segments.take_unused():
             self._snapshots.writers.in_thread(file.delete, lambda problem: None)
 

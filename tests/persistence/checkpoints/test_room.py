@@ -102,6 +102,7 @@ def test_a_closed_folder_keeps_maxdisk(begin, tmp_path):
     store(server, Random(1).choices(range(600), k=1000))
     server.persistence.rewriter.finish_checkpoints()
     assert server.persistence.stop(save=None)
+    assert server.said("is not kept current")
     assert 7.5 * MB < sum(each.stat().st_size for each in tmp_path.rglob("*")) < 8.5 * MB
 
 
@@ -206,3 +207,15 @@ def test_flushing_and_closing_free_a_full_disk(begin, tmp_path, options, is_clos
     close(server)
     assert disk.used() < len(VALUE)
     assert keys(begin()) == 0
+
+
+def test_a_close_frees_a_full_disk_although_a_checkpoint_of_the_flushed_keys_fails(begin, tmp_path):
+    server, random = begin(disk=(disk := SmallDisk(tmp_path)), maxdisk="1gb").stepwise(), Random(1)
+    server.client().call(b"SET", b"k", random.randbytes(MB))
+    server.persistence.rewriter.begin()
+    server.persistence.rewriter.settle()
+    assert run(server, "FLUSHALL") == OK
+    disk.room = disk.used() + MB // 8
+    close(server)
+    assert server.said("No space left")
+    assert disk.used() < len(VALUE)
