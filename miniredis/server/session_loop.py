@@ -65,7 +65,9 @@ class SessionConnection(TurnTaker):
 
     def release(self) -> None:
         self.flush()
-        if self.has_more or self.has_input_ended or not self._is_reading or not self.session.decoder.is_idle():
+        # A postponed request may have been woken while the output was held.
+        has_requests = self.has_more or self.session.waiting is not None or not self.session.decoder.is_idle()
+        if has_requests or self.has_input_ended or not self._is_reading:
             self.has_more = True
             self.turns.put_off(self)
 

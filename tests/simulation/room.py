@@ -2,6 +2,8 @@
 
 #: What a key may take beside its value, in the keyspace and in indexes; and the clients' buffers, which come and go.
 KEY_BYTES = 6000
+#: Changes may pass a limit by so much before a checkpoint shows their size.
+LATE_BYTES = 1 << 16
 #: The time after a shortage for which a refusal may be on its way.
 LINGER_S = 10.0
 
@@ -17,7 +19,7 @@ class Room:
         """Whether the data would pass a limit with so many more bytes, even if all values had left memory."""
         config, figures = self.engine.config, self.machine.info("persistence")
         memory = self.engine.memory.counted() + self._client_bytes + KEY_BYTES
-        memory += -int(figures.get("hot_bytes", 0)) if config.int("hot-memory") else extra_bytes
+        memory += config.int("maxmemory") // 8 - int(figures.get("hot_bytes", 0)) if config.int("hot-memory") else extra_bytes
         disk = int(figures.get("disk_data_bytes", 0)) + extra_bytes + KEY_BYTES
         return 0 < config.int("maxmemory") < memory or 0 < config.int("maxdisk") < disk
 
@@ -55,5 +57,7 @@ class Room:
         has_victims = any(db.size() > db.kept.size() for db in self.engine.keyspace.databases)
         if self.machine.is_primary and config.string("maxmemory-policy").startswith("allkeys") and has_victims:
             used |= {"maxmemory": self.engine.memory.counted(), "maxdisk": int(figures.get("disk_data_bytes", 0))}
-        passed = [f"{name}: {size}" for name, size in used.items() if 0 < config.int(name) < size - KEY_BYTES]
+        late = LATE_BYTES if "aof_segments" in figures else 0
+        slack = {"hot-memory": KEY_BYTES, "maxdisk": late, "maxmemory": KEY_BYTES + late + self._client_bytes}
+        passed = [f"{name}: {size}" for name, size in used.items() if 0 < config.int(name) < size - slack[name]]
         return f"{self.machine} stays above {passed[0]}" if passed else ""
