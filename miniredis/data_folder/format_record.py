@@ -21,7 +21,6 @@ import re
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from miniredis import __version__
 from miniredis.data_folder.disk import Disk
 
 FORMAT: Final = 6
@@ -56,7 +55,7 @@ def read_record(text: str) -> FormatRecord | None:
     if not re.fullmatch("[0-9]{1,9}", number):
         return None
     if unknown := ", ".join(sorted(set(features) - FEATURES)):
-        reason = f"it has format {number}, with features that miniredis {__version__} does not know ({unknown})"
+        reason = f"it has format {number}, with features that this miniredis does not know ({unknown})"
         raise NewerFormat(0, f"{reason}. Use a newer release")
     return FormatRecord(int(number), frozenset(features))
 

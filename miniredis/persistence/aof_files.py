@@ -10,6 +10,7 @@ from typing import Final
 from miniredis.config.config import Config
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.log_lock import LogInUse, LogLock, is_locked
 from miniredis.formats.aof import AFTER_LINE, MAX_ANNOTATION
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import (
@@ -25,7 +26,6 @@ from miniredis.formats.manifest import (
 )
 from miniredis.persistence import remedies
 from miniredis.persistence.loading import LoadedFile, LoadError, inaccessible
-from miniredis.persistence.log_lock import LogInUse, LogLock, is_locked
 from miniredis.persistence.log_state import LogOnDisk, fingerprint
 
 _DISPOSABLE: Final = (names.KEY_LIST, names.RESERVE, names.KEY_MAP)

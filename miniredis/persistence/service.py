@@ -16,13 +16,13 @@ from twisted.logger import Logger
 from twisted.python.threadpool import ThreadPool
 
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.log_lock import LogLock
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.load_delay import LoadDelay
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.persistence.info import provide_info
 from miniredis.persistence.loading import LoadError, Loading
-from miniredis.persistence.log_lock import LogLock
 from miniredis.persistence.persistence import Persistence
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 

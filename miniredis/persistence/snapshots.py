@@ -15,6 +15,7 @@ from typing import Final
 
 from miniredis import REDIS_VERSION
 from miniredis.data_folder.disk import Disk, InThread
+from miniredis.data_folder.log_lock import is_locked
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.rdb_versions import FORMS, server_name
 from miniredis.keyspace.snapshot import FormWriter
@@ -22,7 +23,6 @@ from miniredis.keyspace.snapshot_forms import CommandForm, Form, RdbForm, snapsh
 from miniredis.persistence.child import Child, Progress
 from miniredis.persistence.functions import StoredFunctions
 from miniredis.persistence.index_files import IndexFiles
-from miniredis.persistence.log_lock import is_locked
 from miniredis.persistence.writers import Content, Writer, Writers, method_of
 
 #: Number of bytes after which a growing file is synced, so that the last sync is short.

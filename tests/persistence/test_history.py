@@ -14,9 +14,9 @@ import pytest
 
 from miniredis.app.programs.restore import main as restore_program
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.log_lock import LogLock
 from miniredis.persistence.history import archive, restore, show
 from miniredis.persistence.history.timeline import Timeline
-from miniredis.persistence.log_lock import LogLock
 from persistence.harness import Crash, CrashingDisk, DiskServer, FaultyDisk, only_the
 
 START_S = 1_700_000_000

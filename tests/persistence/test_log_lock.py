@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from miniredis.data_folder.log_lock import LogInUse, LogLock, is_locked
 from miniredis.formats.aof import encode_command
 from miniredis.persistence.checks import check_aof
 from miniredis.persistence.loading import LoadError
-from miniredis.persistence.log_lock import LogInUse, LogLock, is_locked
 from persistence.harness import DiskServer
 
 Start = Callable[..., DiskServer]

@@ -15,6 +15,7 @@ from datetime import UTC, datetime
 
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.log_lock import LogInUse, LogLock
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
@@ -33,7 +34,6 @@ from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, run_pr
 from miniredis.persistence.checks.segment_repair import Repair, without_damaged_blocks, without_damaged_values
 from miniredis.persistence.history.archive import Archive
 from miniredis.persistence.loading import MAGICS
-from miniredis.persistence.log_lock import LogInUse, LogLock
 from miniredis.persistence.remedies import IN_BASE
 from miniredis.resp.quoting import quote
 

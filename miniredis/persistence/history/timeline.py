@@ -15,6 +15,7 @@ from typing import Final
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import Folder
+from miniredis.data_folder.log_lock import is_locked
 from miniredis.data_folder.settings import AUX_BYTES, is_written_without_log
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
@@ -22,7 +23,6 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import Manifest, parse_manifest
 from miniredis.persistence.history.archive import Archive, age_order, path_in, read_contents
 from miniredis.persistence.loading import CHUNK
-from miniredis.persistence.log_lock import is_locked
 from miniredis.persistence.log_state import fingerprint
 
 #: How often reading goes on with a newer manifest, because a server has replaced files.
