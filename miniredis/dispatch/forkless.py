@@ -61,7 +61,7 @@ class ForklessSnapshot:
         )
         self._output: deque[bytes] = deque()
         self._output_bytes: int = 0
-        #: Called after a slice in which the output has grown, ended or failed.
+        #: Called after a slice in which the output has grown or ended, and at a failure.
         self.on_output: Callable[[], None] = _nothing
         #: Why the snapshot has failed, if it has.
         self.failure: str = ""
@@ -149,6 +149,7 @@ class ForklessSnapshot:
         self._output.clear()
         self._output_bytes = 0
         self._snapshots.remove(self)
+        self.on_output()
 
     def close(self) -> None:
         self.on_output = _nothing

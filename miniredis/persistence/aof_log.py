@@ -23,6 +23,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from miniredis.config.config import Config
@@ -30,6 +31,7 @@ from miniredis.data_folder.disk import Disk, InThread
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.formats.aof import MARK_BEGIN, MARK_END, MARK_TIME, checksum_record, history_line, timestamp_line
 from miniredis.formats.crc64 import crc64
+from miniredis.persistence.file_step import FileStep
 
 SYNC_EVERY_S: Final = 1.0
 #: Bytes after which a checksum is written; a checksum itself needs about 50 bytes.
@@ -94,6 +96,7 @@ class AofLog(LogBuffer):
         self._written: int = 0  # the part of `appended` that was written
         self._synced: int = 0
         self._is_syncing: bool = False
+        self._queued: list[FileStep] = []
         #: The rest of a write that failed and could not be removed from the file; the next write starts with it.
         self._unfinished: bytes = b""
         self._last_sync_s: float = monotonic_s()
@@ -131,7 +134,7 @@ class AofLog(LogBuffer):
             if problem is not None:
                 self._sync_failed(problem, old_path)
 
-        self.in_thread(sync_and_close, done)
+        self._queue(sync_and_close, done)
         self.descriptor = new
         self.path = path
         self.size = 0
@@ -178,8 +181,10 @@ class AofLog(LogBuffer):
         if self.descriptor < 0:
             return
         self.end_marks()
+        self.finish_syncs()
         if not self.flush() and (self.is_displaced or self.config.text("appendfsync") != b"always"):
             self.release(self.appended)
+        self.finish_syncs()  # a released client may have written again
         with suppress(OSError):
             self.disk.close(self.descriptor)
         self.descriptor = -1
@@ -418,6 +423,20 @@ class AofLog(LogBuffer):
 
     # -- syncing
 
+    def _queue(self, work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
+        step = FileStep(work, done)
+        self._queued.append(step)
+        self.in_thread(step.run, partial(self._follow, step))
+
+    def _follow(self, step: FileStep, problem: OSError | None) -> None:
+        self._queued.remove(step)
+        step.follow()
+
+    def finish_syncs(self) -> None:
+        """Block until the thread no longer needs the descriptor.  Any thread may call this."""
+        for step in self._queued.copy():
+            step.run()
+
     def _sync(self) -> None:
         if self._synced == self.appended and self._synced == self._written:
             self.release(self.appended)
@@ -442,7 +461,7 @@ class AofLog(LogBuffer):
                 self._sync_failed(problem, path)
 
         try:
-            self.in_thread(sync, done)
+            self._queue(sync, done)
         except Exception as defect:
             self._fail(defect)
             raise

@@ -120,6 +120,8 @@ class Persistence:
             self.history.poll()
         self.rewriter.poll()
         self.snapshots.poll()
+        if not self.snapshots.last_ok:
+            self._check_snapshots()  # a limit may have ended the save points, which would try again
         self.snapshots.index_files.poll(is_logged=self.log is not None)
         self.backup.poll()
         if self.log is not None and self.checkpoints.is_on():
@@ -200,10 +202,13 @@ class Persistence:
         else:
             self._limits_changed()
             self.rewriter.cancel()
+            had_segments = bool(self.checkpoints.store.backings)
             if reason := self.checkpoints.load_all():
                 raise Refused(os.fsencode(reason))
             self._turn_off()
             self._release_unused_files()
+            if had_segments:
+                self.snapshots.begin_again()
 
     def _turn_on(self, links: bool = False) -> None:
         # The base of a rewrite that started without a log would lack later writes.

@@ -21,6 +21,7 @@ from miniredis.formats.rdb_versions import FORMS, server_name
 from miniredis.keyspace.snapshot import FormWriter
 from miniredis.keyspace.snapshot_forms import CommandForm, Form, RdbForm, snapshot_version
 from miniredis.persistence.child import Child, Progress
+from miniredis.persistence.forkless_writer import ForklessWriter
 from miniredis.persistence.functions import StoredFunctions
 from miniredis.persistence.index_files import IndexFiles
 from miniredis.persistence.writers import Content, Writer, Writers, method_of
@@ -279,6 +280,14 @@ class Snapshots:
             return False
         self.index_files.request()
         return True
+
+    def begin_again(self) -> None:
+        """Replace a running snapshot whose segments were given up.  Its failure would refuse writes."""
+        if isinstance(self.child, ForklessWriter) and self.child.snapshot.failure:
+            self.cancel()
+            self.is_scheduled = True
+            if not self.engine.delivery.is_in_block():
+                self.begin()
 
     def keep_copy(self) -> bool:
         """Save all data to a file with an unused name; False if that failed.

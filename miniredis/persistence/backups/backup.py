@@ -195,6 +195,7 @@ class Backup:
         path = self._path(self._manifest_name)
 
         def work() -> None:
+            log.finish_syncs()
             try:
                 disk.sync(descriptor)
             finally:
@@ -277,6 +278,7 @@ class Backup:
         if log is not None:
             self._detach(log)
             if log.descriptor >= 0:
+                log.finish_syncs()
                 with suppress(OSError):
                     self.disk.close(log.descriptor)
                 log.descriptor = -1

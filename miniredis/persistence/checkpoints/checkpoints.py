@@ -420,7 +420,7 @@ class Checkpoints:
                 backing.warm_all(database.table)
         except UnreadableValue:
             return store.last_failure
-        for snapshot in forkless_snapshots(self._engine).running:
+        for snapshot in list(forkless_snapshots(self._engine).running):
             snapshot.fail("the append only file was turned off")
         for database, _ in store.current():
             database.complete_key_index()

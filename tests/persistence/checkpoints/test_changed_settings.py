@@ -1,0 +1,40 @@
+"""CONFIG SET while threads and snapshots are at work."""
+
+from random import Random
+
+from persistence.harness import FaultyDisk
+
+
+def test_snapshots_end_when_the_log_is_turned_off(begin):
+    server, random = begin(), Random(0)
+    server.client().run("SET a 1")
+    server.checkpoint()
+    snapshots, client = server.stepwise().persistence.snapshots, server.client()
+    other = snapshots.writers.start("Backup", snapshots.content(is_log_base=False), snapshots.temporary_path)
+    client.run("BGSAVE")
+    client.run("CONFIG SET forkless-policy prefer-forkless appendonly no")
+    for _ in range(40):
+        server.step(random)
+    server.poll()
+    assert (other.poll(), snapshots.child, snapshots.saves) == (False, None, 1)
+
+
+def test_the_log_is_not_closed_before_its_queued_sync(begin):
+    server = begin(appendfsync="always")
+    server.keeps_threads = True
+    server.client().run("SET a 1")
+    assert server.persistence.log.is_syncing()
+    server.client().run("CONFIG SET appendonly no")
+    server.run_threads()
+    assert not server.fatal
+
+
+def test_a_failed_snapshot_refuses_writes_only_while_save_points_apply(begin):
+    server = begin(disk=(disk := FaultyDisk()), save="60 1", forkless_policy="prefer-forkless")
+    disk.fails = lambda number, name: name == "rename"
+    server.client().run("BGSAVE")
+    server.wait_for_child()
+    assert server.client().run("SET a 1").startswith(b"-MISCONF")
+    server.client().run("CONFIG SET hot-memory 1mb")
+    server.poll()
+    assert server.client().run("SET a 1") == b"+OK\r\n"
