@@ -26,3 +26,11 @@ def test_the_ranges_of_a_node_follow_single_slots():
     for _ in range(500):
         random.choice([node.take_slot, node.lose_slot])(random.randrange(12))
         assert node.ranges == ranges_of(node.slots)
+
+
+def test_the_cluster_stays_up_when_one_of_two_primaries_gets_all_slots():
+    joined = formed(2)
+    for node in nodes_of(joined):
+        node.view.assign_range(0, 16383, node.view.nodes[joined.nodes[7002].id])
+        node.view.update_state()
+        assert node.view.is_up

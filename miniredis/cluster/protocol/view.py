@@ -315,7 +315,8 @@ class ClusterView:
         if self.myself.is_primary and not self.is_up and now_ms - self.started_ms < WRITABLE_DELAY_MS:
             self.must_update = True
             return
-        up = reachable >= self.quorum()
+        # A node that reaches the owners of all slots is in no minority, even if there were more primaries just now.
+        up = reachable >= self.quorum() or (covered == SLOTS and reachable == size)
         if not up:
             self.minority_ms = now_ms
         if world.settings.full_coverage and (covered < SLOTS or not all_served):
