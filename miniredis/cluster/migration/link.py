@@ -5,6 +5,7 @@ Unused connections are kept for some seconds.
 
 from __future__ import annotations
 
+from collections import deque
 from typing import Any, Final
 
 from twisted.internet.defer import Deferred, fail
@@ -24,19 +25,20 @@ MAX_KEPT: Final = 64
 MAX_OF_MIGRATE: Final = 1
 MAX_OF_USER: Final = 16
 #: The most bytes that one turn of the reactor sends; Twisted's 128 kB are too few for a busy server with long turns.
-SEND_BYTES: Final = 1 << 20
+SEND_BYTES: Final = 4 << 20
 
 #: The key of a reusable connection: the server, and the user if the connection is logged in.
 Address = tuple[bytes | int, ...]
 
 
 class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
-    """Sends one request of several commands at a time; closes the connection if no reply comes within the timeout.
+    """Sends requests of several commands; closes the connection if no reply comes within the timeout.
 
     After `listen` it sends without expecting replies, and the listener handles timeouts.
     """
 
     is_listening = False
+    max_requests = 8
 
     def __init__(self, links: ReactorLinks, address: Address, connecting: Deferred[Target]) -> None:
         super().__init__(links.reactor)
@@ -44,7 +46,7 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
         self.links = links
         self.address = address
         self._connecting = connecting
-        self._deferred: Deferred[Replies] | None = None
+        self._unanswered: deque[Deferred[Replies]] = deque()
         self._listener: Listener | None = None
         self._timeout_s = 0.0
 
@@ -54,7 +56,8 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
     def ask_encoded(self, data: bytes, count: int, timeout_s: float) -> Deferred[Replies]:
         if self.has_ended:
             return fail(NotSent())
-        deferred = self._deferred = Deferred()
+        deferred: Deferred[Replies] = Deferred()
+        self._unanswered.append(deferred)
         self._timeout_s = timeout_s
         self.set_timeout(timeout_s)
         request = Request(data, count, self._answered)
@@ -64,10 +67,9 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
         return deferred
 
     def _answered(self, replies: Replies) -> None:
-        self.set_timeout(None)
-        deferred, self._deferred = self._deferred, None
-        if deferred is not None:
-            deferred.callback(replies)
+        if len(self._unanswered) == 1:
+            self.set_timeout(None)
+        self._unanswered.popleft().callback(replies)
 
     def listen(self, listener: Listener) -> None:
         self.set_timeout(None)
@@ -121,9 +123,8 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
         super().connectionLost()
         self.end()
         self.links.forget(self)
-        deferred, self._deferred = self._deferred, None
-        if deferred is not None:
-            deferred.errback(NotSent())
+        while self._unanswered:
+            self._unanswered.popleft().errback(NotSent())
         listener, self._listener = self._listener, None
         if listener is not None:
             listener.lost()

@@ -62,6 +62,9 @@ class Listener(ABC):
 class Target(ABC):
     """A connection to another server."""
 
+    #: How many requests may wait for their replies at once.
+    max_requests = 1
+
     def __init__(self) -> None:
         #: The selected database of the connection; -1: unknown.
         self.db_index = -1

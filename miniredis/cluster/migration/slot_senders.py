@@ -34,6 +34,8 @@ REQUEST_BYTES: Final = 1 << 20
 REQUEST_COMMANDS: Final = 2000
 #: Writes are paused for this many last bytes, unless slot-migration-max-failover-repl-bytes says otherwise.
 LAST_BYTES: Final = 64 << 10
+#: The snapshot gets so many slices of 1 ms for a request: the longer it takes, the more writes must run on both nodes.
+SLICES: Final = 4
 
 
 class SlotSender(Delivery):
@@ -55,8 +57,9 @@ class SlotSender(Delivery):
         self._next = None
         export = self.export
         self.engine.begin_turn()
-        if export.is_running() and export.offer is None:
-            self.stream.prepare(REQUEST_BYTES)
+        for _ in range(SLICES):
+            if export.is_running() and export.offer is None:
+                self.stream.prepare(REQUEST_BYTES)
         delay_s = self.step() if export.is_running() else None
         if export.is_running() and delay_s is not None:
             self._next = self.engine.time.call_later(delay_s, self.proceed)
@@ -82,14 +85,17 @@ class SlotSender(Delivery):
 
 
 class MiniredisSender(SlotSender):
-    """Sends one request at a time; the snapshot goes on while the target runs it."""
+    """Has several requests on their way during the snapshot, and then one at a time, so that the pause is short."""
 
     def __init__(self, export: Export, link: Target) -> None:
         super().__init__(export)
         self.link = link
+        self._unanswered = 0
 
     def step(self) -> float | None:
         export = self.export
+        if self._unanswered > 0:
+            return self._send_next() if self._has_room() else None
         if libraries := export.new_libraries():
             self.link.ask(libraries, ANSWER_S).addCallbacks(self._loaded, export.broken)
             return None
@@ -98,18 +104,26 @@ class MiniredisSender(SlotSender):
         if self.stream.has_at_most(0):
             export.grant(export.send_finish)
             return None
+        return self._send_next()
+
+    def _has_room(self) -> bool:
+        return self._unanswered < self.link.max_requests and not self.stream.has_all_keys
+
+    def _send_next(self) -> float | None:
         data, count = self.take()
         if count == 0:
             return IDLE_S
-        self.link.ask_encoded(data, count, ANSWER_S).addCallbacks(self._answered, export.broken)
-        return None
+        self._unanswered += 1
+        self.link.ask_encoded(data, count, ANSWER_S).addCallbacks(self._answered, self.export.broken)
+        return 0 if self._has_room() else None
 
     def _loaded(self, replies: Replies) -> None:
         self.export.warn_of_libraries(replies)
         self.proceed()
 
     def _answered(self, replies: Replies) -> None:
-        if self.export.is_accepted(replies):
+        self._unanswered -= 1
+        if self.export.is_accepted(replies) and self._next is None:
             self.proceed()
 
 

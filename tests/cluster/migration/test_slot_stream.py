@@ -5,6 +5,7 @@ from __future__ import annotations
 from random import Random
 
 import pytest
+from twisted.internet.defer import Deferred
 
 from keyspace.test_view import LARGE, assert_no_trace, drawn
 from keyspace.views import contents, run_all
@@ -105,7 +106,7 @@ def test_a_value_arrives_with_its_changes(
     shards, random = Shards(target), Random(kind)
     setup, changes = LARGE[kind]
     run_all(shards.source.client, setup)
-    shards.source.engine.scheduler.budget_ns = 0  # one step at a time
+    shards.source.engine.scheduler.budget_ns = 0  # one step for each slice
     shards.begin()
     for _ in range(20):
         shards.write("INCR {k}first")
@@ -210,6 +211,22 @@ def test_writers_of_the_slots_are_slowed_until_the_target_has_caught_up(shards: 
             break
         assert shards.source.call("SET", "{06S}stays", 1) == OK
     assert shards.export.offer is not None
+
+
+class Pipelined(MemoryTarget):
+    max_requests = 3
+
+    def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[list[object]]:
+        return MemoryTarget(self.links, self.client).ask(commands, timeout_s)
+
+
+def test_slots_are_offered_only_when_all_requests_are_answered() -> None:
+    shards = Shards(Pipelined)
+    shards.source.call("SET", "k", bytes(6_000_000))
+    shards.begin()
+    shards.source.server.advance(0.1)
+    assert len(shards.links.asked) == 3
+    shards.assert_same()
 
 
 def test_slowed_writers_go_on_when_the_migration_ends(shards: Shards) -> None:
