@@ -253,6 +253,7 @@ bench: build/dist/installed $(TEST_VENV)/complete
 	@PYTHONPATH=. $(PY) bench/paired.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/survey.py --server '$(BENCHED)' --python build/system-venv/bin/python --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/persistence.py --server '$(BENCHED)' --write docs $(ARGS)
+	@PYTHONPATH=. $(PY) bench/slot_moves.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/transfer.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/vectors.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/search.py --server '$(BENCHED)' --write docs $(ARGS)

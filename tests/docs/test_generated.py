@@ -65,6 +65,7 @@ def test_a_part_of_the_bench_replaces_only_its_own_figures(figures: ModuleType) 
         ("search.rst", "search_clients.py"),
         ("search.rst", "vectors.py"),
         ("persistence.rst", "persistence.py"),
+        ("cluster.rst", "slot_moves.py"),
         ("import.rst", "transfer.py"),
     ],
 )
