@@ -267,6 +267,8 @@ class Checkpoints:
             return True
         if config.int("auto-aof-rewrite-percentage") == 0 and not self.room.has_limits():
             return False
+        if now_ms - self._tail_ms >= IDLE_MS and store.lists > 0 and self.room.excess_of_lists() > 0:
+            return True
         replaced = sum(backing.changed_bytes for backing in backings)
         flushed = sum(
             segment.file.size

@@ -168,7 +168,7 @@ class Room(RoomPolicy):
         store = self._store
         if store.pressure() >= CHECKPOINT_PRESSURE:
             return True
-        if store.unsaved > store.limit - store.shortfall > 0 and store.is_over_limit():
+        if store.unsaved + store.lists > store.limit - store.shortfall > 0 and store.is_over_limit():
             return True
         if store.disk_limit > 0:
             unknown = store.unrecorded_bytes()
