@@ -19,7 +19,9 @@ class Room:
         """Whether the data would pass a limit with so many more bytes, even if all values had left memory."""
         config, figures = self.engine.config, self.machine.info("persistence")
         memory = self.engine.memory.counted() + self._client_bytes + KEY_BYTES
-        memory += config.int("maxmemory") // 8 - int(figures.get("hot_bytes", 0)) if config.int("hot-memory") else extra_bytes
+        memory += (
+            config.int("maxmemory") // 8 - int(figures.get("hot_bytes", 0)) if config.int("hot-memory") else extra_bytes
+        )
         disk = int(figures.get("disk_data_bytes", 0)) + extra_bytes + KEY_BYTES
         return 0 < config.int("maxmemory") < memory or 0 < config.int("maxdisk") < disk
 

@@ -134,9 +134,12 @@ def _rename(ctx: Context, argv: list[bytes], only_new: bool) -> bool:
     if key == new_key:
         return not only_new
     old = db.lookup_write(new_key)
+    if old is not None and only_new:
+        return False
+    # Reading a value from the disk can fail, so all are read before the first change.
+    for other_key in value.referring_keys() if isinstance(value, Value) else []:
+        db.peek(other_key)
     if old is not None:
-        if only_new:
-            return False
         db.remove(new_key)
     if isinstance(value, Value):
         value.note_own_key(new_key)

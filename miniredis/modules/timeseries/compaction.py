@@ -44,13 +44,9 @@ def demand_linked(ctx: Context, key: bytes, series: Series) -> None:
 
 def clean(ctx: Context, key: bytes, series: Series) -> None:
     """Remove the rules and the source that are no longer in effect."""
-    before = (series.name, series.source, len(series.rules))
-    series.name = key
-    if series.source:
-        series.source = live_source(ctx, key, series)
-    if series.rules:
-        series.rules = live_rules(ctx, key, series)
-    if before != (key, series.source, len(series.rules)):
+    source, rules = live_source(ctx, key, series), live_rules(ctx, key, series)
+    if series.name != key or series.source != source or len(series.rules) != len(rules):
+        series.name, series.source, series.rules = key, source, rules
         ctx.changed_quietly(key, 0)
 
 

@@ -39,10 +39,10 @@ def _add(ctx: Context, key: bytes, series: Series, time_ms: int, value: float, p
         return series.last_ms()
     if series.rules:
         demand_linked(ctx, key, series)
+        clean(ctx, key, series)  # before any change, since it may fail to read a target from the disk
     is_last = series.blocks.count == 0 or time_ms > series.last_ms()
     replaced = series.put(time_ms, value, policy)
     if series.rules:
-        clean(ctx, key, series)
         if is_last:
             compact(ctx, series, time_ms, value)
         else:
