@@ -82,8 +82,9 @@ class Handshake:
         return Outcome.WAIT
 
     def _take_pong(self, line: bytes, text: str) -> Outcome:
-        # A primary that cannot take over (NOQUORUM) may still have data that a candidate needs.
-        if not line.startswith((b"+", b"-NOQUORUM", *NEEDS_NAME)):
+        # A member that cannot take over, or has no primary, may still have data that a candidate needs.
+        is_stale_member = len(self.identity) > 0 and line.startswith(b"-MASTERDOWN")
+        if not is_stale_member and not line.startswith((b"+", b"-NOQUORUM", *NEEDS_NAME)):
             self.problem = f"Error reply to PING from master: '{text}'"
             return Outcome.LATER
         self.log("notice", "Master replied to PING, replication can continue...")

@@ -431,3 +431,12 @@ def test_orders_that_make_no_sense_change_nothing(world: World):
     assert b"on the primary" in replica.call("SYNCGROUP", "FORGET", "10.0.0.1:7001")
     assert b"is off" in world.add(7009).start().call("SYNCGROUP", "FORCE")
     assert serves(primary, replica)
+
+
+def test_a_takeover_fetches_from_members_that_serve_no_stale_data(world: World):
+    primary, *replicas = with_key(world, 3)
+    for each in replicas:
+        each.call("CONFIG", "SET", "replica-serve-stale-data", "no")
+    empty = restart(primary, Restart.WIPE)
+    world.run_until(empty.is_leading, 10)
+    assert Client(empty).call("GET k") == b"$1\r\nv\r\n"
