@@ -309,7 +309,9 @@ class PrimaryLink(PrimaryConnection):
             if stream.failure:
                 # Our data does not equal any state of the primary's data any more.
                 self.history.is_whole = False
-                self.put_off(stream.failure, FAILED_COMMAND_PAUSE_MS)
+                self.put_off(
+                    stream.failure, UNREADABLE_PAUSE_MS if stream.is_failure_of_disk else FAILED_COMMAND_PAUSE_MS
+                )
                 self.on_new_history()
                 return
         except ProtocolError as problem:

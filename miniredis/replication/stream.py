@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.commands.declaration import WRITE
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.dispatch.acl.own_commands import begin_replay, look_up_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import REPLY_OFF, QueuedCommand, Session
@@ -70,6 +71,8 @@ class PrimaryStream:
         #: Why the stream was stopped: a command failed, so our data differs from the primary's.  That command does not
         #: count as applied.
         self.failure: str = ""
+        #: Whether that command could not read its value from our disk, which another attempt may well mend.
+        self.is_failure_of_disk = False
         #: Whether the server ends because the disk fails: further commands must not be applied.
         self.is_stopped = False
         #: Whether a write waits for a long read of its data, as those of clients do, and whether one ever has.
@@ -263,8 +266,9 @@ class PrimaryStream:
         if not is_defect:  # the engine has counted that
             self.engine.stats.counters.unexpected_errors += 1
         # Earlier releases sent a command that was refused halfway as it was, for the changes before its error.
-        if not self._may_fail(argv) and (is_defect or not has_changed):
+        if not self._may_fail(argv) and (is_defect or not has_changed or isinstance(reply, UnreadableValue)):
             self.failure = f"the primary's command {name!r} fails here: {self.last_failure}"
+            self.is_failure_of_disk = isinstance(reply, UnreadableValue)
         elif self.failed_commands <= FAILURES_LOGGED:
             self.engine.log(
                 "warning",

@@ -1,4 +1,4 @@
-"""A command that cannot read a value from the disk changes nothing."""
+"""A command that cannot read a value from the disk says so, and changes nothing."""
 
 import errno
 from itertools import count
@@ -26,6 +26,7 @@ class FailingReads:
 
         def read(file, offset, size):
             if self.reads_left == 0:
+                self.has_failed = True
                 raise OSError(errno.EIO, "not now")
             self.reads_left -= 1
             return file.text[offset : offset + size]
@@ -37,8 +38,11 @@ class FailingReads:
         call(self.client, "PING")
         before = self.dumps()
         for self.reads_left in count():
+            self.has_failed = False
             reply, self.reads_left = self.client.call(*words), -1
             if b"not now" not in reply:
+                if self.has_failed:
+                    self.faults.append(f"{words} hides the error: {reply}")
                 return
             if self.dumps() != before:
                 self.faults.append(f"{words}")

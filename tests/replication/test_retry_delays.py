@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.formats import rdb_file
 from miniredis.replication.incoming import Incoming, Payload
 from miniredis.replication.service import FileStorage
@@ -166,3 +167,17 @@ def test_file_storage_compares_free_memory_with_the_data():
     for left, is_short in ((-1, False), (1 << 20, True), (1 << 30, False)):
         assert FileStorage(engine, lambda left=left: left).is_memory_short() == is_short
     assert not FileStorage(engine).is_memory_short()
+
+
+def test_a_replica_that_could_not_read_its_disk_tries_again_soon(world: World):
+    def fail(ctx, argv):
+        raise UnreadableValue(b"ERR not now")
+
+    primary, replica = world.add(7001).start(), world.add(7002).start()
+    replica.follow(primary)
+    world.run_until(replica.is_in_step)
+    replica.engine.commands.find([b"INCR"]).run = fail
+    primary.call("INCR", "a")
+    world.run_until(lambda: replica.said("not now"))
+    world.run_until(replica.is_in_step, 10)
+    assert replica.digest() == primary.digest()

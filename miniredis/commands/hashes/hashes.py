@@ -14,6 +14,7 @@ from miniredis.commands.random_replies import drawn_items, drawn_pairs, is_endle
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
 from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.datatypes.hashes import HashValue
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.keyspace.effects import NOTIFY_HASH
 from miniredis.keyspace.field_expiry import NO_ITEMS, without_due
 from miniredis.resp.errors import (
@@ -43,6 +44,8 @@ def _set_fields(ctx: Context, argv: list[bytes], name: bytes) -> int:
     key = argv[1]
     try:
         value = write_hash(ctx, key, argv)
+    except UnreadableValue:
+        raise
     except ReplyError:
         return change_flat(ctx, argv, sets=True)
     is_new = value is None
@@ -268,6 +271,8 @@ def hdel(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     try:
         value = write_hash(ctx, key, argv)
+    except UnreadableValue:
+        raise
     except ReplyError:
         return change_flat(ctx, argv, sets=False)
     if value is None:
