@@ -8,6 +8,10 @@ ARGS ?=
 ROUNDS ?= 100
 # How long make fuzz runs each target.
 SECONDS ?= 60
+# For make simulate: its seeds, its profile, and with COMPILED=1 the compiled build.
+SEEDS ?= 1-20
+PROFILE ?= whole
+COMPILED ?=
 # Tests run in this many processes.
 WORKERS ?= 2
 # COVERAGE=1: interpreted tests record the lines and branches that they run, for `make coverage`.
@@ -45,7 +49,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial waiting computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
-.PHONY: latest-compiled arm64 image mutants on-disk
+.PHONY: latest-compiled arm64 image mutants on-disk simulate
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
 run: $(RUN_VENV)/installed
@@ -178,6 +182,11 @@ nightly:
 	@$(MAKE) -j 2 $(TEST_VENV)/system build/compiled/installed
 	@status=0; $(MAKE) -k unit on-disk windows types-macos latest-compiled arm64 image || status=1; \
 	$(MAKE) -k extended compiled processes alone simulations NIGHTLY=1 || status=1; exit $$status
+
+## simulate: the whole server under load, operations and mishaps that each of SEEDS chooses; ARGS=--help
+simulate: $(CLIENT_METHODS) $(if $(COMPILED),build/compiled/installed)
+	@PYTHONHASHSEED=0 PYTHONPATH=$(CURDIR)/$(if $(COMPILED),build/compiled):$(CURDIR)/tests \
+	$(PY) -P -m simulation $(SEEDS) --profile $(PROFILE) --workers $(WORKERS) $(ARGS)
 
 # These only compute: at the lowest priority they use the time in which the other tests wait.
 simulations: build/dist/installed

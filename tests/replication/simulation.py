@@ -10,7 +10,6 @@ DIGEST is the same on each.
 
 from __future__ import annotations
 
-import sys
 from dataclasses import dataclass
 from random import Random
 
@@ -280,23 +279,3 @@ def simulate(seed: int, seconds: float = 20.0, count: int = 3) -> Outcome:
     world.run(seconds)
     world.finish()
     return Outcome(world.trace.hexdigest(), world.number, world.full, world.partial, world.promotions, world.steps)
-
-
-def main(first: int, last: int) -> None:
-    """Run all seeds from `first` to `last` - 1; stop at the first that fails."""
-    writes = full = partial = promotions = steps = 0
-    for seed in range(first, last):
-        outcome = simulate(seed)
-        writes += outcome.writes
-        full += outcome.full
-        partial += outcome.partial
-        promotions += outcome.promotions
-        steps += outcome.steps
-    print(
-        f"{last - first} seeds: {writes} writes, {full} full and {partial} partial syncs, {promotions} promotions, "
-        f"all true in {steps} steps"
-    )
-
-
-if __name__ == "__main__":
-    main(int(sys.argv[1]), int(sys.argv[2]))

@@ -10,6 +10,7 @@ from twisted.internet.testing import StringTransport
 from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_SYNC
+from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.server.protocol import SessionFactory
 from miniredis.testing.memory import MemoryServer
 from server.test_hub_loop import Wire
@@ -97,3 +98,19 @@ def test_an_ordinary_protocol_holds_its_output() -> None:
     replicas.confirm()
     server.advance(0)
     assert transport.value() == b"+OK\r\n+PONG\r\n"
+
+
+def test_a_request_that_is_woken_while_earlier_replies_wait_for_the_log_runs_afterwards(wire: Wire) -> None:
+    class SlowLog(LogBuffer):
+        def settle(self) -> None:
+            """The test releases the replies."""
+
+    log = wire.engine.replying.log_buffer = SlowLog()
+    log.append(0, [b"SET", b"earlier", b"v"], None)
+    client, _ = wire.connect()
+    client.send(b"CLIENT PAUSE 100 WRITE\r\nSET k v\r\n")
+    for _ in range(2):
+        assert wire.read(client) == b""
+        wire.memory.advance(0.2)
+    log.release(log.appended)
+    assert wire.read(client) == b"+OK\r\n+OK\r\n"

@@ -159,8 +159,9 @@ def main() -> int:
             )
     if options.counts:
         print(*[f"{count:9} {name}" for name, count in sorted(totals.items())], sep="\n")
+    form = "compiled" if is_compiled() else "interpreted"
     cpu_s = os.times().children_user + os.times().children_system
-    print(f"{cpu_s:.0f} s of CPU time, {totals['commands'] / max(cpu_s, 0.01):.0f} commands a second")
+    print(f"{cpu_s:.0f} s of CPU time, {totals['commands'] / max(cpu_s, 0.01):.0f} commands a second, {form}")
     digest = sha1(b"".join(digests[seed] for seed in sorted(digests))).hexdigest()[:16]
     print(f"{len(digests)} seeds, {failures} failed, {totals['commands']} commands, digest {digest}")
     return int(failures > 0)

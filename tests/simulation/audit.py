@@ -29,7 +29,7 @@ async def audit(site) -> None:
     for machine in site.machines:
         machine.is_behind = False
         _check_costs(site, machine)
-    if site.settings["appendonly"] == "yes":
+    if site.settings["appendonly"] == "yes" or _saves_each_second(site):
         await _compare_log(site, site.chance.choice(site.machines))
     for query in [query for kind in sorted({*site.plan.kinds} & {*QUERIES}) for query in QUERIES[kind]]:
         for machine in site.machines:
@@ -38,13 +38,23 @@ async def audit(site) -> None:
                 _compare_with_shards(site, machine, query, reply, data)
 
 
+def _saves_each_second(site) -> bool:
+    return site.settings["save"] == "1 1" and site.settings["appendonly"] == "no"
+
+
 def _unfinished_work(site) -> str:
     for machine in site.machines:
         figures, primary = machine.info("clients", "persistence"), site.followed_by(machine) or machine
         if jobs := [name for name in JOBS if figures.get(name, "0") != "0"]:
             return f"{machine} has {jobs[0]}"
-        if len({each.service.replication.replication.offset() for each in (machine, primary)}) > 1:
+        if machine.offset() != primary.offset():
             return f"{machine} is behind {primary}"
+        if _saves_each_second(site) and figures["rdb_changes_since_last_save"] != "0":
+            return f"{machine} does not save"
+        if any(
+            0 <= db.table.earliest() < machine.engine.keyspace.now_ms - 1000 for db in machine.engine.keyspace.databases
+        ):
+            return f"{machine} keeps expired keys"
         if excess := machine.witness.room.excess():
             return excess
     return next(filter(None, (client.audit() for client in site.clients)), "")

@@ -72,9 +72,9 @@ def repertoire(kind: str) -> list:
 
     found = [call for call in templates.examples_of(kind) if is_wanted(call.split()[0])]
     for command in declared_commands():
-        if command.group == kind and command.code and command.name not in OF_CLIENTS:
-            if is_wanted(command.full_name.decode()):
-                found.append((command.full_name.upper().split(b"|"), parse_syntax(command.syntax)))
+        is_drawn = command.group == kind and command.code and command.name not in OF_CLIENTS
+        if is_drawn and is_wanted(command.full_name.decode()):
+            found.append((command.full_name.upper().split(b"|"), parse_syntax(command.syntax)))
     return found + instead.get(kind, [])
 
 

@@ -117,9 +117,9 @@ class Worker(Client):
 
     def _script(self, commands: list) -> list:
         ways = [("EVAL", templates.SCRIPT), ("EVALSHA", CONSTANT_WORDS["sha"]), ("FCALL", "run")]
-        verb, script = self.chance.choice(ways)
         if all(map(self.site.is_read, commands)):
-            verb, script = f"{verb}_RO", "read" if verb == "FCALL" else script
+            ways = [("EVAL_RO", templates.SCRIPT), ("EVALSHA_RO", CONSTANT_WORDS["sha"]), ("FCALL_RO", "read")]
+        verb, script = self.chance.choice(ways)
         keys = [word for command in commands for word in command if self.site.area_of((0, word)) is not None]
         keys = keys if self.site.is_cluster or self.chance.random() < 0.7 else []
         return [verb, script, len(keys), *keys, *[word for command in commands for word in (len(command), *command)]]
@@ -169,7 +169,7 @@ class Subscriber(Client):
         self._seen: Counter = Counter()
 
     async def step(self) -> None:
-        verbs = "SUBSCRIBE SUBSCRIBE PSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE".split()
+        verbs = ["SUBSCRIBE", "SUBSCRIBE", "PSUBSCRIBE", "UNSUBSCRIBE", "PUNSUBSCRIBE"]
         sharded = not self.site.is_cluster
         verb = self.chance.choice(verbs + ["PUBLISH"] * 8 + ["SSUBSCRIBE", "SUNSUBSCRIBE", "SPUBLISH"] * sharded)
         message = f"{self.name}-{self.steps}" if "PUBLISH" in verb else ""

@@ -33,8 +33,9 @@ class Request:
     was_served: bool = False
     #: It has begun, but has changed nothing, and may still be refused.
     is_refusable: bool = False
-    #: The ledger's number of its change.
+    #: The ledger's number of its change, and the replication offset before it.
     change: int = 0
+    offset: int = 0
     #: The replies that are right; None if any is.  They are compared after `normal`, or else byte by byte.
     expected: list[bytes] | None = None
     normal: object = None

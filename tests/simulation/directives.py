@@ -56,7 +56,8 @@ BASE = {
     "enable-debug-command": "yes",
 }
 #: These follow from the installation and its features: see plan.py and installations.py.
-PLANNED = """port bind protected-mode dir databases cluster-databases cluster-enabled sentinel replicaof user requirepass
+PLANNED = """port bind protected-mode dir databases cluster-databases cluster-enabled sentinel replicaof user
+requirepass
 masterauth masteruser min-sync-replicas min-replicas-to-write save appendonly appendfsync aof-checkpoints maxmemory
 hot-memory maxdisk maxmemory-policy stream-keyspace-events stream-keyspace-events-maxlen preload-file
 rename-command""".split()
@@ -66,10 +67,12 @@ EXCUSED = {
     "The network has only plain TCP, between fixed addresses.": """tls-* unixsocket* listen-endpoint fast-endpoint tcp-*
         bind-source-addr cluster-announce-* replica-announce* cluster-preferred-endpoint-type metrics-* web-*
         cluster-bus-port-protected-mode""",
-    "They concern the real process, its allocator, its log file or its start.": """port-file include daemonize supervised
+    "They concern the real process, its allocator, its log file or its start.": """port-file include daemonize
+        supervised
         pidfile log* syslog-* *defrag* cluster-local shutdown-on-sigint loadmodule enable-module-command aclfile role
         enable-protected-configs""",
-    "They change only what a command reports about the server.": """availability-zone key-memory-histograms slowlog-entry-*
+    "They change only what a command reports about the server.": """availability-zone key-memory-histograms
+        slowlog-entry-*
         commandlog-large-* latency-tracking-info-percentiles search-_*""",
     "They disconnect clients or peers by design, which would excuse every lost connection.": """maxclients
         client-output-buffer-limit client-query-buffer-limit cluster-link-sendbuf-limit""",
@@ -81,8 +84,9 @@ EXCUSED = {
         cluster-replica-no-failover cluster-migration-barrier cluster-manual-failover-timeout min-replicas-max-lag
         cluster-slot-migration-write-pause-timeout""",
     "A busy script polls real sockets.": "busy-reply-threshold",
-    "They make keys that no command names.": "ts-compaction-policy stream-keyspace-events-key stream-keyspace-events-match",
-    "They are bounds or parameters within one command.": """search-max-* search-cursor-max-idle search-index-cursor-limit
+    "They make keys that no command names.": "ts-compaction-policy stream-*-key stream-*-match",
+    "They are bounds or parameters within one command.": """search-max-* search-cursor-max-idle
+        search-index-cursor-limit
         search-bm25std-tanh-factor search-min-phonetic-term-len search-multi-text-slop search-on-oom ts-ignore-*
         bf.max-filter-bytes""",
 }
@@ -90,11 +94,14 @@ EXCUSED = {
 #: Sizes of slices, buffers and segments that no directive sets, with tiny values.  Compiled modules keep their own.
 CONSTANTS = table("""
 keyspace.segments.output.MIN_SEGMENT_BYTES=2048; keyspace.segments.merging.MIN_WASTE_BYTES=512
-keyspace.segments.text.BLOCK_RECORDS=4; keyspace.segments.backing.STEP_ENTRIES=4; keyspace.segments.reading.RUN_BYTES=999
+keyspace.segments.text.BLOCK_RECORDS=4; keyspace.segments.backing.STEP_ENTRIES=4
+keyspace.segments.reading.RUN_BYTES=999
 keyspace.segments.checkpoint_form.MAX_WAITING_BYTES=4096; keyspace.view.MIN_STEP_KEYS=2; keyspace.view.MAX_STEP_KEYS=4
 keyspace.snapshot.STEP_KEYS=3; formats.large_values.STEP_ELEMENTS=4; formats.large_values.MAX_COPIED_BYTES=200
 formats.large_values.MAX_COPIED_ENTRIES=4; dispatch.forkless.SLICE_STEPS=2; dispatch.forkless.MIN_LIMIT_BYTES=4096
-persistence.loading.COMMANDS_A_STEP=5; persistence.index_files.MIN_CHANGES=4; replication.primary_link.COMMANDS_AT_ONCE=3
+persistence.loading.COMMANDS_A_STEP=5; persistence.index_files.MIN_CHANGES=4
+replication.primary_link.COMMANDS_AT_ONCE=3
 replication.incoming.KEYS_A_STEP=3; replication.primary.PIECE_BYTES=4096; modules.search.ft.searching.MATCHES_AT_ONCE=8
-modules.search.ft.searching.KEYS_AT_ONCE=2; modules.search.ft.searching.SHOWN_AT_ONCE=2; server.protocol.COMMANDS_A_TURN=3
+modules.search.ft.searching.KEYS_AT_ONCE=2; modules.search.ft.searching.SHOWN_AT_ONCE=2
+server.protocol.COMMANDS_A_TURN=3
 """)

@@ -132,8 +132,6 @@ class Machine:
             self._turns += 1
             if self._turns % CHECKED_TURNS == 0:
                 self.service.persistence.persistence.check_invariants()
-            if self.engine.stats.counters.unexpected_errors and Cause.DISK not in self.witness.causes:
-                self.world.fail(f"{self} has counted an unexpected error")
 
     # -- end
 
@@ -166,6 +164,9 @@ class Machine:
         with self.process.inspected():
             text = render_info(self.engine, [section.encode() for section in sections]).decode()
         return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
+
+    def offset(self) -> int:
+        return self.service.replication.replication.offset()
 
     def count_figures(self) -> None:
         figures = self.info("stats", "persistence")

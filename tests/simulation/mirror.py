@@ -1,13 +1,14 @@
 """Keeps the data of a plain engine equal to that of one server, and enters its changes into the ledger.
 
-While the server is the primary of an area, only commands, expiry and eviction may change it.  Otherwise the area is read
-from the server when it is needed, and must be a moment that the ledger knows.
+While the server is the primary of an area, only commands, expiry and eviction may change it.  Otherwise the area is
+read from the server when it is needed, and must be a moment that the ledger knows.
 """
 
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.keyspace.slots import COMING, LEAVING, OURS
 from simulation.contents import ABSENT, DEFINITIONS, agree, places_of, state_at, states_of
 from simulation.ledger import Loss
+from simulation.world import Cause
 
 
 def stored_in(machine, area: int) -> dict:
@@ -25,6 +26,7 @@ class Mirror:
         self.states: dict[int, dict] = {area: {} for area in self.site.areas}
         #: Counts the times that the plain engine got data without a command.
         self.copies = 0
+        self._errors = 0
         self._removals = self._removal_counts()
         self._was_replica = self.engine.role.is_replica
 
@@ -52,6 +54,17 @@ class Mirror:
             elif area not in self.promises.trails:
                 self.adopt(area)
         self.follow_removals()
+        self._follow_stopped_stream()
+
+    def _follow_stopped_stream(self) -> None:
+        """A replica stops at a command whose value it cannot read, also within a transaction, and keeps its data."""
+        before, self._errors = self._errors, self.engine.stats.counters.unexpected_errors
+        if before != self._errors:
+            if not self.engine.role.is_replica or Cause.DISK not in self.world.causes:
+                self.world.require(Cause.DISK in self.world.causes, f"{self.machine} has counted an unexpected error")
+                return
+            for area in self.site.areas:
+                self.ledger.add_moment(area, stored_in(self.machine, area))
 
     def adopt(self, area: int, used=()) -> None:
         """`used`: the places that are copied in any case, with what their states leave out."""

@@ -57,10 +57,10 @@ class Promises:
         if Cause.STORAGE in causes:
             self.void()
             return False
-        if how is End.STOP and not has_ended and (config.flag("appendonly") or config.save_points()):
-            if Cause.DISK not in causes:
-                self.note_synced(self.ledger.number)
-                return True
+        saves_at_stop = config.flag("appendonly") or config.save_points()
+        if how is End.STOP and saves_at_stop and not has_ended and Cause.DISK not in causes:
+            self.note_synced(self.ledger.number)
+            return True
         is_always = config.string("appendfsync") == "always"
         if how is End.POWER:
             if not has_ended and not causes & {Cause.DISK, Cause.STALL}:

@@ -52,6 +52,15 @@ class Room:
         if not self._is_short(3 * largest):
             self.world.fail(f"{self.machine} evicts more than it must: {len(places)} keys, {places[:3]}", places[0][1])
 
+    def check_growth(self) -> None:
+        """A command that adds data is about to run."""
+        config = self.engine.config
+        if config.int("maxmemory") and config.string("maxmemory-policy") == "noeviction":
+            figures = self.machine.info("persistence")
+            slack = LATE_BYTES + self._client_bytes + int(figures["hot_bytes"]) if "hot_bytes" in figures else 0
+            is_within = self.engine.memory.counted() <= config.int("maxmemory") + KEY_BYTES + slack
+            self.world.require(is_within, f"{self.machine} adds data above maxmemory")
+
     def excess(self) -> str:
         """The limit that an idle server passes although it could keep it."""
         config, figures = self.engine.config, self.machine.info("persistence")

@@ -27,8 +27,8 @@ redis.register_function{function_name='read', callback=run, flags={'no-writes'}}
     % SCRIPT
 )
 INDEXES = calls_in("""
-FT.CREATE docs PREFIX 4 {a}doc {b}doc {c}doc {d}doc SCHEMA t TEXT g TAG n NUMERIC SORTABLE v VECTOR FLAT 6 TYPE FLOAT32 \
-DIM 1 DISTANCE_METRIC L2
+FT.CREATE docs PREFIX 4 {a}doc {b}doc {c}doc {d}doc SCHEMA t TEXT g TAG n NUMERIC SORTABLE v VECTOR FLAT 6 TYPE \
+FLOAT32 DIM 1 DISTANCE_METRIC L2
 FT.CREATE trees ON JSON PREFIX 4 {a}json {b}json {c}json {d}json SCHEMA $.s AS t TEXT $.g AS g TAG $.n AS n NUMERIC
 """)
 
@@ -54,7 +54,8 @@ FREQUENT = {
         FT.AGGREGATE docs <query> GROUPBY 1 @g REDUCE SUM 1 @n AS sum REDUCE COUNT 0 AS count""",
     "json": """JSON.SET <json> $ <tree>; JSON.SET <json> $ <tree>; JSON.SET <json> $.n <small>
         FT.SEARCH trees <query> LIMIT 0 999; JSON.MGET <json> <json> <json> <json> $.n""",
-    "ts": """TS.ADD <ts> <time> <small> LABELS area <colour>; TS.ADD <ts> <time> <small> ON_DUPLICATE last LABELS area red
+    "ts": """TS.ADD <ts> <time> <small> LABELS area <colour>
+        TS.ADD <ts> <time> <small> ON_DUPLICATE last LABELS area red
         TS.CREATERULE <ts> <ts> AGGREGATION <sum|avg|twa|last> 100; TS.QUERYINDEX area=red""",
     "bf": "BF.ADD <bf> <time>",
     "cf": "CF.ADD <cf> <member>",
@@ -83,7 +84,8 @@ INSTEAD = {
     "geo": """GEOSEARCH <geo> FROMLONLAT 15 37 BYRADIUS <radius> km ASC WITHDIST
         GEOSEARCHSTORE <geo> <geo> FROMMEMBER <member> BYBOX 400 400 km""",
     "vs": "VSIM <vs> VALUES 2 1 1 COUNT 99 TRUTH",
-    "doc": """FT.GET docs <doc>; FT.MGET docs <doc> <doc>; FT.DEL docs <doc>; FT.ADD docs <doc> 1 REPLACE FIELDS t <text>
+    "doc": """FT.GET docs <doc>; FT.MGET docs <doc> <doc>; FT.DEL docs <doc>
+        FT.ADD docs <doc> 1 REPLACE FIELDS t <text>
         FT.SAFEADD docs <doc> 1 FIELDS t <text>; FT.INFO docs; FT.TAGVALS docs g; FT.EXPLAIN docs hello
         FT.EXPLAINCLI docs hello; FT.SPELLCHECK docs hallo; FT.PROFILE docs SEARCH QUERY hello; FT.CURSOR GC docs
         FT.HYBRID docs SEARCH hello VSIM @v $q PARAMS 2 q abcd; FT._LIST; FT.SYNDUMP docs; FT.ALIASLIST docs
@@ -91,7 +93,8 @@ INSTEAD = {
 }
 #: Changes of indexes.  Queries do not use the new fields and synonyms, which fill in the background.
 DEFINING = calls_in("""
-<FT.CREATE|FT._CREATEIFNX> spare PREFIX 1 {a}doc SCHEMA t TEXT; <FT.DROPINDEX|FT._DROPINDEXIFX|FT.DROP|FT._DROPIFX> spare
+<FT.CREATE|FT._CREATEIFNX> spare PREFIX 1 {a}doc SCHEMA t TEXT
+<FT.DROPINDEX|FT._DROPINDEXIFX|FT.DROP|FT._DROPIFX> spare
 <FT.ALTER|FT._ALTERIFNX> docs SCHEMA ADD <u|w|y> TAG; FT.SYNUPDATE docs group <this|that>
 <FT.ALIASADD|FT._ALIASADDIFNX|FT.ALIASUPDATE> alias <docs|spare>; <FT.ALIASDEL|FT._ALIASDELIFX> alias
 FT.DICTADD words <member>; FT.DICTDEL words <member>
@@ -113,7 +116,7 @@ PUBSUB <CHANNELS|SHARDCHANNELS|NUMPAT|NUMSUB|SHARDNUMSUB>; DEBUG DIGEST-VALUE <s
 """)
 OF_CLUSTER = calls_in("""
 CLUSTER <INFO|NODES|MYID|MYSHARDID|SLOTS|SHARDS|LINKS>; CLUSTER KEYSLOT <string>; CLUSTER COUNTKEYSINSLOT 3300
-CLUSTER SLOT-STATS SLOTSRANGE 3300 3300; CLUSTERSCAN 0
+CLUSTER SLOT-STATS SLOTSRANGE 3300 3300; CLUSTERSCAN 0; CLUSTER GETSLOTMIGRATIONS
 """)
 #: The kind of key for the commands of each module.
 PREFIXES = {"FT.SUG": "sug", "JSON.": "json", "TS.": "ts", "BF.": "bf", "CF.": "cf", "CMS.": "cms", "TOPK.": "topk"}

@@ -9,13 +9,13 @@ from functools import partial
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import NOT_READY
-from miniredis.commands.declaration import BLOCKING, WRITE
+from miniredis.commands.declaration import BLOCKING, DENYOOM, WRITE
 from miniredis.dispatch.gates import GATE_LOADING, GATE_MULTI
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
 from simulation import choices
 from simulation.contents import DEFINITIONS, places_of
-from simulation.excuses import is_of_disk
+from simulation.excuses import OUTAGES, is_of_disk
 from simulation.mirror import Mirror, stored_in
 from simulation.plain import RUNNERS, Call, PlainEngine
 from simulation.promises import Promises
@@ -34,8 +34,6 @@ class Witness:
         self.promises = Promises(machine)
         self.room = Room(machine, self.plain)
         self.mirror = Mirror(machine, self.plain, self.promises, self.room)
-        #: All causes in the life of this process.
-        self.causes: set = set()
         #: By connection: its session in the plain engine, the channels that it has subscribed to, and `Mirror.copies`
         #: at its WATCH.
         self._sessions: dict = {}
@@ -106,7 +104,6 @@ class Witness:
                 self.world.fail(f"A check of {self.machine} has failed\n{traceback.format_exc()}")
 
     def after_turn(self) -> None:
-        self.causes |= self.world.causes
         self.room.watch()
         self._follow_unblocked()
         self.mirror.follow()
@@ -134,7 +131,9 @@ class Witness:
         request = connection.requests[session.commands_run - 1]
         if request.argv != call.argv or request.has_run:
             self.world.fail(f"{self.machine} runs {shown(call.argv)} out of the order of {connection.name}")
-        request.has_run = True
+        request.has_run, request.offset = True, self.machine.offset()
+        if command.flags & WRITE and command.name != b"migrate":
+            self._check_write(command, call.argv)
         self.world.tell(f"{self.machine} {connection.name} db{session.context.db.index}", call.argv)
         if not self._is_compared(command) or not self.machine.is_ready:
             return partial(self._note_uncompared, connection, request, call)
@@ -157,6 +156,13 @@ class Witness:
         elif command.name == b"watch":
             self._watched_at[connection] = self.mirror.copies
         return partial(self._repeat, command, session, own, request, call)
+
+    def _check_write(self, command, argv: list[bytes]) -> None:
+        areas = {self.site.area_of((0, argv[at])) for at in command.key_positions(argv)} - {None}
+        if self.engine.keyspace.is_frozen or not all(map(self.mirror.leads, areas)):
+            self.world.fail(f"{self.machine} runs {shown(argv)} in a pause, or without being its primary")
+        if command.flags & DENYOOM:
+            self.room.check_growth()
 
     def _session_of(self, connection, session):
         """The same client in the plain engine."""
@@ -243,11 +249,19 @@ class Witness:
         elif verb == b"PUBLISH":
             for subscriber, channels in self._channels.items():
                 subscriber.due_messages += [argv[2] for _, channel in channels if channel == argv[1]]
+        elif verb == b"WAIT":
+            offset = max([-1] + [each.offset for each in connection.requests if each.change])
+            request.on_acknowledged.append(partial(self._check_wait, request, offset))
         elif verb == b"WAITAOF":
             number = max(each.change for each in connection.requests)
             request.on_acknowledged.append(lambda: request.reply[0] and self.promises.note_synced(number))
         elif verb == b"SAVE" and not self.engine.config.flag("appendonly"):
             request.on_acknowledged.append(partial(self.promises.note_synced, self.site.ledger.number))
+
+    def _check_wait(self, request, offset: int) -> None:
+        if not self.world.causes & OUTAGES and offset < self.machine.offset():
+            holders = sum(replica.offset() > offset for replica in self.site.shard_of(self.machine)[1:])
+            self.world.require(request.reply <= holders, f"WAIT on {self.machine} counts a replica without the write")
 
     def forbids(self, connection, request) -> bool:
         """Whether the rights of the connection's user may refuse this request."""

@@ -1,81 +1,107 @@
-"""More seeds for each thing that is distributed, with the package as it is installed.
+"""Seeds of each profile of the simulation, with the compiled package as it is installed, and interpreted.
 
 CI has fixed seeds, so that it fails only by a change of the code.  Each night has its own seeds; MINIREDIS_FIRST_SEED
-repeats those of another night.  A seed that has failed becomes a test beside its simulation.
+repeats those of another night.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
-from collections.abc import Callable
 from datetime import date
 
 import pytest
 
 from system.conftest import ROOT, program
 
-#: The function that runs one seed, the number of fixed seeds, and that of a night.
-SIMULATIONS = {
-    "cluster": ("cluster.simulation", "run_seed", 50, 1000),
-    "replication": ("replication.simulation", "simulate", 50, 1000),
-    "sentinel": ("sentinel.simulation", "run", 50, 1000),
-    "min-sync-replicas": ("replication.synchronous.simulation", "run_seed", 40, 500),
-    "slots": ("cluster.ownership.simulation", "run_seed", 15, 540),
+#: For a profile and whether it runs compiled: the number of fixed seeds, and that of a night.
+SEEDS = {
+    ("whole", True): (32, 400),
+    ("whole", False): (8, 160),
+    ("gossip", True): (50, 1000),
+    ("histories", True): (50, 1000),
+    ("votes", True): (50, 1000),
+    ("takeovers", True): (40, 500),
+    ("handovers", True): (15, 540),
 }
-FIRST_FIXED = 1000  # the interpreted tests have those from 0 on
-CODE = """
-import gc, importlib, sys
-import miniredis
-assert miniredis.__file__.startswith(sys.argv[5]), "this is the checkout, not the installed package"
-run = getattr(importlib.import_module(sys.argv[1]), sys.argv[2])
-gc.freeze()
-gc.disable()  # one collection after each seed takes less time than many within it
-for seed in range(int(sys.argv[3]), int(sys.argv[4])):
-    print("seed", seed, flush=True)
-    run(seed)
-    gc.collect()
-"""
+FIRST_FIXED = 1000  # the interpreted tests of the protocols have those from 0 on
+#: For each planted bug: a profile that finds it, and what it may say.
+FINDINGS = {
+    "unlogged-pops": ("single", "lost data on disk|log of m1 differs|never was|not whole"),
+    "no-sync": ("single", "lost data on disk|exits without a fault"),
+    "unreplicated-pops": ("replicas", "never was|replica m. differs|unexpected error"),
+    "unconfirmed-replies": ("group", "acknowledged write is lost"),
+    "lost-wake-up": ("single", "does not answer"),
+    "greedy-eviction": ("single", "evicts more than it must"),
+    "no-eviction": ("single", "above max"),
+    "padded-log": ("single", "has written"),
+    "stale-index": ("single", "Wrong reply"),
+    "unlocked-searches": ("single", "Wrong reply"),
+}
 
 pytestmark = pytest.mark.timeout(3000)  # all other tests go first
 
 
-def run_seeds(module: str, function: str, first: int, seeds: int) -> None:
+def simulate(seeds: str, profile: str, *options: str, is_compiled: bool = True) -> subprocess.CompletedProcess:
     """This Python runs them with the installed package, as simulated clients read replies with hiredis."""
     asked = [program("python"), "-c", "import sysconfig; print(sysconfig.get_path('platlib'))"]
-    installed = subprocess.run(asked, capture_output=True, text=True, check=True).stdout.strip()
+    package = subprocess.check_output(asked, text=True).strip() if is_compiled else str(ROOT)
     done = subprocess.run(
-        [sys.executable, "-P", "-c", CODE, module, function, str(first), str(first + seeds), installed],
-        env=os.environ | {"PYTHONPATH": os.pathsep.join([str(ROOT / "tests"), installed])},
+        [sys.executable, "-P", "-m", "simulation", seeds, "--profile", profile, *options],
+        env=os.environ | {"PYTHONPATH": os.pathsep.join([str(ROOT / "tests"), package]), "PYTHONHASHSEED": "0"},
         capture_output=True,
         text=True,
     )
-    assert done.returncode == 0, done.stdout[-100:] + done.stderr[-10000:]
-    assert done.stdout.endswith(f"seed {first + seeds - 1}\n")
+    assert f"second, {'compiled' if is_compiled else 'interpreted'}\n" in done.stdout, done.stderr[-10000:]
+    return done
 
 
-@pytest.mark.parametrize("what", SIMULATIONS)
-def test_fixed_seeds_keep_the_rules(what: str, count: Callable[[str, int], None]) -> None:
-    module, function, seeds, _ = SIMULATIONS[what]
-    run_seeds(module, function, FIRST_FIXED, seeds)
+def run_seeds(profile: str, first: int, seeds: int, is_compiled: bool = True) -> str:
+    """Returns the last line."""
+    done = simulate(f"{first}-{first + seeds - 1}", profile, is_compiled=is_compiled)
+    assert done.returncode == 0, done.stdout[-20000:]
+    assert done.stdout.splitlines()[-1].startswith(f"{seeds} seeds, 0 failed")
+    return done.stdout.splitlines()[-1]
+
+
+@pytest.mark.parametrize(("profile", "is_compiled"), SEEDS)
+def test_fixed_seeds_keep_the_rules(profile, is_compiled, count) -> None:
+    seeds, _ = SEEDS[profile, is_compiled]
+    run_seeds(profile, FIRST_FIXED, seeds, is_compiled)
     count("seeds", seeds)
 
 
+def test_a_seed_repeats_exactly() -> None:
+    first, again, other = (run_seeds("cluster", seed, 1) for seed in (1, 1, 2))
+    assert first == again
+    assert first.split("digest")[1] != other.split("digest")[1]
+
+
+@pytest.mark.parametrize(
+    "bug", [pytest.param(bug, marks=[pytest.mark.nightly] * (at > 0)) for at, bug in enumerate(FINDINGS)]
+)
+def test_a_planted_bug_is_found(bug: str) -> None:
+    profile, finding = FINDINGS[bug]
+    done = simulate("1-200", profile, "--plant", bug, is_compiled=False)
+    assert done.returncode == 1
+    assert re.search(rf"Seed \d+ fails.*({finding})", done.stdout), done.stdout
+    assert re.search(rf"To repeat it: make simulate SEEDS=\d+ PROFILE={profile} ARGS=--plant={bug}\n", done.stdout)
+
+
 def test_a_member_is_replaced_during_a_blackout() -> None:
-    module, function, _, _ = SIMULATIONS["min-sync-replicas"]
-    run_seeds(module, function, 739_980_410, 1)
+    run_seeds("takeovers", 739_980_410, 1)
 
 
 def test_a_newcomer_to_the_old_group_joins_the_new_one_after_syncgroup_leave() -> None:
-    module, function, _, _ = SIMULATIONS["min-sync-replicas"]
-    run_seeds(module, function, 739_981_156, 1)
+    run_seeds("takeovers", 739_981_156, 1)
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("what", SIMULATIONS)
-def test_fresh_seeds_keep_the_rules(what: str, count: Callable[[str, int], None]) -> None:
-    module, function, _, seeds = SIMULATIONS[what]
+@pytest.mark.parametrize(("profile", "is_compiled"), SEEDS)
+def test_fresh_seeds_keep_the_rules(profile, is_compiled, count) -> None:
+    _, seeds = SEEDS[profile, is_compiled]
     first = int(os.environ.get("MINIREDIS_FIRST_SEED") or date.today().toordinal() * 1000)
-    run_seeds(module, function, first, seeds)
+    run_seeds(profile, first if is_compiled else first + 500, seeds, is_compiled)
     count("seeds", seeds)

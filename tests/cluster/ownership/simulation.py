@@ -4,13 +4,11 @@ A *step* is any change of a record, of a migration's state, or of a node's view 
 of the shards, how the slot moves, and at which steps which server stalls, crashes, is cut off or is replaced.  The
 clients' history must be linearizable.  In the end all nodes agree on one owner, and no other shard has its keys.
 
-    python tests/cluster/ownership/simulation.py FIRST LAST      (with PYTHONPATH=.:tests)
+This is the profile `handovers` of `make simulate`.
 """
 
 from __future__ import annotations
 
-import gc
-import sys
 from collections import Counter
 from collections.abc import Callable
 from random import Random
@@ -312,11 +310,3 @@ def run_seed(seed: int) -> Counter[str]:
         world.move(way, to, plan)
     world.check()
     return world.counts
-
-
-if __name__ == "__main__":
-    totals: Counter[str] = Counter()
-    gc.set_threshold(100_000)
-    for each_seed in range(int(sys.argv[1]), int(sys.argv[2])):
-        totals += run_seed(each_seed)
-    print(dict(totals))

@@ -10,6 +10,7 @@ from miniredis.cluster.disk import NodesFile, NodesFileInUse
 from miniredis.cluster.protocol.node import FAIL, PFAIL
 from miniredis.cluster.protocol.nodes_file import BadNodesFile, load, own_id, render
 from miniredis.cluster.protocol.view import ClusterView
+from persistence.power.power_disk import PowerDisk
 
 from cluster.harness import MemoryCluster, MemoryNode, formed, nodes_of, quick_config
 
@@ -142,3 +143,11 @@ def test_a_nodes_file_with_a_byte_order_mark_and_crlf_is_loaded(tmp_path: Path) 
     path.write_bytes(bytes(100))
     with pytest.raises(BadNodesFile):
         own_id(NodesFile(str(path)).read())
+
+
+def test_a_power_cut_leaves_the_old_file_or_the_new_one(tmp_path):
+    (tmp_path / "nodes.conf").write_bytes(b"old text")
+    disk = PowerDisk(tmp_path, lambda: None)
+    NodesFile(str(tmp_path / "nodes.conf"), disk).save(b"new text", sync=False)
+    disk.end()
+    assert {dict(image)["nodes.conf"] for image in disk.remains()} == {b"old text", b"new text"}

@@ -6,13 +6,11 @@ disks, who chooses the primary (electors.py), the faults (partitions, broken con
 lost disks, manual failovers) and the maintenance among them (maintenance.py; in a cluster also slot migrations).  Then
 the faults end, an operator does what the servers' errors say, and within RECOVERY_S all must be one group that serves.
 
-    python tests/replication/synchronous/simulation.py FIRST LAST      (with PYTHONPATH=.:tests)
+This is the profile `takeovers` of `make simulate`.
 """
 
 from __future__ import annotations
 
-import gc
-import sys
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -405,11 +403,3 @@ def run_seed(seed: int, elector: type[Elector] | None = None) -> Counter[str]:
     outcome = simulate(seed, elector)
     assert not outcome.problems, "\n".join([f"seed {seed}", *outcome.problems[:3], outcome.problems[-1]])
     return outcome.counts
-
-
-if __name__ == "__main__":
-    totals: Counter[str] = Counter()
-    gc.set_threshold(100_000)
-    for each_seed in range(int(sys.argv[1]), int(sys.argv[2])):
-        totals += run_seed(each_seed)
-    print(dict(totals))
