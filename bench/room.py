@@ -73,13 +73,14 @@ def cost_of_cold_reads(folder: Path, **keywords: str) -> float:
         for first in range(0, COLD_KEYS, 100):
             client.mset({number: os.urandom(2000) for number in range(first, first + 100)})
         rewrite(client)
-        began = cpu_seconds(client)
+        costs = []
         for _ in range(ROUNDS):
-            pipeline = client.pipeline(transaction=False)
+            began, pipeline = cpu_seconds(client), client.pipeline(transaction=False)
             for number in range(COLD_KEYS):
                 pipeline.get(number)
             pipeline.execute()
-        return cpu_seconds(client) - began
+            costs.append(cpu_seconds(client) - began)
+        return min(costs)
 
 
 def test_cached_cold_reads(tmp_path: Path, bench_row: Row) -> None:

@@ -116,7 +116,10 @@ class ClientCapacity:
         if not _holds(self.limit.current(), min(connected + count, clients) + self._reserved + count):
             return False
         self._reserved += count
-        self.config.assign("maxclients", b"%d" % self._make_room(clients))
+        if not _holds(self.limit.current(), clients + self._reserved):
+            most = self.limit.current() - self._reserved
+            self.config.assign("maxclients", b"%d" % most)
+            self.log("notice", f"maxclients has been reduced to {most}: segments need the rest of 'ulimit -n'.")
         return True
 
     def _changed(self) -> None:
