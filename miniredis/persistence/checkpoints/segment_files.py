@@ -26,7 +26,8 @@ from miniredis.persistence.task import in_background
 PIECE_BYTES: Final = 1 << 20
 #: A read is slow if it takes longer than this, and a nanosecond for each byte.
 SLOW_READ_NS: Final = 500_000
-#: After a slow read the disk is distrusted for this multiple of its time, or until so many reads in a row were quick.
+#: One slow read may only have lost the CPU.  After a second within QUICK_READS reads, threads do the reading for this
+#: multiple of its time.
 DISTRUST_FACTOR: Final = 100
 QUICK_READS: Final = 32
 
@@ -46,15 +47,20 @@ class ReadTime:
         self._distrusted_until_ns = 0
 
     def add(self, began_ns: int, size: int) -> None:
-        spent_ns = self.monotonic_ns() - began_ns
-        self.nanoseconds += spent_ns
+        self.nanoseconds += self.monotonic_ns() - began_ns
         self.bytes += size
+
+    def judge(self, began_ns: int, size: int) -> None:
+        """Only for reads of the server's thread: the time of another one includes its wait for the interpreter."""
+        spent_ns = self.monotonic_ns() - began_ns
         self._quick_reads += 1
         if spent_ns > SLOW_READ_NS + size:
-            self._quick_reads, self._distrusted_until_ns = 0, began_ns + DISTRUST_FACTOR * spent_ns
+            if self._quick_reads < QUICK_READS:
+                self._distrusted_until_ns = began_ns + DISTRUST_FACTOR * spent_ns
+            self._quick_reads = 0
 
     def is_disk_quick(self) -> bool:
-        return self._quick_reads >= QUICK_READS or self.monotonic_ns() >= self._distrusted_until_ns
+        return self.monotonic_ns() >= self._distrusted_until_ns
 
 
 class DiskSegment(SegmentFile):
@@ -86,10 +92,15 @@ class DiskSegment(SegmentFile):
                 if data is not None:
                     self._time.add(began_ns, size)
                 return data
+        if not self._time.is_disk_quick():
+            return None
+        began_ns = self._time.monotonic_ns()
         try:
-            return self.read(offset, size) if self._time.is_disk_quick() else None
+            data = self.read(offset, size)
         except (OSError, MemoryError):
             return None
+        self._time.judge(began_ns, size)
+        return data
 
     def read_key_list(self) -> bytes:
         path = self.path + names.KEY_LIST

@@ -160,7 +160,7 @@ def test_where_the_cache_cannot_be_asked_only_a_slow_disk_needs_threads(begin, t
     server = begin(disk=(disk := BlindDisk(tmp_path)), hot_memory="1mb").stepwise()
     assert VALUE in run(server, "GET k0")
     disk.seconds = 0.01
-    assert VALUE in run(server, "GET k1")
+    assert VALUE in run(server, "GET k1; GET k4")
     assert run(server, "GET k2") == b""
     disk.seconds = 0
     server.advance(2)
