@@ -1,6 +1,8 @@
 """The checks at the end of a round, while no client sends: replicas, logs and indexes equal the data."""
 
+import os
 import shutil
+from pathlib import Path
 
 from simulation.backups import loaded_by, spare_machine
 from simulation.choices import value_of
@@ -19,7 +21,7 @@ QUERIES = {
 #: A disk gets at most so many bytes for each byte of a change, and these for each second.
 AMPLIFICATION, BYTES_A_SECOND = 12, 2000
 #: More open files than this, beside those of segments, are a leak.
-MAX_OPEN_FILES = 12
+MAX_OPEN_FILES = 8
 
 
 async def audit(site) -> None:
@@ -105,8 +107,9 @@ def _compare_with_shards(site, machine, query: str, reply, data: dict) -> None:
 
 
 def _check_costs(site, machine) -> None:
-    world, figures = site.world, machine.info("persistence")
-    open_files = len(machine.process.open_files()) - int(figures.get("aof_segments", 0))
+    world = site.world
+    segments = {path.stat().st_ino for path in Path(machine.disk.folder).glob("*/*.seg.aof")}
+    open_files = sum(os.fstat(each).st_ino not in segments for each in machine.process.open_files())
     world.require(open_files <= MAX_OPEN_FILES, f"{machine} keeps {open_files} files open")
     copies = site.full_copies + world.now * (site.settings["save"] == "1 1")
     allowed = AMPLIFICATION * site.changed_bytes + copies * site.peak_bytes + BYTES_A_SECOND * (world.now + 10)

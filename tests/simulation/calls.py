@@ -17,7 +17,7 @@ from simulation import templates
 from simulation.world import EPOCH_S
 
 KINDS = list(templates.FREQUENT)
-KEYS_OF_KIND = {"doc": 12, "string": 8, "json": 5, "stream": 2}
+KEYS_OF_KIND = {"doc": 12, "string": 8, "json": 5, "stream": 2, "queue": 2}
 #: Clients send these with their own logic.
 OF_CLIENTS = (b"migrate", b"wait", b"waitaof", b"rm")
 MEMBERS = "a b c d 1 2 30 naïve"
@@ -89,6 +89,8 @@ class Calls:
     def draw(self) -> list[bytes]:
         chance = self.chance
         self._kind, luck = chance.choice(self.plan.kinds), chance.random()
+        if luck < 0.03 and "expiry" in self.plan.features:
+            return self.fill(f"PEXPIRE <{self._kind}> <10|100|1000>")
         if luck < (0.75 if self._kind == "doc" else 0.4):
             return self.fill(chance.choice(templates.calls_in(templates.FREQUENT[self._kind])))
         call = chance.choice(repertoire("generic" if luck > 0.9 else self._kind))

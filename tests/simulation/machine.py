@@ -142,6 +142,7 @@ class Machine:
         if not self.is_spare:
             world.causes.add(Cause.RESTART)
         if self.is_ready and self.witness is not None:
+            self.count_figures()
             self.promises = self.witness.promises
             self.is_behind |= self.engine.role.is_replica
         if self.promises is not None and not self.promises.survive(how):

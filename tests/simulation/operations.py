@@ -152,5 +152,5 @@ def operations_of(site) -> list:
     found = [configure, change_limit, change_password, pause, save, save, kill_clients, restart, backups.back_up]
     found += [promote, replace_replica] * has_replicas + [hand_over] * 2 * (has_replicas and not site.sentinels)
     if not site.is_synchronous:
-        found += [restore_folder] * 2 + [switch_log] * ("log" in site.plan.features)
+        found += [restore_folder] * (1 + site.is_cluster) + [switch_log] * ("log" in site.plan.features)
     return found + [reshard] * 12 * site.is_cluster

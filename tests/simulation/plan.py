@@ -43,7 +43,7 @@ class Plan:
         if "log" not in self.features:
             self.features -= {"checkpoints", "hot-memory", "maxdisk"}
         self.kinds = chance.sample(KINDS, chance.choice([2, 4, 8, len(KINDS)]))
-        self.kinds += [kind for kind in ("doc", "stream") if chance.random() < 0.4]
+        self.kinds += [kind for kind in ("doc", "doc", "stream", "queue") if chance.random() < 0.3]
         self.databases = chance.choice([1, 1, 2])
         #: The size of a large string or item, and that which a value may reach.
         self.large_bytes = chance.choice([100, 3000, 3000, 3000, 60_000])

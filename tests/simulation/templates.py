@@ -36,6 +36,7 @@ FT.CREATE trees ON JSON PREFIX 4 {a}json {b}json {c}json {d}json SCHEMA $.s AS t
 FREQUENT = {
     "string": "SET <string> <value>; SET <string> <large>; SET <string> <small>; APPEND <string> <value>",
     "list": "RPUSH <list> <value> <value>; RPUSH <list> <many>; BLPOP <list> <list> <timeout>; LTRIM <list> 0 <1|400>",
+    "queue": "RPUSH <queue> <value>",
     "hash": "HSET <hash> <field> <value> <field> <small>; HSET <hash> <many>",
     "set": "SADD <set> <member> <member>; SADD <set> <many>",
     "sorted_set": "ZADD <sorted_set> <score> <member> <score> <member>; ZADD <sorted_set> <many>",
@@ -69,6 +70,7 @@ FREQUENT = {
 #: or on the blocks of a value, or would mostly be an error.
 INSTEAD = {
     "list": "SORT <list> ALPHA <ASC|DESC> STORE <list>; SORT_RO <list> ALPHA LIMIT 0 5",
+    "queue": "BLPOP <queue> <queue> 0.1; BRPOP <queue> 0.1; BLMOVE <queue> <list> LEFT RIGHT 0.1",
     "string": "LCS <bitmap> <bitmap> LEN; RESTORE <string> <0|500> <payload> REPLACE",
     "hash": "HIMPORT PREPARE row a b; HIMPORT SET <hash> row <value> <value>; HIMPORT DISCARD row",
     "stream": """XREAD COUNT 2 STREAMS <stream> <stream> <id> 0; XREAD BLOCK 50 STREAMS <stream> $

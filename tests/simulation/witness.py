@@ -135,6 +135,8 @@ class Witness:
         if command.flags & WRITE and command.name != b"migrate":
             self._check_write(command, call.argv)
         self.world.tell(f"{self.machine} {connection.name} db{session.context.db.index}", call.argv)
+        if command.name in (b"watch", b"unwatch"):
+            self._watched_at[connection] = None  # until the plain engine has the data
         if not self._is_compared(command) or not self.machine.is_ready:
             return partial(self._note_uncompared, connection, request, call)
         own = self._session_of(connection, session)
@@ -149,11 +151,11 @@ class Witness:
         if command.name == b"exec":
             for argv in [[b"MULTI"], *queued]:
                 self.plain.execute(own, argv)
-            if self._watched_at.get(connection) != self.mirror.copies and own.watched:
+            if self._watched_at.get(connection) != self.mirror.copies:
                 is_broken = session.watch_is_broken or self.engine.delivery.watching.expired_since(session)
                 self.plain.engine.delivery.unwatch(own)
                 own.watch_is_broken = is_broken
-        elif command.name == b"watch":
+        elif command.name in (b"watch", b"unwatch"):
             self._watched_at[connection] = self.mirror.copies
         return partial(self._repeat, command, session, own, request, call)
 
