@@ -64,11 +64,13 @@ class ManyMove:
         ctx.changed(NOTIFY_LIST, b"lpush" if self.to_left else b"rpush", self.destination)
         popped(ctx, source, value, self.from_left, len(taken))
         # As a pop and a push, which older replicas and logs support, too.
-        ctx.replay_as([b"LPOP" if self.from_left else b"RPOP", source, b"%d" % len(taken)])
-        if self.to_left:
-            ctx.replay_as([b"LPUSH", self.destination, *moved[::-1]])
+        push = [b"LPUSH", self.destination, *moved[::-1]] if self.to_left else [b"RPUSH", self.destination, *moved]
+        if source == self.destination and len(taken) == target.size():
+            ctx.replay_as(push)  # first, since a list that becomes empty loses its expiry
+            ctx.replay_as([b"RPOP" if self.to_left else b"LPOP", source, b"%d" % len(taken)])
         else:
-            ctx.replay_as([b"RPUSH", self.destination, *moved])
+            ctx.replay_as([b"LPOP" if self.from_left else b"RPOP", source, b"%d" % len(taken)])
+            ctx.replay_as(push)
         return moved
 
     def serve(self, ctx: Context, key: bytes) -> object:

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.testing.memory import MemoryServer
+
 from commands.conftest import CommandClient, CommandServer, ServerClock
+from commands.recording import Record
 from commands.witness import Witness
 
 
@@ -127,3 +130,14 @@ def test_bzmove_waits_for_a_member(server: CommandServer, client: CommandClient,
     client.run("ZADD a 2 y")
     assert waiting.drain()[0].startswith(b"-WRONGTYPE")
     assert client.run("ZCARD a") == b":1\r\n"
+
+
+@pytest.mark.parametrize("sides", ["LEFT LEFT", "LEFT RIGHT", "RIGHT LEFT", "RIGHT RIGHT"])
+def test_the_replay_of_a_whole_list_moved_to_itself_keeps_its_expiry(server, client, sides):
+    record, replica = Record(server), MemoryServer().connect()
+    for command in ("RPUSH k a b c", "EXPIREAT k 9999999999", f"LMOVEM k k {sides} COUNT 3 OBO"):
+        client.run(command)
+    for _, argv in record.entries():
+        replica.call(*argv)
+    for question in ("LRANGE k 0 -1", "EXPIRETIME k"):
+        assert replica.call(*question.encode().split()) == client.run(question)
