@@ -174,10 +174,7 @@ class Persistence:
         self._check_snapshots()
 
     def _check_snapshots(self) -> None:
-        config = self.engine.config
-        refused = (
-            not self.snapshots.last_ok and config.flag("stop-writes-on-bgsave-error") and self.snapshots.save_points()
-        )
+        refused = self.snapshots.refuses_writes()
         refuse_writes(self.engine.admission, SNAPSHOTS, SNAPSHOT_REFUSAL if refused else b"", also_ping=True)
 
     # -- changes of the configuration

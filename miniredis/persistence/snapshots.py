@@ -364,13 +364,18 @@ class Snapshots:
     def _is_due(self) -> bool:
         now_s = self.engine.keyspace.now_ms // 1000
         changes = self.changes()
-        if changes == 0 or (not self.last_ok and now_s - self.last_try_s <= RETRY_S):
+        if not self.last_ok and 0 <= now_s - self.last_try_s <= RETRY_S:
             return False
+        if self.refuses_writes():  # without writes, no save point may ever come
+            return True
         for seconds, least in self.save_points():
-            if changes >= least and now_s - self.last_save_s > seconds:
+            if changes >= max(least, 1) and now_s - self.last_save_s > seconds:
                 self.engine.log("notice", f"{least} changes in {seconds} seconds. Saving...")
                 return True
         return False
+
+    def refuses_writes(self) -> bool:
+        return not self.last_ok and self.engine.config.flag("stop-writes-on-bgsave-error") and bool(self.save_points())
 
     def save_points(self) -> list[tuple[int, int]]:
         """Data that is larger than memory, or than half of maxdisk, is saved whole only on request."""

@@ -155,6 +155,21 @@ def test_writes_are_refused_after_a_failed_snapshot(start: Start, tmp_path: Path
     assert client.run("SET a 2") == b"+OK\r\n"
 
 
+def test_writes_return_without_a_save_point_when_the_disk_works_again(start: Start) -> None:
+    server = start(disk := FaultyDisk(), save="600 1")
+    client = server.client()
+    disk.fails = lambda number, name: name == "write"
+    client.run("BGSAVE")
+    server.wait_for_child()
+    server.poll()
+    assert client.run("SET a 1").startswith(b"-MISCONF")
+    disk.fails = lambda number, name: False
+    server.poll(70)
+    server.wait_for_child()
+    server.poll()
+    assert client.run("SET a 1") == b"+OK\r\n"
+
+
 @pytest.mark.medium
 def test_a_save_point_retries_a_failed_snapshot_after_a_pause(start: Start) -> None:
     disk = FaultyDisk()
