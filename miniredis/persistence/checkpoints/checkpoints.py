@@ -135,6 +135,7 @@ class Checkpoints:
         self._retry_ms = 0
         #: Set from a lack of room until the merges after the next checkpoint have ended; see `holds_files`.
         self._overrides_hold = False
+        self._starts_without_rewrites = engine.config.int("auto-aof-rewrite-percentage") == 0
         self._tail = 0
         self._tail_ms = 0
         self._checked = 0
@@ -236,13 +237,17 @@ class Checkpoints:
     def holds_files(self, tail: int) -> bool:
         """Whether the manifest and its files must stay, because a backup may be copying them.
 
-        Redis's recipe asks for that by auto-aof-rewrite-percentage 0.  Only a lack of room overrides it.
+        Redis's recipe asks for that by auto-aof-rewrite-percentage 0.  A lack of room overrides it.  So does much waste
+        if the server has started with that value and hot-memory, which must not fill the disk.
         """
         config = self._engine.config
         if config.int("auto-aof-rewrite-percentage") > 0 or self.is_closing or self.lacks_files:
             return False
         held = max(tail, sum(each.dead_bytes for each in self.store.segments.values() if not each.is_committed))
-        if (self.room.reserve.is_spent or 0 < config.int("maxdisk") < held) and not self._overrides_hold:
+        most = config.int("maxdisk")
+        if most == 0 and self.store.limit > 0 and self._starts_without_rewrites:
+            most = max(self.store.data_bytes(), config.int("auto-aof-rewrite-min-size"))
+        if (self.room.reserve.is_spent or 0 < most < held) and not self._overrides_hold:
             self._overrides_hold = True
             self._engine.log("warning", HOLD_OVERRIDDEN)
         return not self._overrides_hold

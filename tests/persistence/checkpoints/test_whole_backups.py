@@ -50,6 +50,12 @@ def test_a_log_beyond_maxdisk_is_replaced_with_a_warning(begin):
     assert figure(server, "aof_checkpoints") == 2
 
 
+def test_a_server_that_has_started_without_rewrites_does_not_fill_the_disk(begin):
+    server = begin(hot_memory="1mb", auto_aof_rewrite_percentage="0", auto_aof_rewrite_min_size="1mb")
+    overwrite(server, 70)
+    assert figure(server, "aof_checkpoints") > 0
+
+
 def running_checkpoint(begin):
     server = begin().stepwise()
     server.client().run("SET a 1")
