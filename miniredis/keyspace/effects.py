@@ -168,7 +168,8 @@ class Effects:
 
     def changed_event(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record a changed key with its event; call only while `listening`."""
-        self.note_change(db_index, key)
+        if self._storage is not None or self.lists_keys:
+            self.note_change(db_index, key)
         if self.followed is not None and _may_write_document(kind, name) and self._follows(db_index, key):
             self._alert_follower()
         elif not self.records_all:
