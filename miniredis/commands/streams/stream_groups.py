@@ -326,8 +326,9 @@ class Claim:
                 index += 2
             else:
                 raise error(b"Unrecognized XCLAIM option '" + printed(argv[index]) + b"'")
-        # A time in the future or a negative one is replaced by the present time.
-        self.delivered_ms: int = delivered_ms if 0 <= delivered_ms <= now_ms else now_ms
+        # A time in the future or a negative one is replaced by the present time.  A primary's clock may be ahead.
+        is_possible = delivered_ms >= 0 and (delivered_ms <= now_ms or ctx.client.is_replaying)
+        self.delivered_ms: int = delivered_ms if is_possible else now_ms
 
 
 def parse_option(argument: bytes, option: bytes) -> int:
@@ -416,6 +417,11 @@ def xclaim(ctx: Context, argv: list[bytes]) -> object:
         if entry is None:
             if pending is not None:
                 drop_pending(ctx, argv, found, pending)
+            elif ctx.client.is_replaying and len(ids) == 1 and argv[-1] == b"FORCE":
+                # Only a snapshot in commands ends with FORCE.  It lists pending entries whose messages are deleted too.
+                found.give(entry_id, consumer, claim.delivered_ms, max(claim.deliveries, 0))
+                ctx.changed_quietly(key, 1)
+                ctx.replay_as(argv)
             continue
         if pending is None:
             if not claim.force:
