@@ -81,6 +81,14 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
         if not self.has_ended:
             self.write(data)
 
+    def set_reading(self, is_reading: bool) -> None:
+        if self.has_ended:
+            return
+        if is_reading:
+            self.transport.resumeProducing()
+        else:
+            self.transport.pauseProducing()
+
     def pauseProducing(self) -> None:
         self.is_full = True
 

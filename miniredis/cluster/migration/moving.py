@@ -102,6 +102,10 @@ class Target(ABC):
         self.send_encoded(data)
         return len(data)
 
+    def set_reading(self, is_reading: bool) -> None:
+        """Stop or resume reading; the listener still gets what was read before."""
+        raise NotImplementedError
+
     def send_encoded(self, data: bytes) -> None:
         raise NotImplementedError
 

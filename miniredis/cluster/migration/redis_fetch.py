@@ -24,6 +24,10 @@ from miniredis.resp.encoder import command_size
 from miniredis.resp.errors import ReplyError
 
 ACK_S: Final = 0.02
+#: When the queued changes take this much memory, further ones wait at the source, within its limit for replicas.
+MAX_QUEUED_BYTES = 64 << 20
+#: About the memory of an argument beside its bytes.
+ARGUMENT_BYTES: Final = 64
 
 
 class Channel(Listener):
@@ -68,6 +72,7 @@ class RedisFetch:
         self._job: Import | None = None
         self._has_keys = False
         self._waiting: deque[list[bytes]] = deque()
+        self._queued_bytes = 0
         self._catching_up = self.engine.scheduler.job("applying the changes of imported slots")
         self._applied = 0
         self._timer: DelayedCall | None = None
@@ -158,6 +163,8 @@ class RedisFetch:
             self._apply_change(self._waiting.popleft())
             if self.engine.time.monotonic_ns() >= end_ns:
                 return 0.0
+        if self._queued_bytes > MAX_QUEUED_BYTES:
+            self._main.set_reading(True)
         self._acknowledge()
         return None
 
@@ -165,6 +172,10 @@ class RedisFetch:
         self._waiting.append(argv)
         if self._has_keys:  # one for each that arrives, so that the queue cannot grow
             self._apply_change(self._waiting.popleft())
+        elif self._queued_bytes <= MAX_QUEUED_BYTES:
+            self._queued_bytes += command_size(argv) + ARGUMENT_BYTES * len(argv)
+            if self._queued_bytes > MAX_QUEUED_BYTES:
+                self._main.set_reading(False)
 
     def _apply_change(self, argv: list[bytes]) -> None:
         if argv == [*SYNCSLOTS, b"STREAM-EOF"]:

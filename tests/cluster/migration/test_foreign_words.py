@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.cluster.migration import redis_fetch
 from miniredis.cluster.migration.slot_senders import ValkeySender
 from miniredis.cluster.migration.slot_stream import SlotStream
 from miniredis.dispatch.hooks import ModuleList
@@ -149,6 +150,40 @@ def begun(pair: Pair) -> MemoryClient:
     assert client.call(b"CLUSTER", b"SYNCSLOTS", *argv) == OK
     assert client.call(b"CLUSTER", b"SYNCSLOTS", b"ACK") == encode_command([b"CLUSTER", b"SYNCSLOTS", b"ACK"])
     return client
+
+
+def test_a_pending_entry_of_a_deleted_message_arrives_from_valkey() -> None:
+    pair = Pair(VALKEY, 0)
+    client = begun(pair)
+    client.call(b"XGROUP", b"CREATE", KEY % 1, b"g", b"5-0", b"MKSTREAM")
+    options = b"TIME %d RETRYCOUNT 3 JUSTID FORCE" % (pair.target.engine.time.wall_ms() + 400)  # its clock is ahead
+    for entry in (b"1-0", b"2-0"):
+        client.call(b"XCLAIM", KEY % 1, b"g", b"c", b"0", entry, *options.split())
+    for entry in (b"2-0", b"3-0"):  # among the changes, this form drops the entry
+        client.call(b"XCLAIM", KEY % 1, b"g", b"c", b"0", entry, *b"FORCE JUSTID LASTID 5-0".split())
+    for word in (b"SNAPSHOT-EOF", b"PAUSED", b"FAILOVER-GRANTED"):
+        client.call(b"CLUSTER", b"SYNCSLOTS", word)
+    pair.target.call("XCLAIM", KEY % 1, "g", "c", 0, "4-0", "JUSTID", "FORCE")
+    pair.target.server.advance(1)
+    pending = pair.target.call("XPENDING", KEY % 1, "g", "-", "+", 9).split()
+    assert (pending[0], pending[3], *pending[-2:]) == (b"*1", b"1-0", b":600", b":3")
+
+
+def test_changes_beyond_a_limit_wait_at_redis_until_its_snapshot_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+    take_key, snapshot = redis_fetch.RedisFetch._take_key, []
+    monkeypatch.setattr(redis_fetch, "MAX_QUEUED_BYTES", 1000)
+    monkeypatch.setattr(redis_fetch.RedisFetch, "_take_key", lambda *call: snapshot.append(call))
+    pair = Pair(REDIS, 5)
+    pair.target.call("CLUSTER", "MIGRATION", "IMPORT", 0, 10)
+    pair.run(20)
+    for number in range(5, 50):
+        assert pair.source.call("SET", KEY % number, "v") == OK
+        pair.step()
+    assert 0 < len(snapshot[0][0]._waiting) < 10
+    for call in snapshot:
+        take_key(*call)
+    pair.run()
+    pair.assert_moved(50)
 
 
 def test_a_valkey_source_receives_no_replies_to_its_commands() -> None:

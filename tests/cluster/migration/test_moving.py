@@ -57,6 +57,11 @@ class MemoryTarget(Target):
     def send_encoded(self, data: bytes) -> None:
         self.client.send(data)
 
+    def set_reading(self, is_reading: bool) -> None:
+        self.client.on_output = self._hear if is_reading else None
+        if is_reading:
+            self._hear()
+
     def _hear(self) -> None:
         """Pass on messages that the other server sends without a request."""
         self.parser.feed(self.client.received())
