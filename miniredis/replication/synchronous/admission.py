@@ -149,6 +149,8 @@ class Admission:
     def _refuse_stranger(self, replica: Replica, group: int, term: int) -> None:
         """If we are founding a group with nothing to lose, we were probably its primary and have lost our state."""
         ledger, engine, address = self._ledger, self._engine, address_of(replica)
+        if group == ledger.left_group:
+            raise _later(b"it has left the replica's group. " + LEAVE_ADVICE.encode())
         has_own_data = engine.keyspace.total_keys() > 0 and ledger.loaded_group != group
         if ledger.roster is None and not ledger.released and not has_own_data and is_address(address):
             engine.log("warning", f"Replica {replica.name()} shows that this server has lost its data")

@@ -34,6 +34,7 @@ operators only choose who tries to become the primary; the servers themselves de
 8. *Lost disks.*  A member's ID is stored with its promise, so a server that has forgotten one is a new server, at any
    address.  A primary without its state file takes itself for the founder of a new group; the first member that
    connects tells it better (admission.py).  A member takes another group's data only on an order (member_link.py).
+   A primary that finds a running member with its own ID was started on a copied folder, and leaves (takeover.py).
 9. *Manual failovers.*  REPLICAOF NO ONE, SENTINEL FAILOVER and CLUSTER FAILOVER are takeovers.  FAILOVER passes the
    next term to a replica that has the whole stream; no takeover can lie between the two terms.
 10. *Reads on replicas* wait until the primary has announced the commit of what they saw.  They may be old.
@@ -164,6 +165,8 @@ class SyncGroup:
         """Forget the group."""
         self._cancel("this server has left its group")
         self._step_down()
+        if self.ledger.group and not self.ledger.is_founding:
+            self.ledger.left_group = self.ledger.group
         self.ledger.join(0, 0)
         self.ledger.save()
 
@@ -417,7 +420,11 @@ class SyncGroup:
             self.problem, self._lacks_only_majority = takeover.problem, takeover.verdict == Verdict.NO_MAJORITY
             self.diagnosis.take(takeover.findings)
             self._drop_takeover()
-            if takeover.motive != Motive.OWN and self.primary.now_ms() > self._wanted_until_ms:
+            if takeover.is_copy:
+                self.engine.log("warning", "Leaving the group. Set min-sync-replicas to 0 to use this copy alone.")
+                self.leave()
+                self.promoted()
+            elif takeover.motive != Motive.OWN and self.primary.now_ms() > self._wanted_until_ms:
                 self._end_promotion(self.problem)
         elif not self.engine.role.is_replica:
             self.promoted()

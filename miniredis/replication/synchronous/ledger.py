@@ -12,6 +12,7 @@ The state file has lines like those of redis.conf, and is written only at a chan
     forgotten 41d07be3a6559f2c            members that an operator has declared gone for good
     dropped ID@10.0.0.3:6379              voters that were removed after a timeout, and that the group still lacks
     released 7be3a6559f2c41d0             members of the group that this one replaces; they may give up their data
+    left 52c0e7                           the group that the server has left, as by CLUSTER RESET
     flags unrivalled,leaving,founding     see the attributes
     stopped 402653184:5120                see below
     logged 402653184:5120
@@ -86,6 +87,8 @@ class Ledger:
         self.is_founding = False
         #: The group that the loaded data belongs to, with or without a state file.
         self.loaded_group = 0
+        #: The group that we have left on purpose; its members cannot call us back.
+        self.left_group = 0
         #: Whether the loaded data is from an intact log.
         self.is_intact = False
         #: The position of the loaded data, until that is replaced.
@@ -233,6 +236,7 @@ class Ledger:
             (b"forgotten", b",".join(sorted(self.forgotten))),
             (b"dropped", encode_members(self.dropped)),
             (b"released", b",".join(self.released)),
+            (b"left", b"%06x" % self.left_group if self.left_group else b""),
             (b"flags", b",".join([name for name, is_set in flags.items() if is_set])),
             (b"stopped", self._stopped.encode() if self._stopped else b""),
             (b"logged", self._logged.encode() if self._logged else b""),
@@ -302,6 +306,7 @@ class Ledger:
 
         try:
             self.group, self.promised = int(values[b"group"], 16), int(values[b"promised"])
+            self.left_group = int(values.get(b"left", b"0"), 16)
         except (KeyError, ValueError):
             raise ValueError(DAMAGED) from None
         self.id = values.get(b"id") or self.draw_id()

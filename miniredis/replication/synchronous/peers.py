@@ -152,6 +152,10 @@ class Peer(ClientProtocol[Request], ConnectionUser):
         self._received_bytes = 0  # since the last request
         self._link = network.connect(*split_address(address), self, CONNECT_TIMEOUT_S)
 
+    def is_busy(self) -> bool:
+        """Whether a process has accepted the connection, but cannot testify now."""
+        return bool(self.our_address) and (self.is_waiting or self.standing == Standing.BUSY)
+
     # -- requests
 
     def fence(self, term: int) -> None:

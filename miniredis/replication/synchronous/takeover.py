@@ -93,6 +93,8 @@ class Takeover:
         self.verdict = Verdict.NO_WITNESSES
         self.term = 0
         self.problem = ""
+        #: Whether a running member has our ID.
+        self.is_copy = False
         #: What the last answers said about the members.
         self.findings: dict[bytes, Finding] = {}
         #: For a new group: the servers of the old one that may give up their data.
@@ -202,6 +204,12 @@ class Takeover:
         ledger, survey = self.ledger, self._survey
         answers = self._answers()
         survey.ask(self.candidate.further_addresses())
+        original = self._ask_original(answers)
+        if original is not None and (said := original.testimony) is not None and said.member_id == ledger.id:
+            self.is_copy = said.is_leading or bool(said.is_attached)
+            if self.is_copy:
+                self._fail(f"its folder is a copy of that of {original.address.decode()}, which is running.")
+                return
         for peer, each in answers.values():
             if self.motive == Motive.OWN and each.is_leading and not 0 < each.promised < ledger.promised:
                 self.verdict, self.findings = Verdict.NO_WITNESSES, survey.findings()
@@ -209,7 +217,10 @@ class Takeover:
                 return
         if not self._may_proceed(answers):
             return
-        if self.motive == Motive.OWN and (loyal := self._loyal(answers)):
+        if original is not None and original.is_waiting and self.candidate.link.now_ms() - self._since_ms < ANSWER_MS:
+            return
+        may_be_copy = original is not None and original.is_busy()
+        if self.motive == Motive.OWN and (loyal := self._loyal(answers, may_be_copy=may_be_copy)):
             free = {name: each for name, each in answers.items() if name not in loyal}
             if self._judge(free) != self.verdict:
                 self.verdict = Verdict.NO_WITNESSES
@@ -231,12 +242,21 @@ class Takeover:
                 peer.testimony, peer.is_waiting = None, False
         self._count_promises()
 
-    def _loyal(self, answers: Answers) -> list[bytes]:
+    def _ask_original(self, answers: Answers) -> Peer | None:
+        """If members still follow a primary, ask at our own address in the roster: we may be a copy of that server."""
+        ledger = self.ledger
+        address = ledger.roster.addresses.get(ledger.id) if ledger.roster is not None else None
+        if address is None or self.engine.role.is_replica or not any(each.is_attached for _, each in answers.values()):
+            return None
+        self._survey.ask([address])
+        return self._survey.peers[address]
+
+    def _loyal(self, answers: Answers, *, may_be_copy: bool) -> list[bytes]:
         """The members that serve, or follow another primary than us which may be serving."""
         ledger = self.ledger
         stuck = {each.promised for _, each in answers.values() if each.is_leading and not each.is_attached}
         # A replica may not have noticed yet that its connection to our last process is dead.
-        if ledger.roster is not None and ledger.roster.author == ledger.id:
+        if ledger.roster is not None and ledger.roster.author == ledger.id and not may_be_copy:
             stuck.add(ledger.roster.version[0])
         return [name for name, (_, each) in answers.items() if each.is_attached and each.promised not in stuck]
 

@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 
+from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.replication.synchronous.members import Roster, parse_roster
 from replication.synchronous.machines import HOST, Client, Files, Restart, Server, formed, is_settled, isolate, restart
 from replication.world import World
@@ -90,6 +91,19 @@ def test_a_copy_of_a_directory_becomes_a_member_of_its_own(world: World):
     copy = Server(world, 7003, Files(state=replica.storage.state, primary=7001), primary.options)
     assert serves(primary, replica, copy)
     assert copy.info("sync_id") != replica.info("sync_id")
+
+
+@pytest.mark.parametrize("busy_s", [0, 2])
+def test_a_copy_of_the_primary_leaves_the_group_alone(world: World, busy_s: int):
+    primary, *replicas = with_key(world, 3)
+    term = primary.info("sync_term")
+    copy = Server(world, 7009, Files(state=primary.storage.state, snapshot=primary.save()), primary.options)
+    primary.engine.admission.gates |= GATE_BUSY
+    world.run(busy_s)
+    primary.engine.admission.gates &= ~GATE_BUSY
+    world.run_until(lambda: copy.info("sync_state") == "founding")
+    assert serves(primary, *replicas)
+    assert (primary.info("sync_term"), copy.engine.keyspace.total_keys()) == (term, 1)
 
 
 def test_members_without_a_primary_bring_their_data_to_an_empty_one(world: World):

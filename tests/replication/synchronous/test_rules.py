@@ -242,7 +242,8 @@ def test_a_member_is_loyal_to_another_primary_that_may_be_serving(server):
         ("b", answers("b", is_leading=True, is_attached=False), ""),
     ]:
         takeover = Takeover(member(server, roster("abcd", author=author)), None, Motive.OWN)
-        assert set(takeover._loyal(answers("c", is_attached=True) | others)) == names(loyal)
+        assert set(takeover._loyal(answers("c", is_attached=True) | others, may_be_copy=False)) == names(loyal)
+        assert set(takeover._loyal(answers("c", is_attached=True), may_be_copy=True)) == names("c")
 
 
 def test_the_candidate_fetches_the_best_data_of_those_who_have_promised(server, monkeypatch):
