@@ -12,7 +12,7 @@ import os
 import signal
 import socket
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from types import FrameType
@@ -350,13 +350,24 @@ class ServerProcess(OrderedService):
             self.server.log("warning", f"Received {signal.Signals(number).name} scheduling shutdown...")
             self.server.log("warning", "User requested shutdown...")
             words = self.config.words("shutdown-on-sigint" if number == signal.SIGINT else "shutdown-on-sigterm")
-            save = True if b"save" in words else False if b"nosave" in words else None
-            is_forced = b"force" in words
-            # After a second signal, do not wait for replicas.
-            now = b"now" in words or self._was_signalled
-            self._was_signalled = True
-            if now or not self._waits_for_replicas(partial(self._stop_by_signal, save, is_forced)):
-                self._stop_by_signal(save, is_forced)
+            self._shut_down_with(words)
+
+    def _shut_down_with(self, words: Sequence[bytes]) -> None:
+        """After a second signal, nothing waits for replicas."""
+        save = True if b"save" in words else False if b"nosave" in words else None
+        stop = partial(self._stop_by_signal, save, b"force" in words)
+        is_repeated, self._was_signalled = self._was_signalled, True
+        resign = self.engine.role.resign
+
+        def go_on() -> None:
+            if not self._stopping and (is_repeated or b"now" in words or not self._waits_for_replicas(stop)):
+                stop()
+
+        for word in words:
+            if word == b"safe" or (word == b"failover" and resign is None):
+                self.server.log("warning", f"'{word.decode()}' in shutdown-on-sigterm or -sigint has no effect here.")
+        if is_repeated or b"failover" not in words or resign is None or not resign(go_on):
+            go_on()
 
     def _stop_by_signal(self, save: bool | None, is_forced: bool) -> None:
         self.server.answer_rest()

@@ -13,7 +13,9 @@ from miniredis.cluster.migration.import_tasks import ImportTasks
 from miniredis.cluster.migration.slot_migration import Migrations
 from miniredis.cluster.ownership.inquiries import RECORD_OPTION, Inquiries
 from miniredis.cluster.ownership.orders import Orders
+from miniredis.cluster.ownership.orphans import Orphans
 from miniredis.cluster.ownership.record import Kind, parse_record
+from miniredis.cluster.resignation import Resignation
 from miniredis.cluster.single_database import forbid_other_databases
 from miniredis.cluster.slot_usage import SlotUsage
 from miniredis.dispatch.clients.session import Session
@@ -60,6 +62,7 @@ class Cluster(LocalNode):
         self.orders = Orders(self.ownership)
         self.inquiries = Inquiries(self.ownership)
         world.on_tick += [self.migrations.tick, self.ownership.tick, self.inquiries.tick]
+        world.on_tick += [Orphans(self.ownership).tick, Resignation(self).tick]
         engine.role.node_options[RECORD_OPTION] = self._answer_inquiry
         engine.parts.add(self)
         engine.role.mode = b"cluster"

@@ -80,6 +80,8 @@ class EngineEnvironment(Environment):
         engine.keyspace.values.register_aux(self.notes)
         self.held = HeldSlots(engine)
         self._role_changes = 0
+        #: The epoch in which this process has replaced its primary; 0 if it has not.
+        self.promotion_epoch = 0
         #: Slots that our primary of Valkey is importing, by the name of the migration.
         self.announced: dict[bytes, set[int]] = {}
         #: Slots that an atomic slot migration is importing.
@@ -131,6 +133,9 @@ class EngineEnvironment(Environment):
     def has_slot_record(self) -> bool:
         record = self.record
         return bool(record.owned or record.transfers or record.copies & ~record.given)
+
+    def only_keeps_keys(self, slot: int) -> bool:
+        return bool(self.record.kept() >> slot & 1)
 
     def put_note(self, name: bytes, text: bytes) -> None:
         self.engine.delivery.log_command(self.notes.put(name, text))
@@ -239,6 +244,7 @@ class EngineEnvironment(Environment):
 
     def promote(self) -> None:
         self._followed = None
+        self.promotion_epoch = self.view.current_epoch if self.view is not None else 0
         self._role_changes += 1
         self.drop_keys(sorted(set[int]().union(*self.announced.values())))
         self.announced.clear()
@@ -273,10 +279,7 @@ class EngineEnvironment(Environment):
     def keys_in(self, slot: int) -> int:
         return sum(index.count(slot) for index in self.indexes)
 
-    def used_slots(self) -> set[int]:
-        return set(slots_of(self._used_mask()))
-
-    def _used_mask(self) -> int:
+    def used_mask(self) -> int:
         mask = 0
         for database in self.engine.keyspace.databases:
             if database.slots is not None and database.size():
@@ -385,9 +388,9 @@ class EngineEnvironment(Environment):
         assert self.view is not None
         record, databases = self.record, self.engine.keyspace.databases
         ours = record.slots(Kind.IMPORTING) | (record.owned if is_replica else 0)
-        strays = slots_of(self._used_mask() & ~mask_of(self.view.myself.head().ranges) & ~ours)
+        strays = slots_of(self.used_mask() & ~mask_of(self.view.myself.head().ranges) & ~ours)
         foreign = {slot for slot in strays if states[slot] == ELSEWHERE}
-        foreign.update(slots_of(record.copies), self.importing, *self.announced.values())
+        foreign.update(slots_of(record.copies | record.kept()), self.importing, *self.announced.values())
         changed = foreign ^ databases[0].foreign_slots
         for database in databases:
             database.foreign_slots = foreign

@@ -210,6 +210,8 @@ class ServerRole:
         self.node_secret: Callable[[], bytes] = _no_secret
         #: The options of REPLCONF that cluster nodes send each other; a function gets the session and the value.
         self.node_options: dict[bytes, Callable[..., object]] = {}
+        #: In a cluster: lets a replica take over, and then calls its argument.  False if there is nothing to wait for.
+        self.resign: Callable[[Callable[[], None]], bool] | None = None
 
     def name(self) -> bytes:
         """b"replica" while the server follows a primary, else b"master"."""

@@ -193,6 +193,7 @@ def reset(ctx: Context, argv: list[bytes]) -> object:
 def bumpepoch(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
     word = b"BUMPED" if cluster.view.raise_own_epoch() else b"STILL"
+    cluster.ownership.renew_epochs()
     cluster.participant.settle()
     return Status(b"%s %d" % (word, cluster.view.myself.config_epoch))
 

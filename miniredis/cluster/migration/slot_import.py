@@ -114,7 +114,7 @@ class Import(Migration):
         self._is_taken = True
         record = ownership.current().taking(self.mask)
         ownership.in_handover |= self.mask
-        ownership.write(record if receipt is None else record.adding(receipt))
+        ownership.write(record if receipt is None else record.adding(receipt), arrived=self.mask)
         ownership.when_committed(committed)
         return result
 

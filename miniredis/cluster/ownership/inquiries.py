@@ -122,7 +122,8 @@ class Inquiries:
                 if theirs.find(Kind.OFFER, transfer.name) is None:
                     ownership.write(ownership.current().without(transfer))
             elif theirs.find(Kind.RECEIPT, transfer.name) is not None or theirs.owned & transfer.slots:
-                ownership.release(transfer.slots, node)
+                has_arrived = theirs.find(Kind.RECEIPT, transfer.name) is not None or not theirs.epochs
+                ownership.release(transfer.slots, node, kept=0 if has_arrived else ~theirs.moved)
             else:
                 ownership.withdraw(transfer)
         elif keeps_no_record(reply) or (is_refused(reply) and not transfer.name):
@@ -137,9 +138,14 @@ class Inquiries:
         ownership, ours = self.ownership, self.world.record
         if not slots or (ownership.is_predecessor(node) and not slots & ours.leaving()):
             return
+        copied = 0
         if isinstance(reply, bytes) and (theirs := parse_record(reply)).shard_id:
-            lost = slots & theirs.owned & (~theirs.leaving() | ours.leaving(theirs.shard_id))
-            kept = slots & ~lost & (~theirs.owned | theirs.leaving(ours.shard_id))
+            is_ours = theirs.shard_id == ours.shard_id
+            owned = theirs.owned & ~(0 if is_ours else ours.newer_than(theirs) & ~ours.leaving(theirs.shard_id))
+            lost = slots & owned & (~theirs.leaving() | ours.leaving(theirs.shard_id))
+            kept = slots & ~lost & (~owned | theirs.leaving(ours.shard_id))
+            # Our predecessor has sent these keys, and we have missed their deletion.
+            copied = lost if is_ours else theirs.moved & theirs.owned_by(self.world.promotion_epoch)
         elif (keeps_no_record(reply) or is_refused(reply)) and self._has_fresh_claims(node, slots):
             kept = slots & mask_of(ranges_of(self.view.unclaimed))
             lost = slots & ~kept
@@ -152,7 +158,8 @@ class Inquiries:
                 ownership.claim(kept)
 
         if lost:
-            ownership.release(lost, node)
+            self.world.log("notice", f"Slots {format_mask(lost)} belong to {node.id.decode()} now")
+            ownership.release(lost, node, kept=~copied)
         elif kept:
             ownership.when_committed(reclaim)
 

@@ -72,7 +72,7 @@ class Orders:
         if not (slot in view.migrating_to and self.world.keys_in(slot)):
             record = self._without_copies(record, slot).taking(1 << slot)
         view.assign(slot, view.myself)
-        ownership.write(record)
+        ownership.write(record, arrived=was_importing << slot)
         if was_importing:
             if view.raise_own_epoch():
                 self.world.log("notice", f"configEpoch set to {view.myself.config_epoch} after importing slot {slot}")

@@ -17,7 +17,7 @@ what replication/synchronous/group.py says: every later primary of the shard has
    have taken them, and the source withdraws the offer.  That too precedes every write that it then acknowledges.
    No timer ends an offer.  The target keeps a receipt until the source's committed record lacks the offer.
 5. *Stale claims.*  A primary that loses slots on the bus redirects clients, but keeps the keys and asks the claimant.
-   It deletes them only if the claimant's committed record has the slots; otherwise it claims them with a new epoch.
+   It yields only if the claimant's committed record has the slots; otherwise it claims them with a new epoch.
 6. *Key by key.*  MIGRATING and IMPORTING are in the record, and SETSLOT replies after the commit.  MIGRATE sends only
    committed values and deletes what the target has committed, and ASK waits for the commit of that deletion.  So a key
    is written at the target only when no primary of the source's shard can have it any more.  A MIGRATE that fails may
@@ -27,6 +27,12 @@ what replication/synchronous/group.py says: every later primary of the shard has
 
 Without min-sync-replicas a change counts as committed at once.  The rules then hold over stalls and planned failovers,
 for which the record stands still; a crash can lose the end of the record as it can lose the last writes.
+A late replica or a restored backup then has an *old* record:
+
+8. *Two owners.*  A record has the epoch in which each slot came.  Of two records with a slot, the later one wins.
+9. *No owner.*  A slot that no record has goes to the shard that other nodes know as its last owner (orphans.py).
+10. *Only copies.*  A primary that yields a slot deletes the keys only if a migration has brought them to the owner.
+    Otherwise it hides them and marks the slot as IMPORTING, so that MIGRATE can send them and no import replaces them.
 
 Redis, Valkey and miniredis up to 0.4 keep no record, so they cannot promise 2 to 5.  As a source they serve again after
 a timeout; we refuse their slots after a stall of our own, but cannot notice a delay in the network.  As a target they
@@ -42,7 +48,16 @@ from typing import Final
 
 from miniredis.cluster.held_messages import when_confirmed
 from miniredis.cluster.host import RECORD_NOTE, EngineEnvironment
-from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, format_mask, mask_of, ranges_in, slots_of
+from miniredis.cluster.ownership.record import (
+    KEPT,
+    Kind,
+    SlotRecord,
+    Transfer,
+    format_mask,
+    mask_of,
+    ranges_in,
+    slots_of,
+)
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.participant import Participant
 from miniredis.cluster.protocol.ranges import ranges_of
@@ -102,11 +117,15 @@ class Ownership:
             self.participant.announce_to(self.view.peers())
         return myself.shard_id
 
-    def write(self, record: SlotRecord) -> None:
+    def write(self, record: SlotRecord, arrived: int = 0) -> None:
+        """`arrived`: slots that a migration has just brought, and that we are about to claim."""
         known = self.world.record
         if record == known and not known.shard_id:
             return
         record = replace(record, shard_id=self.shard_id(), history=self.world.history())
+        record = record.dated(self.view.next_own_epoch(), arrived) if arrived else record
+        record = record.dated(self.view.myself.config_epoch, record.owned)
+        record = replace(record, moved=record.moved & record.owned | arrived)
         if record != known:
             self.told = SlotRecord()
             self.world.put_note(RECORD_NOTE, record.encode())
@@ -139,21 +158,50 @@ class Ownership:
     def begin(self) -> None:
         """Start with the loaded data.  Without a group that restores it, it may be much older than nodes.conf."""
         world, view, record = self.world, self.view, self.world.record
+        used = world.used_mask()
+        if view.myself.is_replica and not record.shard_id and used & world.stored_record().owned:
+            world.log("warning", f"The keys of slots {format_mask(used)} are of a shard that this replica has left.")
+            self.engine.storage.keep_copy()
         if view.myself.is_replica or (record.shard_id and world.is_synchronous()):
             return
-        used = mask_of(ranges_of(world.used_slots()))
+        strays: dict[ClusterNode, int] = {}
+        was_kept = record.kept()
         for slot in slots_of(used & ~record.owned & ~record.copies & ~mask_of(view.myself.ranges)):
             owner = view.owners[slot]
             if owner is None:
                 world.log("warning", f"I have keys for unassigned slot {slot}. Taking responsibility for it.")
                 view.assign(slot, view.myself)
-            elif slot not in view.importing_from:
-                world.log("warning", f"I have keys for slot {slot}, which is another node's: importing it.")
+            elif slot not in view.importing_from or was_kept >> slot & 1:
                 view.importing_from[slot] = owner
+                strays[owner] = strays.get(owner, 0) | 1 << slot
             view.save_later()
         if record.shard_id:
             kept = (used | record.slots(Kind.RECEIPT)) & ~mask_of(ranges_of(view.importing_from))
             self.write(self._with_marks_of_view(replace(record, owned=record.owned & kept)))
+        for owner, slots in strays.items():
+            if world.record.shard_id:
+                self.write(self._keeping(world.record, slots, owner))
+            else:
+                self._log_kept(slots, owner)
+
+    def _keeping(self, record: SlotRecord, slots: int, owner: ClusterNode) -> SlotRecord:
+        self._log_kept(slots, owner)
+        return record.stable(slots).adding(Transfer(Kind.IMPORTING, slots, owner.shard_id, owner.id, KEPT))
+
+    def _log_kept(self, slots: int, owner: ClusterNode) -> None:
+        address = f"{owner.ip.decode()} {owner.port_by(self.engine.config.flag('tls-cluster'))}"
+        self.world.log(
+            "warning",
+            f"I have keys for slots {format_mask(slots)}, which are another node's. They may be the only copy, so they "
+            f'are kept. List them with CLUSTER GETKEYSINSLOT and send them to their owner with MIGRATE {address} "" 0 '
+            "5000 KEYS ..., or delete them with CLUSTER FLUSHSLOT.",
+        )
+
+    def renew_epochs(self) -> None:
+        """CLUSTER BUMPEPOCH: the operator wants our claims to beat all others."""
+        if self.is_leading():
+            record, claimed = self.current(), mask_of(self.view.myself.ranges)
+            self.write(replace(record, epochs=tuple((since, slots & ~claimed) for since, slots in record.epochs)))
 
     # -- changes of the owner
 
@@ -164,13 +212,21 @@ class Ownership:
         self.participant.settle()
         self.participant.announce_to(self.view.peers())
 
-    def release(self, slots: int, owner: ClusterNode) -> None:
-        """Give up slots that another shard has taken for good, and delete their keys."""
+    def adopt(self, slots: int) -> None:
+        """Take slots that no shard has; a tick claims them after the commit."""
+        for slot in slots_of(slots):
+            self.view.unassign(slot)
+        self.write(self.current().taking(slots))
+
+    def release(self, slots: int, owner: ClusterNode, kept: int = 0) -> None:
+        """Give up slots that another shard has taken for good, and delete their keys, except in the slots `kept`."""
         record = self.current()
         slots &= record.owned
         self._assign(slots & mask_of(self.view.myself.ranges), owner)
-        self.write(replace(record.giving(slots), copies=record.copies | slots))
-        self.world.drop_keys(slots_of(slots))
+        kept = kept and kept & slots & self.world.used_mask()
+        record = replace(record.giving(slots), copies=record.copies | slots & ~kept)
+        self.write(self._keeping(record, kept, owner) if kept else record)
+        self.world.drop_keys(slots_of(slots & ~kept))
         self.leave_to(owner)
         self.participant.settle()
 
@@ -221,6 +277,8 @@ class Ownership:
             world.drop_keys([slot for slot in waste if world.keys_in(slot)])
             if not world.is_dropping():
                 record = replace(record, copies=record.copies & ~mask_of(ranges_of(waste)))
+        if kept := record.kept():
+            record = record.stable(kept & ~world.used_mask())
         self.write(record)
         if self._heir is not None:
             self.leave_to(self._heir)
@@ -244,7 +302,7 @@ class Ownership:
         if is_committed:
             surplus, missing = self._wrong_claims()
             for slot in slots_of(surplus):
-                self.view.unassign(slot)
+                self.view.vacate(slot)
             self.claim(missing)
 
     def _stronger_rival(self) -> ClusterNode | None:
@@ -263,6 +321,8 @@ class Ownership:
         """Follow the shard's new primary, even if the old one is left with slots that it alone has heard of."""
         myself, record = self.view.myself, self.world.record
         head = myself.head()
+        if self.view.is_deserted():
+            return
         if head is not myself and head.primary not in (None, myself):
             self.participant.follow(head.head())
         elif head is myself and (rival := self._stronger_rival()) is not None:

@@ -13,6 +13,11 @@ from functools import lru_cache
 
 from miniredis.cluster.protocol.ranges import Ranges, format_range, parse_range, slots_in
 
+#: The name of an IMPORTING state that no operator has set: it keeps keys that may be the only copy.
+KEPT = b"kept"
+#: A record has at most so many epochs; the oldest are merged.
+MAX_EPOCHS = 16
+
 
 @lru_cache(maxsize=64)
 def mask_of(ranges: Ranges) -> int:
@@ -32,7 +37,7 @@ def format_mask(mask: int) -> str:
     return b" ".join([format_range(*each) for each in ranges_in(mask)]).decode()
 
 
-def _parse_mask(text: str) -> int:
+def parse_mask(text: str) -> int:
     mask = 0
     for word in text.encode().split():
         first, last = parse_range(word)
@@ -75,6 +80,30 @@ class SlotRecord:
     #: Slots whose keys here are copies of another shard's: they are hidden, and deleted unless an import is running.
     copies: int = 0
     transfers: tuple[Transfer, ...] = ()
+    #: The owned slots by the config epoch in which they came, oldest first.  Empty in a record of miniredis 0.5.
+    epochs: tuple[tuple[int, int], ...] = ()
+    #: The owned slots that a migration has brought, with their keys.
+    moved: int = 0
+
+    def owned_by(self, epoch: int) -> int:
+        """The slots that came in this epoch or earlier."""
+        return sum(slots for since, slots in self.epochs if since <= epoch)
+
+    def newer_than(self, other: SlotRecord) -> int:
+        """The slots that both records own, and that came to this one later."""
+        return sum(slots & other.owned_by(since - 1) for since, slots in self.epochs)
+
+    def dated(self, epoch: int, slots: int) -> SlotRecord:
+        """Give this epoch to those of the slots that have none, and forget the epochs of slots that are gone."""
+        epochs = {since: each & self.owned for since, each in self.epochs}
+        epochs[epoch] = epochs.get(epoch, 0) | slots & self.owned & ~sum(epochs.values())
+        found = sorted(each for each in epochs.items() if each[1])
+        if len(found) > MAX_EPOCHS:
+            found[:2] = [(found[1][0], found[0][1] | found[1][1])]
+        return replace(self, epochs=tuple(found))
+
+    def kept(self) -> int:
+        return sum(each.slots for each in self.of_kind(Kind.IMPORTING) if each.name == KEPT)
 
     def of_kind(self, *kinds: Kind) -> list[Transfer]:
         return [each for each in self.transfers if each.kind in kinds]
@@ -120,9 +149,9 @@ class SlotRecord:
             [each.kind, format_mask(each.slots), *map(_text, (each.shard_id, each.node_id, each.name))]
             for each in self.transfers
         ]
-        masks = {name: format_mask(getattr(self, name)) for name in ("owned", "given", "copies")}
+        masks = {name: format_mask(getattr(self, name)) for name in ("owned", "given", "copies", "moved")}
         fields = {"shard": _text(self.shard_id), "history": _text(self.history), **masks, "transfers": transfers}
-        return json.dumps(fields).encode()
+        return json.dumps({**fields, "epochs": [[since, format_mask(slots)] for since, slots in self.epochs]}).encode()
 
 
 def _text(name: bytes) -> str:
@@ -135,11 +164,13 @@ def parse_record(text: bytes) -> SlotRecord:
     try:
         fields = json.loads(text)
         transfers = tuple(
-            Transfer(Kind(kind), _parse_mask(slots), *[name.encode("latin-1") for name in names])
+            Transfer(Kind(kind), parse_mask(slots), *[name.encode("latin-1") for name in names])
             for kind, slots, *names in fields["transfers"]
         )
-        owned, given, copies = (_parse_mask(fields[name]) for name in ("owned", "given", "copies"))
+        owned, given, copies = (parse_mask(fields[name]) for name in ("owned", "given", "copies"))
         shard_id, history = (fields[name].encode("latin-1") for name in ("shard", "history"))
-    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        epochs = tuple((int(since), parse_mask(slots)) for since, slots in fields.get("epochs", ()))
+        moved = parse_mask(fields.get("moved", ""))
+    except (ValueError, OverflowError, LookupError, TypeError, AttributeError, RecursionError):
         return SlotRecord()
-    return SlotRecord(shard_id, history, owned, given, copies, transfers)
+    return SlotRecord(shard_id, history, owned, given, copies, transfers, epochs, moved)

@@ -107,6 +107,10 @@ class Environment:
         """Whether the data says that our shard owns or moves slots.  A claim on the bus then deletes no key."""
         return False
 
+    def only_keeps_keys(self, slot: int) -> bool:
+        """Whether the slot is marked as importing because of old keys here, and not because it is being moved."""
+        return False
+
     def is_moving_keys(self) -> bool:
         """Whether a MIGRATE waits for its target, and will then delete keys."""
         return False

@@ -30,6 +30,8 @@ class Heartbeats(Sender):
     def __init__(self, world: Environment, view: ClusterView) -> None:
         super().__init__(world, view)
         self._ticks = 0
+        #: The IDs of nodes whose copies were reported in the log.
+        self._copied: set[bytes] = set()
 
     # -- links
 
@@ -108,6 +110,24 @@ class Heartbeats(Sender):
 
     # -- receiving pings
 
+    def _refuses_copy(self, sender: ClusterNode, link: Link, header: Header) -> bool:
+        """Close a link from another address while the node still answers at its own: it is from a copied folder."""
+        if link.node is not None or link.sender is sender or sender.inbound is None:
+            return False
+        is_same_host = header.ip == sender.ip if header.ip else link.peer_ip in (sender.ip, sender.inbound.peer_ip)
+        if (is_same_host and header.bus_port == sender.bus_port) or sender.link is None or not sender.link.is_up:
+            return False
+        if not sender.ping_sent_ms:
+            self.ping(sender)
+        elif self.world.now_ms() - sender.ping_sent_ms > self.world.settings.node_timeout_ms // 2:
+            return False
+        if sender.id not in self._copied:
+            self._copied.add(sender.id)
+            address = f"{link.peer_ip.decode()}:{header.port or header.tls_port}"
+            self.world.log("warning", f"Ignoring {address} while node {sender.id.decode()}, whose ID it has, answers.")
+        link.close()
+        return True
+
     def _note_received(self, sender: ClusterNode, link: Link, header: Header) -> None:
         view = self.view
         sender.heard_ms = self.world.now_ms()
@@ -118,7 +138,7 @@ class Heartbeats(Sender):
         if header.config_epoch > sender.config_epoch and not header.primary_id:
             sender.config_epoch = header.config_epoch
             view.save_later(sync=True)
-        sender.offset = header.offset
+        sender.offset, sender.announced_epoch = header.offset, header.config_epoch
         if header.is_paused and self.myself.primary is sender:
             self.manual.receive_offset(header.offset)
 

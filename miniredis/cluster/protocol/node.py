@@ -40,6 +40,7 @@ class ClusterNode:
     __slots__ = (
         "_ranges",
         "_were_ranges_read",
+        "announced_epoch",
         "bus_port",
         "client",
         "config_epoch",
@@ -87,6 +88,8 @@ class ClusterNode:
         self._were_ranges_read = False
         self._ranges: Ranges | None = ()
         self.config_epoch = 0
+        #: The config epoch in its last frame; a replica sends that of its primary.
+        self.announced_epoch = 0
         self.created_ms = now_ms
         #: When the unanswered ping was sent; 0: there is none.
         self.ping_sent_ms = 0

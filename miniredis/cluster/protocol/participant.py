@@ -6,6 +6,7 @@ The rules are those of Redis Cluster; their state machines are in modules of the
 
 from __future__ import annotations
 
+from miniredis.cluster.protocol.desertion import Desertion
 from miniredis.cluster.protocol.elections import Action, Election, Voter, take_over
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.heartbeats import TICKS_A_SECOND, Heartbeats
@@ -42,6 +43,7 @@ class Participant(Heartbeats):
         super().__init__(world, view)
         self.voter = Voter(view, self.save_now)
         self.election = Election(view)
+        self.desertion = Desertion(view)
         self.takeovers = 0
         self.announce()
 
@@ -68,6 +70,8 @@ class Participant(Heartbeats):
         if sender is view.myself or (sender is not None and sender.is_in_handshake):
             sender = None
         if sender is not None and header is not None:
+            if self._refuses_copy(sender, link, header):
+                return
             self._note_received(sender, link, header)
         if isinstance(message, Ping):
             self._receive_ping(link, message, sender)
@@ -122,7 +126,12 @@ class Participant(Heartbeats):
             self.world.keep_following(self.myself.primary)
         self.manual.step()
         self._seek_election()
-        if self.myself.is_replica and self._ticks % TICKS_A_SECOND == 0:
+        if self.desertion.is_suspected():
+            self.ping(self.myself.head())
+            if self.desertion.is_our_turn():
+                self.world.log("warning", "Our primary has come back with an old state, as a replica: taking over.")
+                self.replace_deserter()
+        elif self.myself.is_replica and self._ticks % TICKS_A_SECOND == 0:
             target = new_primary(view, now_ms)
             if target is not None:
                 self.follow(target)
@@ -147,6 +156,14 @@ class Participant(Heartbeats):
                 self.broadcast(VoteRequest(header))
         elif wanted == Action.TAKE_OVER:
             self.take_over()
+
+    def replace_deserter(self) -> None:
+        """Take over without an election, in a shard that has only replicas."""
+        view, head = self.view, self.myself.head()
+        for slot in [slot for slot, last in view.vacated.items() if last is head]:
+            view.assign(slot, head)
+        view.raise_own_epoch()
+        self.take_over()
 
     def take_over(self) -> None:
         """Become the primary of our primary's slots, and inform all nodes."""

@@ -36,6 +36,8 @@ class ClusterView:
         self.importing_from: dict[int, ClusterNode] = {}  # slot -> the node that its keys come from
         #: Slots that their owner no longer claims: any node may claim them.
         self.unclaimed: set[int] = set()
+        #: Slots without an owner that no operator has removed, with their last owner.
+        self.vacated: dict[int, ClusterNode] = {}
         self.current_epoch = 0
         self.last_vote_epoch = 0
         self.is_up = False
@@ -66,7 +68,7 @@ class ClusterView:
         """Remove a node and everything known through it."""
         for slot in list(node.slots):
             self.unassign(slot)
-        for table in (self.migrating_to, self.importing_from):
+        for table in (self.migrating_to, self.importing_from, self.vacated):
             for slot, other in list(table.items()):
                 if other is node:
                     del table[slot]
@@ -137,7 +139,7 @@ class ClusterView:
         """Make a node a replica of a primary, or of one that is not yet known."""
         if node.is_primary:
             for slot in list(node.slots):
-                self.unassign(slot)
+                self.vacate(slot)
             node.flags = node.flags & ~(PRIMARY | MIGRATE_TO) | REPLICA
             self.must_update = True
         if node.primary is not primary:
@@ -159,6 +161,16 @@ class ClusterView:
         self.world.follow(primary)
         self.must_update = True
 
+    def is_deserted(self) -> bool:
+        """Whether our primary calls itself a replica, by a state from before its own promotion."""
+        myself, head = self.myself, self.myself.head()
+        if head is myself or head.is_primary or not head.heard_ms:
+            return False
+        if head.primary is myself:
+            return (head.announced_epoch, head.id) < (head.config_epoch, myself.id)
+        is_older = head.announced_epoch < head.config_epoch
+        return is_older and self.world.has_slot_record() and head in self.vacated.values()
+
     # -- slots
 
     def assign(self, slot: int, node: ClusterNode) -> None:
@@ -168,6 +180,7 @@ class ClusterView:
                 before.lose_slot(slot)
             node.take_slot(slot)
             self.owners[slot] = node
+        self.vacated.pop(slot, None)
         self.unclaimed.discard(slot)
         self.routes_changed = True
 
@@ -176,8 +189,16 @@ class ClusterView:
         if owner is not None:
             owner.lose_slot(slot)
             self.owners[slot] = None
+        self.vacated.pop(slot, None)
         self.unclaimed.discard(slot)
         self.routes_changed = True
+
+    def vacate(self, slot: int) -> None:
+        """The owner gives up a slot, and we expect another node to claim it."""
+        owner = self.owners[slot]
+        if owner is not None:
+            self.unassign(slot)
+            self.vacated[slot] = owner
 
     def assign_range(self, first: int, last: int, node: ClusterNode) -> None:
         """Assign a whole range of slots."""
@@ -186,6 +207,8 @@ class ClusterView:
                 owner.lose_slots(first, last)
         node.take_slots(first, last)
         self.owners[first : last + 1] = [node] * (last + 1 - first)
+        for slot in range(first, last + 1) if self.vacated else ():
+            self.vacated.pop(slot, None)
         if self.unclaimed:
             self.unclaimed.difference_update(range(first, last + 1))
         self.routes_changed = True
@@ -208,7 +231,8 @@ class ClusterView:
                 if self.unclaimed:
                     self.unclaimed.difference_update(range(first, last + 1))
                 continue
-            if first in self.importing_from and owner is not None and owner.shard_id != sender.shard_id:
+            is_coming = first in self.importing_from and not self.world.only_keeps_keys(first)
+            if is_coming and owner is not None and owner.shard_id != sender.shard_id:
                 continue  # it is being moved here: only a failover and CLUSTER SETSLOT NODE change its owner
             if owner is not None and owner.config_epoch >= config_epoch and first not in self.unclaimed:
                 continue
@@ -237,7 +261,7 @@ class ClusterView:
             )
             self.follow(sender)
             self.save_later(sync=True)
-        elif self.myself.is_replica and head is not self.myself and head.primary not in (None, self.myself):
+        elif head is not self.myself and head.primary not in (None, self.myself) and not self.is_deserted():
             # Our primary has become a replica itself: follow its primary, since replicas are not chained.
             assert head.primary is not None
             self.follow(head.primary)
@@ -270,6 +294,11 @@ class ClusterView:
 
     def highest_epoch(self) -> int:
         return max(self.current_epoch, *(node.config_epoch for node in self.nodes.values()))
+
+    def next_own_epoch(self) -> int:
+        """The config epoch that `raise_own_epoch` would leave us with."""
+        own = self.myself.config_epoch
+        return own if own and own == self.highest_epoch() else self.current_epoch + 1
 
     def raise_own_epoch(self) -> bool:
         """Take a new config epoch without an election: after a slot was moved here, and for TAKEOVER.

@@ -200,7 +200,7 @@ def test_flushslot_deletes_the_keys_of_a_slot_and_flushslots_unassigns_all(node:
     assert node.view.myself.ranges == ()
 
 
-def test_a_node_deletes_the_keys_of_a_slot_it_has_lost() -> None:
+def test_a_node_hides_the_only_keys_of_a_slot_it_has_lost() -> None:
     first, second, _ = nodes_of(formed(3))
     first.call("SET", "{06S}k", "v")
     waiting = first.server.connect()
@@ -213,7 +213,7 @@ def test_a_node_deletes_the_keys_of_a_slot_it_has_lost() -> None:
     first.joined.run(2)
     assert first.view.owners[0] is not None
     assert first.view.owners[0].id == second.id
-    assert first.engine.keyspace.total_keys() == 0
+    assert (first.call("DBSIZE"), first.call("CLUSTER", "COUNTKEYSINSLOT", 0)) == (b":0\r\n", b":1\r\n")
     assert waiting.received() == b"-MOVED 0 127.0.0.1:7002\r\n"
     assert subscriber.received() == b"*3\r\n$12\r\nsunsubscribe\r\n$5\r\n{06S}\r\n:0\r\n"
 

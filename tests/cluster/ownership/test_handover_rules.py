@@ -34,8 +34,9 @@ NO_LOGIN = ReplyError(b"NOAUTH Authentication required.")
 LOADING = ReplyError(b"LOADING")
 
 
-def theirs(*transfers: Transfer, owned: int = 0b1100, shard_id: bytes = THEY) -> bytes:
-    return SlotRecord(shard_id, owned=owned, transfers=transfers).encode()
+def theirs(*transfers: Transfer, owned: int = 0b1100, shard_id: bytes = THEY, since: int = 0, moved: int = 0) -> bytes:
+    epochs = ((since, owned),) if since else ()
+    return SlotRecord(shard_id, owned=owned, transfers=transfers, epochs=epochs, moved=moved).encode()
 
 
 class Shard:
@@ -83,6 +84,8 @@ class Shard:
         self.node.server.advance(0.01)
         reply = self.node.server.connect().call(b"GET", KEY.encode())
         if reply.startswith(b"-MOVED"):
+            if self.world.only_keeps_keys(0) and self.world.keys_in(0):
+                return "yielded"
             return "kept" if self.world.keys_in(0) else "deleted"
         return {b"": "held", b"$1\r\nv\r\n": "served"}.get(reply, reply.decode())
 
@@ -174,8 +177,11 @@ def test_only_an_undisputed_owner_makes_an_offer(obstacle):
         (theirs(shard_id=THIRD), "held"),
         (NO_LOGIN, "held"),
         (LOADING, "held"),
+        (theirs(owned=0b1, since=3), "yielded"),
+        (theirs(owned=0b1, since=3, moved=0b1), "deleted"),
+        (theirs(RECEIPT, since=3), "deleted"),
     ],
-    ids=range(6),
+    ids=range(9),
 )
 def test_only_the_record_of_the_target_decides_an_offer(reply, state):
     shard = Shard(OFFER)
@@ -346,20 +352,27 @@ def test_a_shard_stays_until_the_source_needs_its_receipt_no_more(reply):
 @pytest.mark.parametrize(
     ("ours", "reply", "state"),
     [
-        ((), theirs(owned=0b1111), "deleted"),
+        ((), theirs(owned=0b1111), "yielded"),
         ((), theirs(), "served"),
         ((), theirs(replace(OFFER, shard_id=WE), owned=0b1), "served"),
         ((), theirs(replace(MIGRATING, shard_id=THIRD), owned=0b1), "kept"),
-        ((MIGRATING,), theirs(replace(MIGRATING, shard_id=THIRD), owned=0b1), "deleted"),
-        ((), NO_RECORD, "deleted"),
-        ((), NO_LOGIN, "deleted"),
+        ((MIGRATING,), theirs(replace(MIGRATING, shard_id=THIRD), owned=0b1), "yielded"),
+        ((), NO_RECORD, "yielded"),
+        ((), NO_LOGIN, "yielded"),
         ((), LOADING, "kept"),
         ((), b"no record", "kept"),
+        ((), theirs(owned=0b1, since=1), "served"),
+        ((), theirs(owned=0b1, since=2), "yielded"),
+        ((), theirs(owned=0b1, since=1, shard_id=WE), "deleted"),
+        ((MIGRATING,), theirs(owned=0b1, since=1), "yielded"),
+        ((), theirs(owned=0b1, since=3, moved=0b1), "deleted"),
+        ((), theirs(owned=0b1, since=4, moved=0b1), "yielded"),
     ],
-    ids=range(9),
+    ids=range(15),
 )
-def test_keys_are_deleted_only_for_a_claim_that_its_record_confirms(ours, reply, state):
+def test_a_slot_is_given_up_only_for_a_claim_that_its_record_confirms(ours, reply, state):
     shard = Shard(*ours)
+    shard.world.promote()
     shard.other.heard_ms = 1 << 60
     shard.lose_on_the_bus()
     assert (shard.state(), shard.call("DBSIZE")) == ("kept", b":0\r\n")
@@ -369,6 +382,19 @@ def test_keys_are_deleted_only_for_a_claim_that_its_record_confirms(ours, reply,
     assert shard.state() == state
     assert shard.view.myself.slots == ({0, 1} if state == "served" else {1})
     assert (shard.view.myself.config_epoch > 9) == (state == "served")
+
+
+def test_only_released_slots_with_keys_are_marked_as_kept():
+    shard = Shard()
+    shard.ownership.release(0b10, shard.other, kept=0b11)
+    assert (shard.world.record.transfers, shard.state()) == ((), "served")
+
+
+def test_bumpepoch_makes_the_claimed_slots_the_newest():
+    shard = Shard()
+    shard.lose_on_the_bus()
+    shard.call("CLUSTER", "BUMPEPOCH")
+    assert shard.world.record.epochs == ((2, 0b1), (10, 0b10))
 
 
 def test_an_answer_decides_only_a_dispute_that_has_not_changed_since_the_question():
