@@ -80,8 +80,10 @@ def test_a_literal_that_is_shifted_has_64_bits():
 def test_forms_and_calls_that_mypyc_no_longer_generates_are_named():
     code = TABLE % (1, 1) + 'CPy_AddTraceback("log.py", "write", 7, globals); CPyType_errors___ReplyError; Kept(1);'
     code += "CPyArg_ParseStackAndKeywordsSimple(args, nargs, kwnames, &parser, &obj_ctx, &obj_argv)"
+    code += "cpy_r_r0 = 1 << cpy_r_bits;"
     shortcuts = "#define Kept faster\n#define Renamed quicker\n"
     assert missing_forms(code, shortcuts) == ["Renamed"]
+    assert len(missing_forms(code.replace("1 << ", "(1) << "), "")) == 1
     assert missing_forms(code.replace("CPyStatics[", "literals["), "") == [r"CPyStatics\[(\d+)\]"]
 
 

@@ -47,8 +47,8 @@ _TWO_ARGUMENTS = re.compile(r"CPyArg_ParseStackAndKeywordsSimple(\(args, nargs, 
 _SHIFTED_LITERAL = re.compile(r" = (-?\d+) (<<|>>) (?=cpy_r_)")
 #: Faster versions of mypyc's most frequent calls, from native/common.
 _SHORTCUTS = '#include "shortcuts.h"\n'
-#: What the rewriting looks for in mypyc's code.  If one is not found, the build would only be slower, unnoticed.
-_EXPECTED = (_OWN_INCLUDE, _FUNCTION, _LITERAL, _LABEL, _TRACEBACK, _REPLY_ERROR, _TWO_ARGUMENTS)
+#: What the rewriting looks for in mypyc's code.  If one is not found, the build would be slower or wrong, unnoticed.
+_EXPECTED = (_OWN_INCLUDE, _FUNCTION, _LITERAL, _LABEL, _TRACEBACK, _REPLY_ERROR, _TWO_ARGUMENTS, _SHIFTED_LITERAL)
 
 
 @dataclass(frozen=True)
