@@ -49,7 +49,8 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial waiting computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
-.PHONY: latest-compiled arm64 image mutants on-disk simulate
+.PHONY: latest-compiled arm64 image mutants on-disk simulate help format-c
+.PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
 run: $(RUN_VENV)/installed
@@ -58,6 +59,10 @@ run: $(RUN_VENV)/installed
 $(RUN_VENV)/installed: $(SOURCES) tests/constraints.txt
 	@$(PYTHON) tools/install.py $(RUN_VENV)
 	@touch $@
+
+## help: this list
+help:
+	@awk '/^## / { printf "%-19s%s\n", $$2, substr($$0, length($$2) + 5) }' Makefile
 
 ## test: lint, types and the quick tests; needs only Python and pip
 test: lint $(CLIENT_METHODS)
@@ -68,6 +73,12 @@ test: lint $(CLIENT_METHODS)
 lint: $(TEST_VENV)/installed
 	@$(TEST_VENV)/bin/ruff check .
 	@$(TEST_VENV)/bin/ruff format --check .
+
+## format-c: format the C files that FILES names; ARGS=--lines=FIRST:LAST for a part of one
+format-c: $(TEST_VENV)/installed
+	@test -n "$(FILES)" || { echo "name the files: make format-c FILES=native/PART/NAME.c"; exit 2; }
+	@$(call pip,$(PY),install clang-format)
+	@$(TEST_VENV)/bin/clang-format -i $(ARGS) $(FILES)
 
 ## types: mypy, strict, on the source; tests need no annotations
 types: $(CLIENT_METHODS)
@@ -178,10 +189,21 @@ computing:
 
 ## nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients and systems
 nightly:
+	@$(MAKE) -k nightly-coverage nightly-platforms nightly-marked
+
+nightly-tools:
 	@sh tests/debian_packages.sh valgrind
 	@$(MAKE) -j 2 $(TEST_VENV)/system build/compiled/installed
-	@status=0; $(MAKE) -k unit on-disk windows types-macos latest-compiled arm64 image || status=1; \
-	$(MAKE) -k extended compiled processes alone simulations NIGHTLY=1 || status=1; exit $$status
+
+# The scheduled workflow has a job for each of these parts.
+nightly-coverage: nightly-tools
+	@$(MAKE) -k unit on-disk
+
+nightly-platforms: nightly-tools
+	@$(MAKE) -k windows types-macos latest-compiled arm64 image
+
+nightly-marked: nightly-tools
+	@$(MAKE) -k extended compiled processes alone simulations NIGHTLY=1
 
 ## simulate: the whole server under load, operations and mishaps that each of SEEDS chooses; ARGS=--help
 simulate: $(CLIENT_METHODS) $(if $(COMPILED),build/compiled/installed)
@@ -279,6 +301,7 @@ docs: $(TEST_VENV)/installed
 	@$(PY) tests/requirements.py docs > build/requirements-docs.txt
 	@$(call pip,$(PY),install -r build/requirements-docs.txt)
 	@$(PY) -m sphinx -q -W docs docs/_build
+	@$(PY) docs/check_html.py docs docs/_build
 
 ## dist: sdist, compiled wheel and pure wheel in dist/, each tried in an empty environment
 dist: $(TEST_VENV)/installed
@@ -346,6 +369,7 @@ pins: $(TEST_VENV)/installed
 	@$(call pip,$(PY),install uv)
 	@$(PY) tests/pins.py
 
+## clean: delete the environments and all that was built
 clean:
 	rm -rf build dist .venv docs/_build .mypy_cache .ruff_cache .pytest_cache *.egg-info
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +

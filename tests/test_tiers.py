@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
+import yaml
 
 import tiers
 
@@ -17,6 +18,7 @@ ROOT = tiers.TESTS.parent
 PROGRAMS = tiers.TESTS / "system" / "users"
 SAMPLE = """
 import pytest
+import yaml
 from hypothesis import given, strategies
 
 def build_native(): ...
@@ -42,6 +44,7 @@ def test_nightly(): ...
 """
 MEDIUM_SAMPLE = """
 import pytest
+import yaml
 
 @pytest.mark.medium
 def test_whole(): ...
@@ -69,7 +72,13 @@ def test_make_nightly_runs_the_coverage_gates_and_the_nightly_tests_of_each_tier
     assert re.findall(r"--tier (\w+).*--cov ", shown) == ["quick", "extended"]
     assert "tests/coverage_gate.py" in shown and "tests/windows/wine.py" in shown and "--platform darwin" in shown
     assert {*re.findall(r"--tier (\w+).*-m nightly", shown)} == {*tiers.TIERS} - {"quick"}  # none of them is quick
-    assert "make nightly" in (ROOT / ".github" / "workflows" / "nightly.yml").read_text()
+
+
+def test_the_scheduled_workflow_runs_each_part_of_make_nightly_and_the_mutants() -> None:
+    job = yaml.safe_load((ROOT / ".github" / "workflows" / "nightly.yml").read_text())["jobs"]["nightly"]
+    (parts,) = re.findall(r"\nnightly:\n\t@\$\(MAKE\) -k (.*)\n\n", (ROOT / "Makefile").read_text())
+    assert job["strategy"]["matrix"]["target"] == [*parts.split(), "mutants"]
+    assert job["steps"][-1] == {"run": "make ${{ matrix.target }}"}
 
 
 def test_pytest_finds_every_file_with_tests() -> None:

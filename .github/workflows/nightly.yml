@@ -11,6 +11,10 @@ permissions:
 
 jobs:
   nightly:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [nightly-coverage, nightly-platforms, nightly-marked, mutants]
     runs-on: ubuntu-latest
     # Tests cut servers off from each other in network namespaces.
     container:
@@ -21,7 +25,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
-      - run: make nightly
+      - run: make ${{ matrix.target }}
 
   sanitize-whole:
     runs-on: ubuntu-latest
