@@ -305,7 +305,7 @@ def test_the_package_version_is_defined_in_one_place() -> None:
 
 
 def test_the_manual_lists_this_release() -> None:
-    listed = re.findall(r"^(\d+\.\d+\.\d+) +\d+\b", (ROOT / "docs/manual.rst").read_text(), re.MULTILINE)
+    listed = re.findall(r"^(\d+\.\d+\.\d+) +\d+\b", (ROOT / "docs/upgrading.rst").read_text(), re.MULTILINE)
     assert listed[-1] == __version__
 
 

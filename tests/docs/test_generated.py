@@ -61,9 +61,9 @@ def test_a_part_of_the_bench_replaces_only_its_own_figures(figures: ModuleType) 
 @pytest.mark.parametrize(
     ("page", "script"),
     [
-        ("search.rst", "search.py"),
-        ("search.rst", "search_clients.py"),
-        ("search.rst", "vectors.py"),
+        ("search-reference.rst", "search.py"),
+        ("search-reference.rst", "search_clients.py"),
+        ("search-reference.rst", "vectors.py"),
         ("persistence.rst", "persistence.py"),
         ("cluster.rst", "slot_moves.py"),
         ("import.rst", "transfer.py"),

@@ -19,7 +19,7 @@ MADE = {"docs/_build", "docs/reference"}
 #: The pages that tell how a release creates this file.
 MADE_BY_A_RELEASE = {"development.rst": {"NEWS.rst"}}
 LINK = re.compile(r"<([\w./-]+)(?:#([\w-]+))?>`__|^\.\. image:: (?!reference/)(\S+)", re.MULTILINE)
-PAGE_LINK = re.compile(r":doc:`(?:[^`<]*<)?([\w/]+)>?`")
+PAGE_LINK = re.compile(r":doc:`(?:[^`<]*<)?([\w/-]+)>?`")
 
 
 @pytest.mark.parametrize("path", TEXTS, ids=lambda path: path.name)
