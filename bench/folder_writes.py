@@ -92,6 +92,11 @@ def column(megabytes: int, scripts: int) -> dict[str, str]:
         found["growth of that folder for each, MB"] = f"{(size_of(folder) - before) / scripts / 1e6:.1f}"
         run(ours("aof_history_seconds=0", LIST), folder, 0, 1)
         found["push to a list of 50 MB"] = run(ours(more="r.rpush('list', 'x')"), folder, 0)
+    with tempfile.TemporaryDirectory() as folder:
+        run(ours("hot_memory='200mb'"), folder, megabytes, 1)
+        run(ours("hot_memory=0"), folder, 0, 1)
+        found["one INCR with the defaults"] = run(MINIREDIS.format(keywords="", more="r.incr('n')"), folder, 0)
+        found["one INCR with snapshot=False"] = run(ours(more="r.incr('n')"), folder, 0)
     for name, script in OTHERS.items():
         if find_spec(name):
             with tempfile.TemporaryDirectory() as folder:

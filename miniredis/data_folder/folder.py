@@ -9,6 +9,7 @@
     purpose         only in a temporary folder: what it is for, and its path
     serving         exists from the start of a server to its orderly end, so it tells of a kill
     unsaved         why the last server could not save at its end, for the process that waits for that
+    slow-close      advice after a slow last snapshot, which the process that waited for it logs
     *.sock          see embedded/sockets.py
 
 Without Unix sockets, `redis.port` and `control.port` have the numbers of two loopback ports, and `secret` their
@@ -36,6 +37,7 @@ from miniredis.operating_system import LockMode, sharing
 PRIVATE_FOLDER: Final = ".miniredis"
 LOG_FILE: Final = "miniredis.log"
 FORMAT_FILE: Final = "format"
+SLOW_CLOSE_NOTE: Final = "slow-close"
 SYNCED_NOTE: Final = "synced"
 #: For each directive its lines, and for each line its words.  Bytes that are not UTF-8 are surrogates.
 Directives: TypeAlias = dict[str, list[list[str]]]

@@ -13,7 +13,7 @@ from contextlib import ExitStack
 from typing import BinaryIO, Final
 
 from miniredis import operating_system
-from miniredis.data_folder.folder import Directives, Folder
+from miniredis.data_folder.folder import SLOW_CLOSE_NOTE, Directives, Folder
 from miniredis.embedded import channel
 from miniredis.embedded.errors import OpenError
 from miniredis.embedded.keywords import WITHHELD
@@ -48,6 +48,7 @@ def launch(
             return None
         _reserve_standard_descriptors(passed)
         folder.remove("unsaved")
+        folder.remove(SLOW_CLOSE_NOTE)
         listening = []
         if sockets is not None:
             listening = [passed.enter_context(each).fileno() for each in sockets.listen(sockets.are_inside())]
@@ -74,10 +75,13 @@ def await_start(folder: Folder, report: BinaryIO) -> None:
 def _pass_on_warnings(lines: list[bytes]) -> None:
     for line in lines:
         if line.startswith(channel.WARNING):
-            import logging  # rarely needed, and it takes milliseconds
+            log_warning(line.removeprefix(channel.WARNING).decode("utf-8", "replace").strip())
 
-            text = line.removeprefix(channel.WARNING).decode("utf-8", "replace").strip()
-            logging.getLogger("miniredis").warning("%s", text)
+
+def log_warning(text: str) -> None:
+    import logging  # rarely needed, and it takes milliseconds
+
+    logging.getLogger("miniredis").warning("%s", text)
 
 
 def _reserve_standard_descriptors(stack: ExitStack) -> None:

@@ -19,11 +19,11 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis import operating_system
-from miniredis.data_folder.folder import LOG_FILE, Directives, Folder, Purpose
+from miniredis.data_folder.folder import LOG_FILE, SLOW_CLOSE_NOTE, Directives, Folder, Purpose
 from miniredis.embedded import channel
 from miniredis.embedded.channel import Greeting, Welcome, is_readable
 from miniredis.embedded.errors import OpenError, cause_of
-from miniredis.embedded.launch import ROOT, await_start, launch, no_fork
+from miniredis.embedded.launch import ROOT, await_start, launch, log_warning, no_fork
 from miniredis.embedded.sockets import CLIENTS, CONTROL, Sockets
 from miniredis.operating_system import Feature, LockMode, sharing
 
@@ -154,6 +154,9 @@ class Membership:
                 failure = self._failed_save()
             if failure:
                 raise OSError(failure)
+            with suppress(OSError):
+                if advice := self.folder.read(SLOW_CLOSE_NOTE):
+                    log_warning(f"{self.folder.path}: {advice}")
 
     def _replace_killed_server(self) -> None:
         """The thread had no time for this if the kill came just before the close.  The next server saves the data."""

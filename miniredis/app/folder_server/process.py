@@ -16,12 +16,13 @@ from miniredis.app.folder_server.linger import Linger
 from miniredis.app.folder_server.members import Members
 from miniredis.app.folder_server.power_cut import PowerCuts
 from miniredis.app.folder_server.settings import Settings
+from miniredis.app.folder_server.slow_close import SlowClose
 from miniredis.app.folder_server.socket_watch import SocketWatch
 from miniredis.app.platform import build_warning
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start
 from miniredis.data_folder.copying import keep_line_ends
-from miniredis.data_folder.folder import LOG_FILE, Purpose
+from miniredis.data_folder.folder import LOG_FILE, SLOW_CLOSE_NOTE, Purpose
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.embedded.channel import LOOPBACK, READY, WARNING, Launch
@@ -73,6 +74,7 @@ class EmbeddedProcess(ServerProcess):
         self._port = 0
         self._is_unused = False
         self._has_tried_shrinking = False
+        self._slow_close: SlowClose | None = None
         self._members: Members | None = None
         self._linger = Linger(self._folder, lambda: self.server.engine.time.monotonic_ns() / 1e9)
         self._power_cuts = PowerCuts(self._folder, self.server.persistence.persistence)
@@ -220,6 +222,7 @@ class EmbeddedProcess(ServerProcess):
             *super().stop_steps(),
             ("noting that the log is synced", self._power_cuts.keep_note),
             ("reporting a failed save", self._report_failed_save),
+            ("reporting a slow close", self._report_slow_close),
             ("noting the orderly end", self._note_orderly_end),
         ]
 
@@ -241,6 +244,12 @@ class EmbeddedProcess(ServerProcess):
             with suppress(OSError):
                 self._folder.note_failed_save(f"{cause}; see {LOG_FILE}")
 
+    def _report_slow_close(self) -> None:
+        if self._slow_close is not None and (advice := self._slow_close.advice(self.server.engine.time.monotonic_ns())):
+            self.server.log("warning", advice)
+            with suppress(OSError):
+                self._folder.write(SLOW_CLOSE_NOTE, advice)
+
     def _stop_if_saved(self) -> None:
         """A program that only reads need not wait for a snapshot."""
         self.server.answer_rest()
@@ -248,6 +257,8 @@ class EmbeddedProcess(ServerProcess):
         is_unwanted = NO_SNAPSHOT in self._settings.keywords and persistence.live.is_log_current()
         if self._is_unused and (is_unwanted or persistence.is_snapshot_current()):
             self.server.prepare_stop(save=False)
+        elif self._is_unused and persistence.live.is_log_current():
+            self._slow_close = SlowClose(self.config.string("dbfilename"), self.server.engine.time.monotonic_ns())
 
     def _restart(self, save: bool, delay_ms: int) -> bool:
         """DEBUG RESTART: the users start the next server."""
