@@ -25,14 +25,14 @@ POOLS = {
     names: pool.encode().split()
     for names, pool in {
         "small start stop end increment decrement integer": "0 0 1 1 2 3 5 -1 -1 -2 10",
-        "count limit exactly size rank weight len num-matches length maxcount entries-read idmp-maxsize": "1 1 2 3 9",
+        "count limit exactly size rank weight len num-matches length maxcount idmp-maxsize": "1 1 2 3 9",
         "index offset min-match-len threshold": "0 1 2 3 7 64 300",
         "score min max score-min score-max float": "0 1 1.5 -2 3.25 100",
         "lowerbound": "-100 0",
         "upperbound maxsize idmp-duration radius width height": "200 5000",
         "longitude": "13.361389 15.087269 13.5",
         "latitude": "38.115556 37.502669 38",
-        "cursor": "0",
+        "cursor entries-read": "0",
         "bit": "0 1",
         "timeout": "0.02 0.1",
         "group": "g g h",
