@@ -39,7 +39,7 @@ INTRODUCTION = (
 GENERAL = (
     f"The server reports the version {REDIS_VERSION} of Redis, by which clients look for features.",
     "Modules are Python files; shared libraries cannot be loaded.  JSON, filters, sketches, time series, search and"
-    " vector sets are built in.  Their limits are in ``docs/modules.rst`` and ``docs/search-reference.rst``.",
+    " vector sets are built in.  Their limits are in ``docs/modules-reference.rst`` and ``docs/search-reference.rst``.",
     "Most ``search-*`` directives are accepted without effect; ``docs/search-reference.rst`` names those that work.",
     "Sentinels and nodes of a cluster decide differently in a few cases, which ``docs/sentinel.rst`` and"
     " ``docs/cluster.rst`` describe.",
