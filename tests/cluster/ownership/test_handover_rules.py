@@ -387,7 +387,7 @@ def test_a_slot_is_given_up_only_for_a_claim_that_its_record_confirms(ours, repl
 def test_only_released_slots_with_keys_are_marked_as_kept():
     shard = Shard()
     shard.ownership.release(0b10, shard.other, kept=0b11)
-    assert (shard.world.record.transfers, shard.state()) == ((), "served")
+    assert (shard.world.record.transfers, list(shard.world._dropping), shard.state()) == ((), [1], "served")
 
 
 def test_bumpepoch_makes_the_claimed_slots_the_newest():
