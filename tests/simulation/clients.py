@@ -11,6 +11,7 @@ from simulation.wire import Error
 
 #: After these errors a client looks for the primary again.
 MISDIRECTED = {"LOST", "READONLY", "MOVED", "MASTERDOWN", "NOREPLICAS", "UNCONFIRMED", "CLUSTERDOWN"}
+HOARDED = 16
 
 
 class Client:
@@ -161,6 +162,22 @@ class Flood(Client):
             )
 
 
+class Hoarder(Client):
+    """Stores more than the limits of memory allow, and now and then needs all of it at once."""
+
+    def pause_s(self) -> float:
+        return super().pause_s() * (1 if self.steps > HOARDED else 0.1)
+
+    async def step(self) -> None:
+        keys, self.calls.tag = [f"{{b}}hoard:{number}" for number in range(HOARDED)], "b"
+        size, luck = min(self.plan.largest_bytes // 4, 20_000), self.chance.random()
+        if self.steps < HOARDED or luck < 0.1:
+            text = self.chance.randbytes(size // 40).hex() * 20
+            await self.ask(self.primary(), [["JSON.SET", keys[self.steps % HOARDED], "$", f'{{"n":1,"s":"{text}"}}']])
+        elif luck < 0.2:
+            await self.ask(self.primary(), [["JSON.MGET", *keys, "$.n"], "PING"])
+
+
 class Subscriber(Client):
     """Gets what is published on its server while it is subscribed, in order; and no message twice."""
 
@@ -223,5 +240,5 @@ class Cache(Client):
 def clients_of(site) -> list[Client]:
     features = site.plan.features
     classes = [Worker] * site.chance.choice([3, 6, 20]) + [Subscriber] * 2 * ("messages" in features)
-    classes += [Cache] * ("caching" in features) + [Flood] * ("flood" in features)
+    classes += [Cache] * ("caching" in features) + [Flood] * ("flood" in features) + [Hoarder] * ("hoard" in features)
     return [each(site, f"{each.__name__.lower()}{number}") for number, each in enumerate(classes)]

@@ -5,6 +5,8 @@ import re
 from itertools import count
 from pathlib import Path
 
+from twisted.internet.defer import Deferred, succeed
+
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import start_or_exit
 from miniredis.app.service import ListenFailed
@@ -52,6 +54,7 @@ class Machine:
         self.is_ready = False
         self._pids = count(1000)
         self._turns = 0
+        self._on_loaded: list[Deferred] = []
 
     def __str__(self) -> str:
         return self.name
@@ -110,8 +113,15 @@ class Machine:
         except (ListenFailed, SystemExit):
             self.process.exit(1)
 
+    def next_start(self) -> Deferred:
+        """Fires when the server has loaded its data."""
+        self._on_loaded.append(loaded := Deferred())
+        return succeed(None) if self.is_ready else loaded
+
     def _loaded(self) -> None:
         self.is_ready = True
+        while self._on_loaded:
+            self.world.at(self.world.now, self._on_loaded.pop().callback, None)
         if self.witness is not None:
             with self.world.observing():
                 self.witness.begin(self.promises)

@@ -76,8 +76,11 @@ async def slow_disk(site, chance) -> None:
 
 
 async def _break_disk(site, chance, failing: dict[str, float]) -> None:
-    site.world.causes.add(Cause.DISK)
     machine = site.victim(chance)
+    if chance.random() < 0.3:  # right after a start, while values are on disk and indexes are being built
+        await _take_down(site, chance, [machine], End.KILL)
+        await machine.next_start()
+    site.world.causes.add(Cause.DISK)
     site.world.tell("operator", f"the disk of {machine} {f'fails {failing}' if failing else 'fills up'}")
     machine.disk.failing = failing
     if not failing:

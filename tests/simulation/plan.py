@@ -42,6 +42,8 @@ class Plan:
         self.features = {name for name, share in FEATURES.items() if chance.random() < share}
         if "log" not in self.features:
             self.features -= {"checkpoints", "hot-memory", "maxdisk"}
+        if self.features & {"hot-memory", "maxdisk", "maxmemory"} and chance.random() < 0.4:
+            self.features.add("hoard")
         self.kinds = chance.sample(KINDS, chance.choice([2, 4, 8, len(KINDS)]))
         self.kinds += [kind for kind in ("doc", "doc", "stream", "queue") if chance.random() < 0.3]
         self.databases = chance.choice([1, 1, 2])

@@ -18,10 +18,11 @@ class Room:
     def _is_short(self, extra_bytes: int) -> bool:
         """Whether the data would pass a limit with so many more bytes, even if all values had left memory."""
         config, figures = self.engine.config, self.machine.info("persistence")
-        memory = self.engine.memory.counted() + self._client_bytes + KEY_BYTES
-        memory += (
-            config.int("maxmemory") // 8 - int(figures.get("hot_bytes", 0)) if config.int("hot-memory") else extra_bytes
-        )
+        memory = self.engine.memory.counted() + KEY_BYTES
+        if config.int("hot-memory"):  # an eighth is kept for values, and clients take their room from those
+            memory += config.int("maxmemory") // 8 - int(figures["hot_bytes"]) - self.engine.clients.memory.total
+        else:
+            memory += self._client_bytes + extra_bytes
         disk = int(figures.get("disk_data_bytes", 0)) + extra_bytes + KEY_BYTES
         return 0 < config.int("maxmemory") < memory or 0 < config.int("maxdisk") < disk
 
