@@ -338,6 +338,10 @@ class Move:
             commands.append([*words, b"REPLACE"] if self.request.replaces else words)
             sent.append(key)
         self._sent = sent
+        if engine.role.mode == b"cluster":
+            # A payload lacks the mark of BLESS.  These replies are ignored, since other servers may lack the command.
+            for key in filter(db.kept.contains, sent):
+                commands += [[b"ASKING"], [b"BLESS", b"SET", key, b"NO-EVICT"]]
         return commands
 
     def _broken(self, failure: Failure, target: Target) -> None:
@@ -363,7 +367,7 @@ class Move:
             return
         problem: ReplyError | None = None
         moved: list[bytes] = []
-        for key, reply in zip(self._sent, replies[self._prefix :], strict=True):
+        for key, reply in zip(self._sent, replies[self._prefix :], strict=False):
             if isinstance(reply, ReplyError):
                 problem = problem or reply
             else:

@@ -170,6 +170,14 @@ def test_migrate_keys_moves_several_keys_over_one_connection(pair: Pair) -> None
     assert pair.links.connected == 1
 
 
+def test_migrate_in_a_cluster_keeps_the_protection_from_eviction(pair: Pair) -> None:
+    pair.server.engine.role.mode = b"cluster"
+    pair.call(b"SET", b"k", b"v")
+    pair.call(b"BLESS", b"SET", b"k", b"NO-EVICT")
+    assert pair.migrate() == OK
+    assert b"NO-EVICT" in pair.there.call(b"BLESS", b"GET", b"k")
+
+
 def test_migrate_copy_keeps_the_key(pair: Pair) -> None:
     pair.call(b"SET", b"k", b"v")
     assert pair.migrate(b"COPY") == OK
