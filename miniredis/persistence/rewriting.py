@@ -501,7 +501,7 @@ class Rewriter:
             if phase in (Phase.NEW_TAIL, Phase.WRITING):
                 checkpoints.failure = text
         if log is not None and log.sync_errors:
-            delay_s = 0  # the log cannot be used before there are new files
+            delay_s = min(self.failures, 1)  # the log cannot be used before there are new files
         self._next_try_s = self._now_s() + delay_s
         self.failures += 1
 

@@ -5,7 +5,7 @@ import errno
 import pytest
 
 from persistence.checkpoints.test_changes import run
-from persistence.harness import Disk
+from persistence.harness import Disk, FaultyDisk
 
 
 class MoodyDisk(Disk):
@@ -58,3 +58,12 @@ def test_a_merge_reads_a_segment_again(begin, monkeypatch, error):
     run(server, "BGREWRITEAOF")
     server.checkpoint()
     assert not segment.exists()
+
+
+def test_checkpoints_pause_while_every_sync_fails(begin):
+    server = begin(disk=(disk := FaultyDisk()), hot_memory="1mb", appendfsync="everysec")
+    run(server, "SET a 1")
+    disk.fails = lambda number, name: name == "sync" and server.persistence.rewriter.failures < 50
+    for _ in range(30):
+        server.poll()
+    assert 1 < server.persistence.rewriter.failures < 6
