@@ -146,6 +146,14 @@ def test_compacting_a_cuckoo_filter_is_replicated(pair: Pair) -> None:
     assert pair.difference() == ""
 
 
+def test_a_client_does_not_compact_the_filter_of_a_replica(pair: Pair) -> None:
+    for line in ("CF.RESERVE k 4", "CF.INSERT k ITEMS " + " ".join(map(str, range(40))), "CF.DEL k 0"):
+        pair.call(line)
+    pair.primary.engine.role.is_replica = True
+    pair.call("CF.COMPACT k")
+    assert pair.difference() == ""
+
+
 def failing_after(pair: Pair, line: str, problem: Exception) -> Callable[[Context, Words], object]:
     """Code that does what a command does, forgets to log it, and fails."""
 

@@ -52,14 +52,14 @@ def is_explained(error: Error, request, connection) -> bool:
         return any(isinstance(each.reply, Error) for each in connection.transaction_of(request))
     if error.code == "NOSCRIPT":
         return True  # the cache of scripts promises nothing
+    if connection.site.is_cluster and request.has_run and request.argv[0].startswith((b"FT.", b"TS.")):
+        return True  # it has asked other shards; the audit asks again
     if error.code == "OOM":
         return Cause.DISK in causes or connection.witness.room.may_refuse()
     if error.code == "NOPERM" or b"ACL failure" in error:
         return connection.witness.forbids(connection, request)
     if is_of_disk(error):
         return Cause.DISK in causes
-    if connection.site.is_cluster and request.has_run and request.argv[0].startswith((b"FT.", b"TS.")):
-        return True  # it has asked other shards; the audit asks again
     return bool(causes & REFUSALS.get(error.code, set())) or any(
         text in error and causes & TEXTS[text] for text in TEXTS
     )

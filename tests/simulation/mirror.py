@@ -39,6 +39,7 @@ class Mirror:
     def set_time(self) -> None:
         keyspace = self.plain.engine.keyspace
         keyspace.clock.now_ms = self.engine.keyspace.clock.now_ms
+        self.plain.engine.role.is_replica = self.engine.role.is_replica
         keyspace.set_frozen(self.engine.keyspace.is_frozen)
         keyspace.set_expire_policy(EXPIRE_HIDE if self.engine.role.is_replica else EXPIRE_DELETE)
 

@@ -71,5 +71,7 @@ class Room:
             used |= {"maxmemory": self.engine.memory.counted(), "maxdisk": int(figures.get("disk_data_bytes", 0))}
         late = LATE_BYTES if "aof_segments" in figures else 0
         slack = {"hot-memory": KEY_BYTES, "maxdisk": late, "maxmemory": KEY_BYTES + late + self._client_bytes}
+        if config.string("maxmemory-policy").endswith("lfu"):  # one large value counts as in use for a minute
+            slack["hot-memory"] += self.machine.site.plan.largest_bytes
         passed = [f"{name}: {size}" for name, size in used.items() if 0 < config.int(name) < size - slack[name]]
         return f"{self.machine} stays above {passed[0]}" if passed else ""

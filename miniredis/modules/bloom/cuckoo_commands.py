@@ -138,11 +138,12 @@ def cf_compact(ctx: Context, argv: list[bytes]) -> object:
     found = ctx.db.lookup(argv[1])
     if not isinstance(found, CuckooFilter):
         raise plain_error(b"Cuckoo filter was not found")
-    found.compact(goes_on=True)
-    ctx.db.put(argv[1], found)
-    ctx.changed_quietly(argv[1], 0)
-    if not engine_of(ctx).role.is_replica or ctx.client.is_replaying:
-        ctx.dirty(1)  # later items find room, or none, by the same layers everywhere
+    # Later items find room, or none, by the layers.  So these change only where a write may run.
+    if ctx.client.is_replaying or not (engine_of(ctx).role.is_replica or ctx.keyspace.is_frozen):
+        compacted = found.copy()  # a running snapshot does not expect a read to change the value
+        compacted.compact(goes_on=True)
+        ctx.db.put(argv[1], compacted)
+        ctx.changed_quietly(argv[1], 1)
     return OK
 
 
