@@ -153,7 +153,7 @@ def measure_passes(command: str, folder: str, keys: int) -> list[list[str]]:
         client = redis.Redis(port=server.port, socket_timeout=None)
         info, names = client.info(), sum(len(f"key:{each}") for each in range(keys))
         rows.append(
-            ["a cold key beside its name, bytes", f"{(info['used_memory'] - info['hot_bytes'] - names) / keys:.0f}"]
+            ["bytes of a cold key, without its name", f"{(info['used_memory'] - info['hot_bytes'] - names) / keys:.0f}"]
         )
         rows.append(["restart, s", f"{server.ready_s:.1f}"])
         with started("replica", f"{command} --repl-diskless-load swapdb") as replica:
@@ -188,7 +188,7 @@ def measure_hot_keys(command: str, limit: str) -> list[list[str]]:
                         connection.send(batch)
                     spent_s.append(server.cpu_seconds() - cpu_s)
                 ratios.append(spent_s[1] / spent_s[0])
-            rows.append([f"CPU time of a hot {name}, without the limit 1", f"{statistics.median(ratios):.2f}"])
+            rows.append([f"CPU time of a hot {name}, relative", f"{statistics.median(ratios):.2f}"])
     return rows
 
 

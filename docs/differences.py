@@ -42,7 +42,7 @@ GENERAL = (
     " vector sets are built in.  Their limits are in ``docs/modules-reference.rst`` and ``docs/search-reference.rst``.",
     "Most ``search-*`` directives are accepted without effect; ``docs/search-reference.rst`` names those that work.",
     "Sentinels and nodes of a cluster decide differently in a few cases, which ``docs/sentinel.rst`` and"
-    " ``docs/cluster.rst`` describe.",
+    " ``docs/cluster-reference.rst`` describe.",
     "One thread runs all commands and serves all connections.",
     "In a transaction or a script, a command may return at most 1,048,576 random members.  A larger count"
     " (``SRANDMEMBER key -1048577``) is refused; Redis builds the whole reply in memory.",
