@@ -89,6 +89,7 @@ async def close_open_slots(site) -> None:
     for slot in site.areas:
         owners, ends = site.owners_of(slot), _open_ends(site, slot)
         if len(owners) == 1 and ends and all(machine.is_ready for machine in site.machines):
+            site.world.causes.add(Cause.RESHARD)
             site.world.tell("operator", f"closes the open slot {slot}")
             if targets := [each for each in ends if each is not owners[0]]:
                 await _by_keys(site, slot, owners[0], targets[0])
