@@ -42,6 +42,14 @@ def demand_linked(ctx: Context, key: bytes, series: Series) -> None:
             raise try_again()
 
 
+def prepare_write(ctx: Context, key: bytes, series: Series) -> None:
+    """Raise any error of the linked series now, before the first change.  Those on disk are then in memory."""
+    demand_linked(ctx, key, series)
+    if ctx.db.table.backing is not None:
+        for other in series.referring_keys():
+            ctx.db.peek(other)
+
+
 def clean(ctx: Context, key: bytes, series: Series) -> None:
     """Remove the rules and the source that are no longer in effect."""
     source, rules = live_source(ctx, key, series), live_rules(ctx, key, series)

@@ -8,7 +8,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_MODULE
-from miniredis.modules.timeseries.compaction import clean, compact, compact_late, demand_linked
+from miniredis.modules.timeseries.compaction import clean, compact, compact_late, prepare_write
 from miniredis.modules.timeseries.creation import create_series
 from miniredis.modules.timeseries.options import OPTIONS, POLICY_SYNTAX
 from miniredis.modules.timeseries.range_replies import last_reply
@@ -38,11 +38,11 @@ def _add(ctx: Context, key: bytes, series: Series, time_ms: int, value: float, p
     if series.is_ignored(time_ms, value, policy):
         return series.last_ms()
     if series.rules:
-        demand_linked(ctx, key, series)
-        clean(ctx, key, series)  # before any change, since it may fail to read a target from the disk
+        prepare_write(ctx, key, series)
     is_last = series.blocks.count == 0 or time_ms > series.last_ms()
     replaced = series.put(time_ms, value, policy)
     if series.rules:
+        clean(ctx, key, series)  # only now, since a refused sample is not replicated
         if is_last:
             compact(ctx, series, time_ms, value)
         else:
@@ -102,6 +102,11 @@ def ts_add(ctx: Context, argv: list[bytes]) -> object:
 def ts_madd(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 3 != 1:
         raise wrong_number_of_arguments(b"ts.madd")
+    if ctx.db.table.backing is not None or ctx.db.slots is not None:
+        for each in argv[1::3]:  # clients repeat a whole command after such an error, not one sample
+            found = ctx.db.peek(each)
+            if isinstance(found, Series) and found.rules:
+                prepare_write(ctx, each, found)
     replies: list[object] = []
     for at in range(1, len(argv), 3):
         key = argv[at]
