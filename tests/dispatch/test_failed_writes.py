@@ -140,6 +140,12 @@ def test_a_rule_whose_target_is_away_ends_everywhere_or_nowhere(pair: Pair, line
     assert pair.difference() == ""
 
 
+def test_a_refused_sample_does_not_end_a_rule_only_on_the_primary(pair: Pair) -> None:
+    for each in ("TS.ADD a 1 1", "TS.CREATE b", "TS.CREATERULE a b AGGREGATION sum 10", "DEL b", "TS.ADD a 1 1"):
+        pair.call(each)
+    assert pair.difference() == ""
+
+
 def test_compacting_a_cuckoo_filter_is_replicated(pair: Pair) -> None:
     for line in ("CF.RESERVE k 4", "CF.INSERT k ITEMS " + " ".join(map(str, range(40))), "CF.DEL k 0", "CF.COMPACT k"):
         pair.call(line)
@@ -152,6 +158,21 @@ def test_a_client_does_not_compact_the_filter_of_a_replica(pair: Pair) -> None:
     pair.primary.engine.role.is_replica = True
     pair.call("CF.COMPACT k")
     assert pair.difference() == ""
+
+
+@pytest.mark.parametrize(
+    ("before", "line"),
+    [
+        ("HSET k a 1; HIMPORT PREPARE row f", "HIMPORT SET k row 1"),
+        ("SET k 1; SADD s a b", "SORT s BY w* ALPHA STORE k"),
+        ("JSON.SET k $ [1,1e308]", "JSON.NUMMULTBY k $[*] 10"),
+    ],
+)
+def test_a_key_that_is_replayed_as_a_new_one_stays_protected(pair: Pair, before: str, line: str) -> None:
+    for each in (*before.split("; "), "BLESS SET k NO-EVICT", line):
+        pair.call(each)
+    assert pair.difference() == ""
+    assert pair.stream.engine.keyspace.databases[0].kept.contains(b"k")
 
 
 def failing_after(pair: Pair, line: str, problem: Exception) -> Callable[[Context, Words], object]:

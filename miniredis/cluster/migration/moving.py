@@ -246,6 +246,7 @@ class Move:
         self.reply: Deferred[object] = Deferred()
         self._prefix = 0  # the number of commands before the first RESTORE
         self._sent: list[bytes] = []
+        self._marked: list[bytes] = []
         self._asks = False
         self._has_new_role = False
         self._first_term = self._term()
@@ -339,8 +340,9 @@ class Move:
             sent.append(key)
         self._sent = sent
         if engine.role.mode == b"cluster":
-            # A payload lacks the mark of BLESS.  These replies are ignored, since other servers may lack the command.
-            for key in filter(db.kept.contains, sent):
+            # A payload lacks the mark of BLESS.  Other servers may lack the command, so only a lack of room counts.
+            self._marked = [key for key in sent if db.kept.contains(key)]
+            for key in self._marked:
                 commands += [[b"ASKING"], [b"BLESS", b"SET", key, b"NO-EVICT"]]
         return commands
 
@@ -372,6 +374,14 @@ class Move:
                 problem = problem or reply
             else:
                 moved.append(key)
+        for key, reply in zip(self._marked, replies[self._prefix + len(self._sent) + 1 :: 2], strict=True):
+            if (
+                isinstance(reply, ReplyError)
+                and reply.message.startswith((b"OOM", b"ERR no such key"))
+                and key in moved
+            ):
+                moved.remove(key)
+                problem = problem or reply
         self.links.give_back(target)
         if moved and not self.request.copies:
             if self._has_new_role or self._term() != self._first_term:

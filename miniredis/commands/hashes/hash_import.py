@@ -8,6 +8,7 @@ from __future__ import annotations
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.hashes.hash_lookup import fields_changed
+from miniredis.commands.keys.bless import replay_mark
 from miniredis.datatypes.hashes import HashValue
 from miniredis.resp.errors import error, wrong_type
 from miniredis.resp.replies import OK
@@ -69,6 +70,7 @@ def himport_set(ctx: Context, argv: list[bytes]) -> object:
     if old is not None:
         ctx.replay_as([b"DEL", key])
     ctx.replay_as(stored)
+    replay_mark(ctx, key)
     return OK
 
 

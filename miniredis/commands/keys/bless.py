@@ -20,6 +20,12 @@ USUAL_COUNT: Final = 1024
 group.container("BLESS", since="8.12.0", summary="A container for commands that protect keys from eviction.")
 
 
+def replay_mark(ctx: Context, key: bytes) -> None:
+    """For a command that keeps the mark of a key, but is replayed by commands that delete it."""
+    if ctx.db.kept.contains(key):
+        ctx.replay_as([b"BLESS", b"SET", key, NO_EVICT])
+
+
 def _mark(ctx: Context, argv: list[bytes], keep: bool) -> int:
     key = argv[2]
     if argv[3].upper() != NO_EVICT:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.keys.bless import replay_mark
 from miniredis.commands.lookup import settled
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.lists.lists import ListValue
@@ -202,6 +203,7 @@ def _sort(ctx: Context, argv: list[bytes], may_store: bool) -> object:
         if options.is_arbitrary:
             ctx.replay_as([b"DEL", target])
             ctx.replay_as([b"RPUSH", target, *texts])
+            replay_mark(ctx, target)
         ctx.changed(NOTIFY_LIST, b"sortstore", target)
         ctx.dirty(len(found) - 1)
     elif ctx.db.lookup_write(target) is not None:

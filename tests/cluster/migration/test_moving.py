@@ -178,6 +178,16 @@ def test_migrate_in_a_cluster_keeps_the_protection_from_eviction(pair: Pair) -> 
     assert b"NO-EVICT" in pair.there.call(b"BLESS", b"GET", b"k")
 
 
+@pytest.mark.parametrize("policy", [b"noeviction", b"allkeys-lru"])
+def test_a_protected_key_stays_if_it_fills_the_target(pair: Pair, policy: bytes) -> None:
+    pair.server.engine.role.mode = b"cluster"
+    pair.there.call(b"CONFIG", b"SET", b"maxmemory", b"50000", b"maxmemory-policy", policy)
+    pair.call(b"SET", b"k", b"v" * 60_000)
+    pair.call(b"BLESS", b"SET", b"k", b"NO-EVICT")
+    assert pair.migrate().startswith(b"-")
+    assert pair.call(b"EXISTS", b"k") == b":1\r\n"
+
+
 def test_migrate_copy_keeps_the_key(pair: Pair) -> None:
     pair.call(b"SET", b"k", b"v")
     assert pair.migrate(b"COPY") == OK
