@@ -20,7 +20,7 @@ REFUSALS = {
     "READONLY": OUTAGES,
     "CLUSTERDOWN": OUTAGES | {Cause.RESHARD},
     "MOVED": OUTAGES | {Cause.RESHARD},
-    "ASK": {Cause.RESHARD},
+    "ASK": {Cause.RESHARD, Cause.RESTART},
     "TRYAGAIN": OUTAGES | {Cause.RESHARD},
     "MISCONF": {Cause.DISK},
     "NOAUTH": {Cause.PASSWORD},

@@ -94,6 +94,8 @@ class Connector:
     def _succeed(self, transport) -> None:
         if self.is_over:
             transport.close(RESET)
+        elif not transport.connected:
+            self.fail(error.ConnectionRefusedError())
         else:
             self.is_over = True
             transport.begin(self.factory)

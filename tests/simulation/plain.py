@@ -27,6 +27,7 @@ from simulation.templates import SCRIPT
 
 #: Commands that run others.
 RUNNERS = {b"exec", b"eval", b"evalsha", b"eval_ro", b"evalsha_ro", b"fcall", b"fcall_ro"}
+HINDRANCES = (b"OOM", b"TRYAGAIN")
 UNKNOWN = object()
 
 
@@ -41,8 +42,10 @@ class Call:
     random_state: tuple | None = None
 
     def was_hindered(self) -> bool:
-        """Whether the disk or a limit has made it fail."""
-        return isinstance(self.reply, ReplyError) and (is_of_disk(self.reply.message) or self.reply.code() == b"OOM")
+        """Whether the disk, a limit or a reshard has made it fail."""
+        return isinstance(self.reply, ReplyError) and (
+            is_of_disk(self.reply.message) or self.reply.code() in HINDRANCES
+        )
 
 
 class PlainEngine:

@@ -72,10 +72,10 @@ async def _move_keys(site, slot: int, source, target) -> bool:
             options = "", database, 2000, "REPLACE", "AUTH2", "operator", "secret", "KEYS", *keys
             reply = await source.call("MIGRATE", target.host, PORT, *options, database=database)
             if isinstance(reply, Error):
-                if b"OOM" in reply:
+                # The target may have a copy, which counts if a client deletes the key.
+                site.ledger.allowed_loss = max(site.ledger.allowed_loss, Loss.SINCE_AUDIT)
+                if b"OOM" in reply or b"no such key" in reply:
                     await site.configure({"maxmemory": "0", "maxdisk": "0"})
-                else:  # the target may have a copy, which counts if a client deletes the key
-                    site.ledger.allowed_loss = max(site.ledger.allowed_loss, Loss.SINCE_AUDIT)
                 return False
     return True
 

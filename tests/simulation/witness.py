@@ -282,7 +282,9 @@ class Witness:
             self.plain.engine.clients.waiting.waiters[own.id],
         )
         request.expected, twin.argv = [], request.argv
-        if waiter is None:
+        if waiter is not None and self.engine.role.is_replica:
+            request.expected = None  # the plain engine does not see the writes of the primary
+        if waiter is None or self.engine.role.is_replica:
             self.plain.engine.blocking.forget(own)
             return
         self._blocked[request] = waiter, twin
