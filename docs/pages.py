@@ -31,6 +31,7 @@ from oracle.peers import FILE_DIRECTIVES, REDIS_DIRECTIVES, VALKEY_COMMANDS, VAL
 
 ROOT = Path(__file__).resolve().parents[1]
 TITLES = {
+    "array": "Arrays",
     "bitmap": "Bitmaps",
     "cluster": "Cluster",
     "connection": "Connections",
@@ -40,6 +41,7 @@ TITLES = {
     "hyperloglog": "HyperLogLog",
     "list": "Lists",
     "module": "Modules",
+    "pathhash": "Path hashes",
     "pubsub": "Channels",
     "scripting": "Scripts and functions",
     "sentinel": "Sentinel",
