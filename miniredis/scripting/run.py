@@ -18,8 +18,9 @@ from miniredis.dispatch.gates import (
     GATE_STALE,
     GATE_WRITES_REFUSED,
 )
-from miniredis.dispatch.routing import Routing, refusal_in_script
+from miniredis.dispatch.routing import Routing, ask_once, positions, read_from_replica, refusal_in_script
 from miniredis.dispatch.sinks import FOR_ALL
+from miniredis.keyspace.slots import COMING, key_slot
 from miniredis.resp.errors import ReplyError, error
 from miniredis.scripting.shebang import ALLOW_CROSS_SLOT, ALLOW_OOM, ALLOW_STALE, NO_CLUSTER, NO_WRITES, UNDECLARED
 
@@ -128,8 +129,19 @@ class Run:
         rule = engine.admission.rules[GATE_CLUSTER]
         try:
             rule.apply(session, command, argv)
-        except ReplyError as refusal:
-            raise refusal_in_script(refusal) from refusal
+        except ReplyError:
+            # The caller's READONLY and ASKING count too.  Only ASKING admits a script whose keys are being imported.
+            read_from_replica(session, self.caller.reads_replica)
+            if isinstance(rule, Routing) and self.argv[2] != b"0":
+                slot = key_slot(self.argv[3])
+                if rule.states[slot] == COMING and all(key_slot(argv[at]) == slot for at in positions(command, argv)):
+                    ask_once(session)
+            try:
+                rule.apply(session, command, argv)
+            except ReplyError as refusal:
+                raise refusal_in_script(refusal) from refusal
+            finally:
+                read_from_replica(session, allowed=False)
         if isinstance(rule, Routing) and not self.flags & (UNDECLARED | ALLOW_CROSS_SLOT):
             self.slot = rule.same_slot(self.slot, command, argv)
 

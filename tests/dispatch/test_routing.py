@@ -6,7 +6,7 @@ import pytest
 
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.routing import Directory
-from miniredis.keyspace.slots import KeysBySlot, key_slot
+from miniredis.keyspace.slots import REPLICATED, KeysBySlot, key_slot
 
 from cluster.harness import MemoryCluster, MemoryNode, alone, formed, nodes_of, quick_config
 
@@ -264,3 +264,31 @@ def test_a_key_of_a_lost_slot_is_redirected_before_it_is_deleted() -> None:
     first.cluster.ownership.release(1 << 0, taker)
     first.server.advance(0.1)
     assert first.call("CLUSTER", "COUNTKEYSINSLOT", 0) == b":0\r\n"
+
+
+@pytest.mark.parametrize("is_queued", [False, True])
+def test_asking_covers_all_commands_of_a_script(is_queued: bool) -> None:
+    first, second, _ = three()
+    second.call("CLUSTER", "SETSLOT", 0, "IMPORTING", first.id)
+    body = "redis.call('INCR', '{06S}') return redis.call('INCR', '{06S}')"
+    second.call("FUNCTION", "LOAD", f"#!lua name=l\nredis.register_function('f', function() {body} end)")
+    for words, expected in ((("EVAL", body), b":2\r\n"), (("FCALL", "f"), b":4\r\n")):
+        second.call("ASKING")
+        if is_queued:
+            second.call("MULTI")
+        reply = second.call(*words, 1, OURS)
+        assert (second.call("EXEC")[4:] if is_queued else reply) == expected
+        assert second.call(*words, 1, OURS).startswith(b"-MOVED")
+        assert b"non local key" in second.call(*words, 0, OURS)
+        assert b"non local key" in second.call(*words, 1, SECOND)
+
+
+def test_readonly_covers_the_commands_of_a_script() -> None:
+    node, *_ = three()
+    node.world.routing.states[key_slot(SECOND)] = REPLICATED
+    script = "return redis.call('EXISTS', '{k}')"
+    node.call("READONLY")
+    assert node.call("EVAL_RO", script, 1, SECOND) == b":0\r\n"
+    assert b"non local key" in node.call("EVAL", "return redis.call('DEL', '{k}')", 0)
+    node.call("READWRITE")
+    assert b"non local key" in node.call("EVAL_RO", script, 0)
