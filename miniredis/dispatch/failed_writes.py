@@ -187,10 +187,11 @@ class FailedWrites:
         database.put(key, value)  # counts its memory again
         if not ctx.effects.replaying:
             return True
+        first = len(ctx.effects.replay or [])
         replay_as_restore(ctx, database, key, value)
         replay = ctx.effects.replay
-        if replay is not None and len(replay[-1][3]) > self._clients.max_bulk:
-            replay.pop()
+        if replay is not None and len(replay[first][3]) > self._clients.max_bulk:
+            del replay[first:]
             return False
         if database.kept.contains(key):
             ctx.replay_as([b"BLESS", b"SET", key, b"NO-EVICT"])

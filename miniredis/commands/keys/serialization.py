@@ -6,10 +6,13 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.commands.keys.expiry import is_over
+from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.value import Value
-from miniredis.formats.dump import NO_CHECKSUM, dump_value, payload_version, restore_value
+from miniredis.formats.codecs.hash_codec import TYPE_HASH
+from miniredis.formats.dump import NO_CHECKSUM, dump_value, payload_version, restore_value, seal_payload
 from miniredis.formats.errors import FormatError
-from miniredis.formats.rdb_versions import FIELD_EXPIRY_RDB_VERSION, FORMS
+from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.rdb_versions import FIELD_EXPIRY_RDB_VERSION, FORMS, RDB_VERSION
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.resp.errors import ReplyError, error, not_an_integer, syntax_error
@@ -43,15 +46,34 @@ def dump(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"rdb-format: " + str(problem).encode()) from None
 
 
+def _portable_form(ctx: Context, key: bytes, value: object, version: int) -> tuple[bytes, list[list[bytes]]]:
+    """A payload for replicas and the log, and the commands that complete its value.  Version 0 is the lowest possible.
+
+    Redis and Valkey refuse each other's payloads of a hash whose fields expire, but both have HPEXPIREAT.
+    """
+    if not isinstance(value, HashValue) or not value.has_expiries():
+        return dump_value(ctx.keyspace.values, value, compress=True, version=version), []
+    sink, items = RdbSink(), value.items()
+    sink.write_byte(TYPE_HASH)
+    sink.write_length(len(items) // 2)
+    sink.write_strings(items)
+    by_time: dict[int, list[bytes]] = {}
+    for field, at_ms in value.expiries().items():
+        by_time.setdefault(at_ms, []).append(field)
+    return seal_payload(sink, RDB_VERSION), [
+        [b"HPEXPIREAT", key, b"%d" % at_ms, b"FIELDS", b"%d" % len(fields), *fields]
+        for at_ms, fields in by_time.items()
+    ]
+
+
 def replay_as_restore(ctx: Context, target: Database, key: bytes, value: object) -> None:
     """Replay a key that a command has created as a RESTORE of its value."""
     when_ms = max(target.expiry(key), 0)
-    payload = dump_value(ctx.keyspace.values, value, compress=True, version=FORMS[ctx.server.config.text("rdb-format")])
-    restore = [b"RESTORE", key, b"%d" % when_ms, payload, b"REPLACE", b"ABSTTL"]
-    if target is ctx.db:
-        ctx.replay_as(restore)
-        return
-    for words in ([b"SELECT", b"%d" % target.index], restore, [b"SELECT", b"%d" % ctx.db.index]):
+    payload, rest = _portable_form(ctx, key, value, FORMS[ctx.server.config.text("rdb-format")])
+    commands = [[b"RESTORE", key, b"%d" % when_ms, payload, b"REPLACE", b"ABSTTL"], *rest]
+    if target is not ctx.db:
+        commands = [[b"SELECT", b"%d" % target.index], *commands, [b"SELECT", b"%d" % ctx.db.index]]
+    for words in commands:
         ctx.replay_as(words)
 
 
@@ -141,10 +163,12 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
         db.expire_at(key, when_ms)
         if not options.absolute:
             replayed = [argv[0], key, b"%d" % when_ms, *argv[3:], b"ABSTTL"]
-    if version > FIELD_EXPIRY_RDB_VERSION or argv[3].endswith(NO_CHECKSUM):
+    if ctx.effects.replaying and (version >= FIELD_EXPIRY_RDB_VERSION or argv[3].endswith(NO_CHECKSUM)):
         # Replicas may not support this version, or payloads without a checksum: send the lowest version possible.
-        replayed = [*replayed[:3], dump_value(ctx.keyspace.values, value), *replayed[4:]]
-    if replayed is not argv:
+        payload, rest = _portable_form(ctx, key, value, 0)
+        for words in [[*replayed[:3], payload, *replayed[4:]], *rest]:
+            ctx.replay_as(words)
+    elif replayed is not argv:
         ctx.replay_as(replayed)
     if options.idle_s >= 0 and db.access is None:
         ctx.keyspace.track_access(counts=False)

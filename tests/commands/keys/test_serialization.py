@@ -83,3 +83,35 @@ def test_restore_with_an_expiry_and_a_newer_payload_is_replicated_once() -> None
     assert client.call(b"RESTORE", b"b", b"1000", payload[:-8] + bytes(8)) == b"+OK\r\n"
     when = b"%d" % (server.engine.keyspace.now_ms + 1000)
     assert [argv for _, argv in record.entries()] == [[b"RESTORE", b"b", when, payload, b"ABSTTL"]]
+
+
+def test_a_payload_of_redis_7_4_is_replicated_in_a_version_that_valkey_loads() -> None:
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"SET", b"a", b"value")
+    payload = bulk(client.call(b"DUMP", b"a"))
+    client.call(b"CONFIG", b"SET", b"rdb-format", b"redis-7.4")
+    record = Record(server)
+    client.call(b"RESTORE", b"b", b"0", bulk(client.call(b"DUMP", b"a")))
+    assert [argv for _, argv in record.entries()] == [[b"RESTORE", b"b", b"0", payload]]
+
+
+@pytest.mark.parametrize("form", [b"auto", b"valkey-9"])
+def test_expiries_of_restored_fields_are_replicated_as_commands(form: bytes) -> None:
+    """Redis and Valkey refuse each other's payloads with such fields."""
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"CONFIG", b"SET", b"rdb-format", form)
+    client.call(*b"HSET a f 1 g 2 h 3 i 4".split())
+    client.call(*b"HEXPIRE a 100 FIELDS 2 f h".split())
+    client.call(*b"HEXPIRE a 200 FIELDS 1 g".split())
+    record = Record(server)
+    client.call(b"RESTORE", b"b", b"900000", bulk(client.call(b"DUMP", b"a")))
+    replayed = [argv for _, argv in record.entries()]
+    assert [argv[3][-10] for argv in replayed if argv[0] == b"RESTORE"] == [10]
+    questions = [b"HGETALL b", b"HPEXPIRETIME b FIELDS 4 f g h i", b"PEXPIRETIME b"]
+    expected = [client.call(*each.split()) for each in questions]
+    client.call(b"DEL", b"b")
+    for argv in replayed:
+        client.call(*argv)
+    assert [client.call(*each.split()) for each in questions] == expected
