@@ -33,6 +33,8 @@ from miniredis.dispatch.gates import (
     GATE_PAUSED,
     GATE_TRACKING,
 )
+from miniredis.dispatch.routing import Routing, ask_once, positions
+from miniredis.keyspace.slots import COMING, key_slot
 from miniredis.modules.user_replies import NotAReply, to_reply
 from miniredis.resp.errors import ReplyError, cannot_wait, client_error, error
 
@@ -106,6 +108,13 @@ class AsyncCall:
         self._outcome: object = None
         self._is_scheduled = False
         self._waiter: Waiter | None = None
+        rule = self._engine.admission.slot_rule
+        #: Only ASKING admits a command to a slot that is being imported, and it holds for all steps.
+        self._has_asked = (
+            ctx.may_block
+            and isinstance(rule, Routing)
+            and any(rule.states[key_slot(argv[at])] == COMING for at in positions(self._command, argv))
+        )
 
     def start(self) -> object:
         """Run the first step, whose effects the engine delivers; return the reply or a Deferred of it."""
@@ -255,6 +264,8 @@ class AsyncCall:
         try:
             for gate, rule in ((GATE_ACL, engine.admission.acl_rule), (GATE_CLUSTER, engine.admission.slot_rule)):
                 if (engine.admission.gates | session.gates) & gate:
+                    if gate == GATE_CLUSTER and self._has_asked:
+                        ask_once(session)
                     rule.apply(session, self._command, self._argv)
             engine.admission.refuse_by_state(session, self._command, self._argv)
         except ReplyError as refusal:

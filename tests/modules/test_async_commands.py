@@ -7,7 +7,9 @@ import asyncio
 import pytest
 from twisted.internet.defer import Deferred, DeferredLock
 
-from miniredis.dispatch.gates import GATE_REPLICA
+from miniredis.dispatch.gates import GATE_CLUSTER, GATE_REPLICA
+from miniredis.dispatch.routing import Directory, Routing, ask_once
+from miniredis.keyspace.slots import COMING, SLOTS
 from miniredis.modules.api import NOT_READY, NOTIFY_MODULE, call_commands, server_of, sleep
 from miniredis.resp.errors import error
 from miniredis.testing.memory import MemoryServer
@@ -279,3 +281,17 @@ def test_a_timer_that_is_async_is_reported():
     call(client, "PLAN")
     server.advance(1)
     assert any("only commands can be `async def`" in text for _, text in server.logged)
+
+
+def test_asking_covers_the_steps_after_a_wait():
+    server, client = serving_code(twice=twice)
+    engine = server.engine
+    routing = Routing(engine.clients, engine.admission, engine.delivery, Directory())
+    routing.learn(bytearray([COMING]) * SLOTS, is_up=True)
+    engine.admission.rules[GATE_CLUSTER] = engine.admission.slot_rule = routing
+    engine.admission.gates |= GATE_CLUSTER
+    ask_once(client.session)
+    call(client, "TWICE k")
+    server.advance(1)
+    assert client.received() == b"$4\r\ndone\r\n"
+    assert not client.session.asking
