@@ -339,7 +339,7 @@ class TableBacking(Backing):
         key = entry.key
         if self.deleted_bytes > 0:
             self.deleted_bytes -= max(self.changed.stamp(key), 0)
-        if 0 < self.shared.disk_limit < entry.size:
+        if 0 < self.shared.disk_limit < entry.size + segment.overhead:
             self.shared.unfit_keys.append(key)
         old = cast(bytes, self.changed.pop(key))
         if old:

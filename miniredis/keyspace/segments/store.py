@@ -128,6 +128,12 @@ class SegmentStore(Backings):
         for backing in self.backings:
             if not backing.is_abandoned:
                 self.lists += 2 * backing.changed.contents_memory()
+        if self._oversized > 0:
+            left = 0
+            for index in range(self.keyspace.statistics.used_databases):
+                left = max(left, self.keyspace.databases[index].table.memory_of(self._oversized_key))
+            if left < self._oversized // 2:  # it was deleted or has shrunk, and other values must not get its room
+                self._oversized = left if left >= OVERSIZED_BYTES else 0
 
     def review(self) -> None:
         """As `measure`, but exactly if few keys have changed.  Call it periodically."""

@@ -113,7 +113,7 @@ class Checkpoints:
         self.store.monotonic_ns = engine.time.monotonic_ns
         reserve = Reserve(engine, files, lambda work, done: snapshots.writers.in_thread(work, done))
         self.room = Room(engine, self.store, reserve, self.wake, lambda: self.spill(engine.keyspace))
-        self.segments = SegmentFiles(engine, files, self.store, self.room.may_keep_open)
+        self.segments = SegmentFiles(engine, files, self.store, reserve, self.room.may_keep_open)
         snapshots.has_room = self.room.has_room_for_snapshot
         self.small_keys = SmallKeys(engine, self.store, self.room, self.wake)
         #: Whether the segments are being given up, because the keys are small.

@@ -27,7 +27,7 @@ from miniredis.dispatch.memory_limit import RoomPolicy
 from miniredis.formats import lzf
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.eviction import Candidate
-from miniredis.keyspace.segments.key_list import size_at, weight_at
+from miniredis.keyspace.segments.key_list import weight_at
 from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.keyspace.segments.store import SegmentStore, backing_of
 from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate, reads_values
@@ -245,7 +245,7 @@ class Room(RoomPolicy):
             key = store.unfit_keys[-1]
             for database, backing in store.current():
                 address = backing.address_of(database.table, key)
-                size = int(size_at(address, LOCATION)) if address else 0
+                size = int(backing.segment_of(address).bytes_of(address)) if address else 0
                 if backing.changed.contains(key):
                     size = min(size, database.table.memory_of(key))
                 if 0 < store.disk_limit < size:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -19,11 +20,14 @@ from miniredis.keyspace.segments.output import NewSegment, Output
 from miniredis.keyspace.segments.segment import Segment, SegmentFile, key_list_of
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.aof_files import AofFiles
+from miniredis.persistence.checkpoints.reserve import Reserve
 from miniredis.persistence.loading import LoadedFile
 from miniredis.persistence.task import in_background
 
 #: The size of the pieces of text that are passed to the writing thread.
 PIECE_BYTES: Final = 1 << 20
+#: On a full disk, segments leave this much room to the log, which needs it for deletions.
+LOG_ROOM_BYTES: Final = 1 << 16
 #: A read is slow if it takes longer than this, and a nanosecond for each byte.
 SLOW_READ_NS: Final = 500_000
 #: One slow read may only have lost the CPU.  After a second within QUICK_READS reads, threads do the reading for this
@@ -170,7 +174,12 @@ class SegmentFiles:
     """The segment files of one server.  A `Task` runs the steps that its methods return."""
 
     def __init__(
-        self, engine: Engine, files: AofFiles, store: SegmentStore, may_keep_open: Callable[[int], bool]
+        self,
+        engine: Engine,
+        files: AofFiles,
+        store: SegmentStore,
+        reserve: Reserve,
+        may_keep_open: Callable[[int], bool],
     ) -> None:
         self._engine = engine
         self._files = files
@@ -178,6 +187,7 @@ class SegmentFiles:
         self._store = store
         self.time = ReadTime(engine.time.monotonic_ns)
         self.written_bytes = 0
+        self._reserve = reserve
         self._may_keep_open = may_keep_open
         self._open_files = 0
         self._number = 0
@@ -257,6 +267,11 @@ class SegmentFiles:
                 yield from new.backing.adopt(new.table, self._add(file, keys), keys, is_merge, cools)
 
     def _write_piece(self, file: DiskSegment, parts: list[bytes], key_list: bytes) -> None:
+        if self._reserve.is_spent:
+            size = sum([len(part) for part in parts]) + len(key_list)
+            # A small piece leaves less: it may have the deletions that free the disk.
+            if self._disk.free_bytes(self._files.folder()) < size + min(size, LOG_ROOM_BYTES):
+                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         append(self._disk, file.path, parts, syncs=len(key_list) > 0)
         if key_list:
             file.write_key_list(key_list)

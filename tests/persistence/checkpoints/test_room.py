@@ -219,3 +219,46 @@ def test_a_close_frees_a_full_disk_although_a_checkpoint_of_the_flushed_keys_fai
     close(server)
     assert server.said("No space left")
     assert disk.used() < len(VALUE)
+
+
+def test_no_other_key_is_evicted_for_a_value_whose_record_just_passes_maxdisk(begin):
+    store(server := begin(maxdisk="300000", rdbcompression="no", **LRU), range(9))
+    server.advance(9)
+    server.client().call(b"SET", b"large", bytes(300_000 - 20))
+    settle(server)
+    assert keys(server) == 9
+
+
+@pytest.mark.parametrize("removal", ["DEL large", "FLUSHALL", "SET large x"])
+def test_other_values_do_not_get_the_room_of_an_oversized_one(begin, removal):
+    server = begin(hot_memory="1mb", rdbcompression="no")
+    server.client().call(b"RPUSH", b"large", *[VALUE] * 150)
+    server.checkpoint()
+    run(server, removal)
+    store(server, range(120))
+    settle(server)
+    assert figure(server, "hot_bytes") <= MB
+
+
+def test_a_checkpoint_leaves_the_log_some_room_of_the_spent_reserve(begin, tmp_path):
+    class FillingDisk(SmallDisk):
+        """As on a real disk, a write that does not fit takes all the room that is left."""
+
+        least_free = MB
+
+        def write(self, descriptor, data):
+            count = super().write(descriptor, data[: max(self.free_bytes(), 1)])
+            self.least_free = min(self.least_free, self.free_bytes())
+            return count
+
+    store(server := begin(disk=(disk := FillingDisk(tmp_path)), rdbcompression="no"), range(220))
+    server.checkpoint()
+    server.poll()
+    store(server, range(220, 250))
+    disk.room = disk.used()
+    assert run(server, "DEL k0") == b":1\r\n"
+    server.checkpoint()
+    assert disk.least_free > len(VALUE)
+    assert run(server, "FLUSHALL") == OK
+    close(server)
+    assert disk.used() < len(VALUE)
