@@ -7,7 +7,7 @@ from dataclasses import replace
 from miniredis.cluster.host import DROP_SLICE
 from miniredis.cluster.ownership.held_slots import UNDECIDED
 from miniredis.cluster.ownership.ownership import Ownership
-from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, mask_of
+from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, mask_of, slots_of
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.ranges import ranges_of
 from miniredis.dispatch.sinks import FOR_REPLICAS
@@ -27,7 +27,15 @@ class Orders:
     def set_owned(self, slots: list[int], *, is_owned: bool) -> None:
         if self.view.myself.is_primary and self.world.record.shard_id:
             record, mask = self.ownership.current(), mask_of(ranges_of(slots))
+            self._protect_owner(record, mask)
             self.ownership.write(record.taking(mask) if is_owned else record.giving(mask))
+
+    def _protect_owner(self, record: SlotRecord, slots: int) -> None:
+        """Stop `redis-cli --cluster fix` at its first step, STABLE or DELSLOTS: it would make kept keys valid."""
+        for slot in slots_of(slots & record.kept()):
+            owner = self.view.owners[slot]
+            if owner is not None and not owner.has_failed and self.world.keys_in(slot):
+                raise error(b"This node keeps older keys of slot %d: see its log" % slot)
 
     def _outside_of_handover(self, slot: int) -> SlotRecord:
         record = self.ownership.current()
@@ -42,6 +50,7 @@ class Orders:
 
     def stabilise(self, slot: int) -> None:
         record = self._outside_of_handover(slot)
+        self._protect_owner(record, 1 << slot)
         self.view.migrating_to.pop(slot, None)
         self.view.importing_from.pop(slot, None)
         self.ownership.write(record.stable(1 << slot))

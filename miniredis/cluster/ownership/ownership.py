@@ -194,7 +194,8 @@ class Ownership:
             "warning",
             f"I have keys for slots {format_mask(slots)}, which are another node's. They may be the only copy, so they "
             f'are kept. List them with CLUSTER GETKEYSINSLOT and send them to their owner with MIGRATE {address} "" 0 '
-            "5000 KEYS ..., or delete them with CLUSTER FLUSHSLOT.",
+            "5000 KEYS ..., or delete them with CLUSTER FLUSHSLOT. MIGRATE also brings back keys that were deleted "
+            "at the owner.",
         )
 
     def renew_epochs(self) -> None:

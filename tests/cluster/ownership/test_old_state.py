@@ -170,3 +170,14 @@ def test_a_primary_resigns_before_its_shutdown(replica):
     assert primary.engine.role.resign(lambda: roles.append(primary.engine.role.name()))
     world.run_until(lambda: roles)
     assert roles == [b"master" if replica == "dead" else b"replica"]
+
+
+def test_the_first_step_of_a_repair_cannot_make_kept_keys_valid(world):
+    backup = folder_of(world.servers[7001])
+    move(world, to=1)
+    keeper = restore(world, 7001, backup)
+    world.run_until(lambda: keeper.said(f"MIGRATE {HOST} 7011"))
+    assert b"keeps older keys" in keeper.call("CLUSTER", "SETSLOT", "0", "STABLE")
+    assert b"keeps older keys" in keeper.call("CLUSTER", "DELSLOTS", "0")
+    assert keeper.call("CLUSTER", "FLUSHSLOT", "0") == OK
+    assert Client(keeper).call("CLUSTER SETSLOT 0 STABLE") == OK
