@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from miniredis.resp.errors import ReplyError
 from miniredis.sentinel import coordinated, fencing
-from miniredis.sentinel.instances import Address, FailoverStep, Instance, Reconfiguration
+from miniredis.sentinel.instances import Address, FailoverStep, Instance, Reconfiguration, Role
 from miniredis.sentinel.quorum import elected
 from miniredis.sentinel.state import Sentinel, ignore
 from miniredis.sentinel.timing import DESYNCHRONIZATION_MS
@@ -157,7 +157,9 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int) -> Instan
     timing = sentinel.timing
     longest_down_ms = primary.settings.down_after_ms * 10
     if primary.is_down:
-        longest_down_ms += now_ms - primary.down_since_ms
+        # A primary that has come back as a replica counts as down only much later than its replicas lose it.
+        demoted_ms = primary.reported_role_ms if primary.reported_role == Role.REPLICA else now_ms
+        longest_down_ms += now_ms - min(primary.down_since_ms, demoted_ms)
     freshness_ms = timing["ping-period"] * 5 if primary.is_down else timing["info-period"] * 3
     good = [
         replica

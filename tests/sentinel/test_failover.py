@@ -7,7 +7,7 @@ import pytest
 from miniredis.resp.errors import ReplyError
 from miniredis.sentinel import failover, watch
 from miniredis.sentinel.hello import Hello
-from miniredis.sentinel.instances import FailoverStep
+from miniredis.sentinel.instances import FailoverStep, Role
 from sentinel.world import DATA_PORT, SENTINEL_PORT, SentinelHost, World, primary_address, small_world
 
 
@@ -398,3 +398,16 @@ def test_a_primary_that_fails_during_a_coordinated_failover_is_replaced():
     world.run_until(lambda: host.sentinel.primaries["m"].failover_state == FailoverStep.WAIT_PROMOTION, 3)
     world.hosts["10.0.0.1"].is_up = False
     assert world.run_until(lambda: moved(world), 6) < 5
+
+
+def test_the_replicas_of_a_primary_that_came_back_as_a_replica_can_be_promoted():
+    world = small_world()
+    sentinel, now_ms = world.sentinels()[0].sentinel, world.now_ms()
+    primary = sentinel.primaries["m"]
+    primary.is_down, primary.down_since_ms = True, now_ms
+    alone_ms = 11 * primary.settings.down_after_ms
+    for replica in primary.replicas.values():
+        replica.info_ms, replica.primary_link_down_ms = now_ms, alone_ms
+    assert failover.select_replica(sentinel, primary, now_ms) is None
+    primary.reported_role, primary.reported_role_ms = Role.REPLICA, now_ms - alone_ms
+    assert failover.select_replica(sentinel, primary, now_ms) is not None
