@@ -153,6 +153,9 @@ class ServerReplication(Replication):
         else:
             history.begin_new()
             history.is_whole = True
+            # An aborted full sync has deleted the data, but not its log.  A group fetches other data first.
+            if self.group is None and engine.keyspace.total_keys() == 0:
+                self._replaced({}, [])
         engine.role.is_replica = False
         engine.config.assign("replicaof", b"no one")
         history.choose_source()

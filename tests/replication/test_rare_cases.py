@@ -293,7 +293,10 @@ def test_a_replica_promoted_during_a_sync_is_empty_and_has_a_new_history(world: 
     replica.follow(primary)
     world.run_until(lambda: replica.engine.keyspace.total_keys() > 0)
     assert replica.call("REPLICAOF", "NO", "ONE").startswith(b"-LOADING")
+    new_logs = []
+    replica.engine.storage.on_data_replaced.append(new_logs.append)
     replica.replication.promote()
+    assert new_logs, "later writes would follow the deleted data in the log"
     assert replica.info("master_replid2") == "0" * 40
     assert replica.call("DBSIZE") == b":0\r\n"
     assert replica.call("SET", "k", "v") == b"+OK\r\n"

@@ -45,6 +45,7 @@ class Mirror:
 
     def follow(self) -> None:
         """Notice what has happened since the last command: a new role, other slots, expiry, eviction."""
+        self.machine.is_behind |= not self.machine.service.replication.replication.history.is_whole
         if self._was_replica != self.engine.role.is_replica:
             self._was_replica = self.engine.role.is_replica
             if not self._was_replica:
