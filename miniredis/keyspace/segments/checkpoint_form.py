@@ -33,7 +33,8 @@ from miniredis.keyspace.snapshot_forms import Form, SavedKey
 #: The limit of the text that waits for the disk; the view pauses there.
 MAX_WAITING_BYTES: Final = 2 << 20
 #: A string longer than PLAIN_BYTES is compressed if a piece of it shrinks by a tenth.  After FUTILE_PROBES failures in
-#: a row, only one string in FUTILE_PROBES is tried.
+#: a row, only one short string in FUTILE_PROBES is tried.  A long one may fit maxdisk only if it is compressed, so it
+#: is always tried, at more places the longer it is.
 PLAIN_BYTES: Final = 256
 PROBE_BYTES: Final = 2048
 FUTILE_PROBES: Final = 16
@@ -109,15 +110,18 @@ class CheckpointForm(Form):
         if len(text) <= PLAIN_BYTES or not self.compress:
             return False
         self._failed_probes += 1
-        if self._failed_probes > FUTILE_PROBES and self._failed_probes % FUTILE_PROBES != 0:
+        is_futile = self._failed_probes > FUTILE_PROBES and self._failed_probes % FUTILE_PROBES != 0
+        if is_futile and len(text) <= 32 * PROBE_BYTES:
             return False
-        start = max(len(text) - PROBE_BYTES, 0) // 2
-        piece = text[start : start + PROBE_BYTES]
-        packed = lzf.compress(piece)
-        if packed is None or 10 * len(packed) > 9 * len(piece):
-            return False
-        self._failed_probes = 0
-        return True
+        pieces = min(1 + len(text) // (128 * PROBE_BYTES), FUTILE_PROBES)
+        for number in range(1, pieces + 1):
+            start = max(len(text) - PROBE_BYTES, 0) * number // (pieces + 1)
+            piece = text[start : start + PROBE_BYTES]
+            packed = lzf.compress(piece)
+            if packed is not None and 10 * len(packed) <= 9 * len(piece):
+                self._failed_probes = 0
+                return True
+        return False
 
     def _entry(self, saved: SavedKey, value: object) -> Entry:
         entry = entry_for(saved.key, value, saved.expiry_ms)

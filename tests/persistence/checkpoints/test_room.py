@@ -262,3 +262,14 @@ def test_a_checkpoint_leaves_the_log_some_room_of_the_spent_reserve(begin, tmp_p
     assert run(server, "FLUSHALL") == OK
     close(server)
     assert disk.used() < len(VALUE)
+
+
+@pytest.mark.parametrize("middle", [b"", VALUE], ids=len)
+def test_a_long_string_is_compressed_whatever_was_saved_before_it(begin, middle):
+    client = (server := begin(maxdisk="1mb", **LRU)).client()
+    small = [word for number in range(200) for word in (b"%d" % number, VALUE[:300])]
+    large = [word for name in (b"a", b"b", b"c") for word in (name, bytes(300_000) + middle + bytes(300_000))]
+    assert client.call(b"MSET", *small, *large) == OK
+    server.checkpoint()
+    assert keys(server) == 203
+    assert figure(server, "disk_data_bytes") < 300_000
