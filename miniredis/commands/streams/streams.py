@@ -23,7 +23,7 @@ from miniredis.commands.streams.stream_arguments import (
 )
 from miniredis.datatypes.streams.stream_entries import encode_entries
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, format_id
-from miniredis.datatypes.streams.streams import EVERYTHING, StreamValue
+from miniredis.datatypes.streams.streams import EVERYTHING, KEEP_REFERENCES, StreamValue
 from miniredis.formats.xxh3 import digest_fields
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.effects import NOTIFY_STREAM
@@ -152,12 +152,17 @@ def finish_addition(ctx: Context, stream: StreamValue, addition: Addition, argv:
     key = argv[1]
     trimming = addition.trimming
     trims = trimming.strategy != TRIM_NOT
-    if trims and trimming.apply(stream) > 0:
+    has_trimmed = trims and trimming.apply(stream) > 0
+    if has_trimmed:
         ctx.notify(NOTIFY_STREAM, b"xtrim", key)
     producer = addition.producer
-    if ctx.effects.replaying and (addition.entry_id < 0 or not addition.seq_given or trims or producer):
-        options = trimming.replayed(stream) if trims else []
+    if ctx.effects.replaying and (addition.entry_id < 0 or not addition.seq_given or addition.first_field > 3):
+        # A replica that lacks DELREF and ACKED must still get the entry.
+        trims_apart = trimming.references > KEEP_REFERENCES
+        options = trimming.replayed(stream) if trims and not trims_apart else []
         ctx.replay_as([b"XADD", key, *options, format_id(entry_id), *argv[addition.first_field :]])
+        if trims_apart and has_trimmed:
+            ctx.replay_as([b"XTRIM", key, *trimming.replayed(stream)])
     if producer:
         # Replayed as a separate command: with IDMP in XADD, a server with another clock could find a duplicate.
         stream.needed_producers().record(producer, addition.message, entry_id, ctx.now_ms)

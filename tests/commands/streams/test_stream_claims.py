@@ -269,3 +269,12 @@ def test_replicated_claims_give_the_same_pending_entries(steps: list[tuple[int, 
         rows = [(row.id, row.consumer and row.consumer.name) for row in group.pending.all()]
         found.append((rows, list(group.released), [row.deliveries for row in group.released.values()]))
     assert found[0] == found[1]
+
+
+@pytest.mark.parametrize("options", ["ACKED", "KEEPREF", "ACKED MAXLEN 1", "DELREF MINID 2"])
+def test_an_entry_is_replicated_without_options_that_a_replica_may_lack(options: str) -> None:
+    server = CommandServer()
+    recorder = Recorder(server)
+    fill(server.client(), "XADD k 1 f v", f"XADD k {options} 2 f v")
+    assert str([b"XADD", b"k", b"2-0", b"f", b"v"]) in str(recorder.replayed)
+    assert shown(replay(CommandServer(), recorder.replayed)) == shown(server.client())
