@@ -404,7 +404,7 @@ def test_the_replicas_of_a_primary_that_came_back_as_a_replica_can_be_promoted()
     world = small_world()
     sentinel, now_ms = world.sentinels()[0].sentinel, world.now_ms()
     primary = sentinel.primaries["m"]
-    primary.is_down, primary.down_since_ms = True, now_ms
+    primary.down_since_ms = now_ms
     alone_ms = 11 * primary.settings.down_after_ms
     for replica in primary.replicas.values():
         replica.info_ms, replica.primary_link_down_ms = now_ms, alone_ms
