@@ -2,6 +2,8 @@
 
 from collections import Counter
 
+from twisted.internet.defer import Deferred
+
 from miniredis.keyspace.slots import key_slot
 from simulation import templates
 from simulation.calls import CONSTANT_WORDS, Calls
@@ -14,6 +16,11 @@ MISDIRECTED = {"LOST", "READONLY", "MOVED", "MASTERDOWN", "NOREPLICAS", "UNCONFI
 HOARDED = 16
 
 
+def _end_pause(pause: Deferred) -> None:
+    if not pause.called:
+        pause.callback(None)
+
+
 class Client:
     resp = 3
 
@@ -24,22 +31,25 @@ class Client:
         self.is_guest = False
         self.database = 0
         self.connections: dict = {}
-        self.is_busy = False
         self.steps = 0
+        self._pause = Deferred()
         self._primaries: dict = {}
 
     async def run(self) -> None:
         while True:
-            await self.world.sleep(self.pause_s())
+            self._pause = Deferred()
+            self.world.at(self.world.now + self.pause_s(), _end_pause, self._pause)
+            await self._pause
             if not self.site.is_quiet:
-                self.is_busy = True
-                self.calls.tag = self.chance.choice("aaab" if self.is_guest else self.site.tags)
+                self.calls.tag = self.chance.choice("aaab" if self.is_guest else self.site.busy_tag or self.site.tags)
                 await self.step()
-                self.is_busy = False
                 self.steps += 1
 
     def pause_s(self) -> float:
         return self.chance.uniform(0, 2 * self.site.pause_s())
+
+    def hurry(self) -> None:
+        _end_pause(self._pause)
 
     async def step(self) -> None:
         raise NotImplementedError
@@ -162,6 +172,21 @@ class Flood(Client):
             )
 
 
+class Librarian(Client):
+    """Changes and searches so many documents that a search takes several slices."""
+
+    async def step(self) -> None:
+        self.calls.tag = "a"
+        if self.steps < 3 or self.chance.random() < 0.6:
+            numbers = self.chance.sample(range(100, 250), 40 if self.steps < 3 else 3)
+            calls = [f"HSET {{a}}doc:{number} t <hello|world> g <colour> n <small>" for number in numbers]
+        else:
+            calls = [
+                self.chance.choice([each for each in templates.calls_in(templates.FREQUENT["doc"]) if "FT." in each])
+            ]
+        await self.ask(self.primary(), [self.calls.fill(call) for call in calls])
+
+
 class Hoarder(Client):
     """Stores more than the limits of memory allow, and now and then needs all of it at once."""
 
@@ -241,4 +266,5 @@ def clients_of(site) -> list[Client]:
     features = site.plan.features
     classes = [Worker] * site.chance.choice([3, 6, 20]) + [Subscriber] * 2 * ("messages" in features)
     classes += [Cache] * ("caching" in features) + [Flood] * ("flood" in features) + [Hoarder] * ("hoard" in features)
+    classes += [Librarian] * 3 * (site.plan.kinds.count("doc") > 1)
     return [each(site, f"{each.__name__.lower()}{number}") for number, each in enumerate(classes)]

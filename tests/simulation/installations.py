@@ -1,5 +1,6 @@
 """An installation: its machines, how they are set up, and whether they are healthy."""
 
+import shutil
 import traceback
 
 from miniredis.commands.declaration import READONLY
@@ -46,6 +47,8 @@ class Site:
         #: The bytes that changes justify on each disk, and the number of times that all data may be written.
         self.changed_bytes = self.full_copies = self.peak_bytes = 0
         self.has_mishaps = self.is_moving = False
+        #: The slot that has moved last, and its tag while all clients crowd on it.
+        self.moved_slot, self.busy_tag = self._areas[b"{a}"], ""
         #: A machine with a copy of its folder.
         self.old_folder: tuple | None = None
         self.commands = self._victim = None
@@ -62,6 +65,8 @@ class Site:
         return self._areas.get(place[1][:3])
 
     def pause_s(self) -> float:
+        if self.busy_tag:
+            return self.network.delay_s * len(self.clients) / 2
         return min(BUSY_PAUSE_S * (1 + 60 * (self.world.now - self.last_event) ** 2) * len(self.clients), 0.6)
 
     def is_read(self, argv: list[bytes]) -> bool:
@@ -70,6 +75,9 @@ class Site:
     def begin_round(self, has_mishaps: bool) -> None:
         self.is_quiet, self.has_mishaps, self.last_event = False, has_mishaps, self.world.now
         self._victim = self.chance.choice(self.machines)
+        if self.old_folder is None:
+            folder = self._victim.disk.folder
+            self.old_folder = self._victim, shutil.copytree(folder, f"{folder}.old")
 
     def survives_any_crash(self) -> bool:
         """A synchronous group stops for good if two members lose data."""

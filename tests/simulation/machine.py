@@ -105,6 +105,8 @@ class Machine:
         try:
             self.server = ServerProcess(start_or_exit(words, "miniredis-server", self.is_sentinel), self.process)
             self.service, self.engine = self.server.server, self.server.engine
+            if "tiny" in self.site.plan.features:
+                self.engine.scheduler.budget_ns = 1000  # a slice has one step
             self.service.tunes_collector = False
             self.service.on_ready = [self._loaded]
             self.engine.log.write, self.engine.log.write_event = self._log, self._log

@@ -133,7 +133,7 @@ async def replace_replica(site, chance) -> None:
 
 
 async def restore_folder(site, chance) -> None:
-    """Copy a machine's folder; the next time, bring that old state back."""
+    """Bring back the folder that a machine had earlier; without such a copy, make one."""
     if site.old_folder is None:
         machine = chance.choice(site.machines)
         site.old_folder = machine, shutil.copytree(machine.disk.folder, f"{machine.disk.folder}.old")

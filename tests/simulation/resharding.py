@@ -1,6 +1,6 @@
 """The ways in which an operator moves a slot."""
 
-from miniredis.keyspace.slots import COMING, LEAVING
+from miniredis.keyspace.slots import COMING, LEAVING, key_slot
 from simulation.excuses import OUTAGES
 from simulation.ledger import Loss
 from simulation.machine import PORT
@@ -12,7 +12,13 @@ MOVE_S = 3.0
 
 
 async def reshard(site, chance) -> None:
-    world, slot = site.world, chance.choice([*site.areas, site.area_of((0, b"{a}"))])
+    """The same slot often moves again, and clients crowd on it as the move begins."""
+    world = site.world
+    slot = site.moved_slot = chance.choice([*site.areas, *[site.moved_slot] * 4])
+    site.busy_tag = next(tag for tag in site.tags if key_slot(tag.encode()) == slot)
+    world.at(world.now + 30 * site.network.delay_s + 0.01, setattr, site, "busy_tag", "")
+    for client in site.clients:
+        client.hurry()
     source = site.primary_of(slot)
     targets = [each for each in site.primaries() if each is not source]
     if not source.is_primary or not targets or _open_ends(site, slot):
@@ -95,3 +101,6 @@ async def close_open_slots(site) -> None:
                 await _by_keys(site, slot, owners[0], targets[0])
             else:
                 await owners[0].call("CLUSTER", "SETSLOT", slot, "STABLE")
+        for machine in site.primaries() if len(owners) == 1 and not ends else ():
+            if b"[%d->-" % slot in machine.peek("CLUSTER NODES"):  # the source has missed the last step
+                await machine.call("CLUSTER", "SETSLOT", slot, "STABLE")

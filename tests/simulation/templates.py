@@ -57,7 +57,7 @@ FREQUENT = {
         FT.SEARCH trees <query> LIMIT 0 999; JSON.MGET <json> <json> <json> <json> $.n""",
     "ts": """TS.ADD <ts> <time> <small> LABELS area <colour>
         TS.ADD <ts> <time> <small> ON_DUPLICATE last LABELS area red
-        TS.CREATERULE <ts> <ts> AGGREGATION <sum|avg|twa|last> 100; TS.QUERYINDEX area=red""",
+        TS.CREATERULE <ts> <ts> AGGREGATION <sum|avg|twa|last> 100; TS.QUERYINDEX area=(red,green,blue)""",
     "bf": "BF.ADD <bf> <time>",
     "cf": "CF.ADD <cf> <member>",
     "cms": "CMS.INITBYDIM <cms> 8 2; CMS.INCRBY <cms> <member> 2",
