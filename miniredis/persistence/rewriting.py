@@ -468,7 +468,8 @@ class Rewriter:
         self._is_cancelled = self._blocks = False
         if problem is not None and not is_cancelled:
             self._failed(operation, phase, problem)
-        if operation is not Operation.REWRITE:
+        # After repeated failures the next attempt waits for the periodic work, or they would follow without a break.
+        if operation is not Operation.REWRITE and (problem is None or self.failures < 2):
             self.checkpoints.wake()
 
     def _discard(self) -> None:
@@ -501,7 +502,7 @@ class Rewriter:
             if phase in (Phase.NEW_TAIL, Phase.WRITING):
                 checkpoints.failure = text
         if log is not None and log.sync_errors:
-            delay_s = min(self.failures, 1)  # the log cannot be used before there are new files
+            delay_s = 0  # the log cannot be used before there are new files
         self._next_try_s = self._now_s() + delay_s
         self.failures += 1
 
