@@ -28,6 +28,8 @@ RETRY_MS: Final = 1000
 REFUSE_MS: Final = 60_000
 #: The first version of Valkey that supports hash fields with an expiry.
 VALKEY_WITH_FIELD_EXPIRY: Final = (9, 0, 0)
+#: miniredis announces this version.  If such a replica breaks off a sync, the format is not the reason.
+READS_ALL_EXPIRIES: Final = (9, 2, 0)
 #: NOMASTERLINK makes replicas try again later, not at once.
 TOO_NEW: Final = (
     b"NOMASTERLINK Hashes here have fields with an expiry, which this replica could not load when it last tried. "
@@ -138,7 +140,7 @@ class FullSyncs:
         """Remove a replica that has disconnected."""
         if replica in self.waiting:
             self.waiting.remove(replica)
-        if replica.got_new_version and not replica.has_acked:
+        if replica.got_new_version and not replica.has_acked and replica.version < READS_ALL_EXPIRIES:
             self._refused_until_ms[(replica.host(), replica.announced_port)] = self.host.now_ms() + REFUSE_MS
             self.engine.log(
                 "warning",

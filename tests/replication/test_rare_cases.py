@@ -117,6 +117,16 @@ def test_a_replica_that_cannot_load_field_expiries_is_refused_for_a_while(world:
     assert b"REDIS0012" in ask(primary.connect())
 
 
+def test_a_new_replica_may_repeat_a_broken_sync_at_once(world: World):
+    primary = world.add(7001).start()
+    primary.call("SADDEX", "s", "EX", 10_000, "MEMBERS", 1, "a")
+    for _ in range(2):
+        replica = primary.connect()
+        replica.call(b"REPLCONF", b"listening-port", b"7009", b"capa", b"eof", b"version", b"9.2.0")
+        assert b"FULLRESYNC" in replica.call(b"PSYNC", b"?", b"-1") + received(world, replica)
+        replica.disconnect()
+
+
 def test_valkey_9_replicas_receive_the_valkey_format(world: World):
     primary = world.add(7001).start()
     primary.call("HSET", "h", "f", "v")
