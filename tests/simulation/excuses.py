@@ -50,6 +50,8 @@ def is_explained(error: Error, request, connection) -> bool:
         return False
     if error.code == "EXECABORT":
         return any(isinstance(each.reply, Error) for each in connection.transaction_of(request))
+    if error.code == "SEARCH_INDEX_NOT_FOUND" and request.has_run and request.expected is None:
+        return True  # searches are not compared while an index is new
     if error.code == "NOSCRIPT":
         return True  # the cache of scripts promises nothing
     if connection.site.is_cluster and request.has_run and request.argv[0].startswith((b"FT.", b"TS.")):

@@ -2,6 +2,8 @@
 
 #: What a key may take beside its value, in the keyspace and in indexes; and the clients' buffers, which come and go.
 KEY_BYTES = 6000
+#: What remains of a value when it has left memory.
+ADDRESS_BYTES = 64
 #: Changes may pass a limit by so much before a checkpoint shows their size.
 LATE_BYTES = 1 << 16
 #: The time after a shortage for which a refusal may be on its way.
@@ -21,6 +23,7 @@ class Room:
         memory = self.engine.memory.counted() + KEY_BYTES
         if config.int("hot-memory"):  # an eighth is kept for values, and clients take their room from those
             memory += config.int("maxmemory") // 8 - int(figures["hot_bytes"]) - self.engine.clients.memory.total
+            memory += ADDRESS_BYTES * self.plain.engine.keyspace.total_keys()
         else:
             memory += self._client_bytes + extra_bytes
         disk = int(figures.get("disk_data_bytes", 0)) + extra_bytes + KEY_BYTES

@@ -11,6 +11,7 @@ from twisted.internet.defer import Deferred
 from miniredis.commands.context import NOT_READY
 from miniredis.commands.declaration import BLOCKING, DENYOOM, WRITE
 from miniredis.dispatch.gates import GATE_LOADING, GATE_MULTI
+from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
 from simulation import choices
@@ -66,8 +67,16 @@ class Witness:
             return not self.site.is_cluster and "events" not in self.site.plan.features
         if self.site.is_cluster and command.module and not command.key_specs:
             return False  # it asks all shards
+        if name in (b"ft.search", b"ft.aggregate", b"ft.get", b"ft.mget") and self._has_new_index():
+            return False
         is_about_server = command.group in choices.UNCOMPARED_GROUPS and name not in choices.COMPARED
         return not is_about_server and name not in choices.UNCOMPARED
+
+    def _has_new_index(self) -> bool:
+        """As in Redis, queries do not wait until a new index has all the keys that were there before it."""
+        catalog = self.engine.parts.find(Catalog)
+        entries = catalog.entries.values() if catalog else ()
+        return any(each.scan is not None and not each.stale_number and not each.is_rebuilding() for each in entries)
 
     # -- within the server
 
