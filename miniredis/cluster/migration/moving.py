@@ -20,13 +20,15 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ, WRITE
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.routing import Routing
 from miniredis.formats.dump import dump_value
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import shown_key
 from miniredis.formats.rdb_versions import RDB_VERSION, rdb_version_of
-from miniredis.keyspace.slots import key_slot
+from miniredis.keyspace.slots import LEAVING, key_slot
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ReplyError, error, syntax_error
 from miniredis.resp.replies import OK, Status
@@ -234,6 +236,18 @@ def _referring_keys(ctx: Context, key: bytes) -> list[bytes]:
     return value.referring_keys() if isinstance(value, Value) else []
 
 
+def _route_on_waking(routing: Routing, waiter: Waiter) -> None:
+    """Redirect a client that the deletion of a moved key wakes: XREADGROUP would report that its group is gone."""
+    serve, command = waiter.serve, waiter.session.last_command
+
+    def serve_or_redirect(ctx: Context, key: bytes) -> object:
+        if command is not None and routing.states[key_slot(key)] == LEAVING:
+            routing.apply(waiter.session, command, waiter.argv)
+        return serve(ctx, key)
+
+    waiter.serve = serve_or_redirect
+
+
 class Move:
     """One MIGRATE in progress."""
 
@@ -397,6 +411,12 @@ class Move:
         """Delete the keys like a client's DEL, with effects for the log and the replicas."""
         engine = self.engine
         engine.begin_turn()
+        routing = engine.admission.slot_rule
+        if isinstance(routing, Routing):
+            waiters = {each for key in keys for each in engine.clients.waiting.at(self.db_index, key) or ()}
+            for waiter in waiters:
+                if waiter.on_removal:
+                    _route_on_waking(routing, waiter)
         session = engine.own_session(ClientConnection())
         session.context.db = engine.keyspace.databases[self.db_index]
         engine.call(session, engine.commands.declared(b"del"), [b"DEL", *keys])
