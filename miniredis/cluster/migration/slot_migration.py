@@ -119,7 +119,7 @@ class Migrations(Exports):
             raise error(b"Slots are being imported already")
         record, mask = self.cluster.ownership.current(), mask_of(ranges_of(slots))
         if mask & record.kept():
-            raise error(b"The target keeps older keys of these slots: see its log")
+            raise error(b"The target keeps hidden keys of these slots: see its log")
         if mask & (record.owned | record.slots(Kind.IMPORTING)):
             raise error(b"An earlier migration of these slots has not ended")
         for slot in slots:

@@ -23,10 +23,16 @@ class Orders:
         self.ownership = ownership
         self.world = ownership.world
         self.view = ownership.view
+        #: The slots with kept keys in the last DELSLOTS, and until when the repair that has sent it may go on.
+        self._repaired = 0
+        self._repair_end_ms = 0
 
     def set_owned(self, slots: list[int], *, is_owned: bool) -> None:
         if self.view.myself.is_primary and self.world.record.shard_id:
             record, mask = self.ownership.current(), mask_of(ranges_of(slots))
+            if not is_owned:
+                self._repaired = mask & record.kept()
+                self._repair_end_ms = self.world.now_ms() + self.world.settings.node_timeout_ms
             self._protect_owner(record, mask)
             self.ownership.write(record.taking(mask) if is_owned else record.giving(mask))
 
@@ -35,7 +41,7 @@ class Orders:
         for slot in slots_of(slots & record.kept()):
             owner = self.view.owners[slot]
             if owner is not None and not owner.has_failed and self.world.keys_in(slot):
-                raise error(b"This node keeps older keys of slot %d: see its log" % slot)
+                raise error(b"This node keeps hidden keys of slot %d: see its log" % slot)
 
     def _outside_of_handover(self, slot: int) -> SlotRecord:
         record = self.ownership.current()
@@ -72,6 +78,10 @@ class Orders:
         elif self.view.owners[slot] is self.view.myself or self.world.record.owned >> slot & 1:
             self._give(slot, node)
         else:
+            # With --cluster-search-multiple-owners a repair ignores the refusal of DELSLOTS, and sends the keys after
+            # this command.  At other times it must succeed: every reshard ends with it on all primaries.
+            if self._repaired >> slot & 1 and self.world.now_ms() < self._repair_end_ms:
+                self._protect_owner(self.world.record, 1 << slot)
             self.view.assign(slot, node)
 
     def _take(self, slot: int) -> None:

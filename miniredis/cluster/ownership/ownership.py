@@ -190,13 +190,16 @@ class Ownership:
 
     def _log_kept(self, slots: int, owner: ClusterNode) -> None:
         address = f"{owner.ip.decode()} {owner.port_by(self.engine.config.flag('tls-cluster'))}"
-        self.world.log(
-            "warning",
-            f"I have keys for slots {format_mask(slots)}, which are another node's. They may be the only copy, so they "
-            f'are kept. List them with CLUSTER GETKEYSINSLOT and send them to their owner with MIGRATE {address} "" 0 '
-            "5000 KEYS ..., or delete them with CLUSTER FLUSHSLOT. MIGRATE also brings back keys that were deleted "
-            "at the owner.",
-        )
+        for number, index in enumerate(self.world.indexes):
+            if used := slots & index.used_mask():
+                self.world.log(
+                    "warning",
+                    f"I have keys for slots {format_mask(used)}, which are another node's, in database {number}. They "
+                    f"may be the only copy, so they are kept. After SELECT {number}, list them with CLUSTER "
+                    f'GETKEYSINSLOT and send them to their owner with MIGRATE {address} "" {number} 5000 KEYS ..., or '
+                    "delete those of all databases with CLUSTER FLUSHSLOT. MIGRATE also brings back keys that were "
+                    "deleted at the owner.",
+                )
 
     def renew_epochs(self) -> None:
         """CLUSTER BUMPEPOCH: the operator wants our claims to beat all others."""

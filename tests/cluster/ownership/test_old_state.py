@@ -96,7 +96,7 @@ def test_restored_keys_of_a_moved_slot_are_kept_until_the_operator_sends_them(wo
     assert keeper.call("DBSIZE") == b":0\r\n"
     world.migrate(to=0)
     world.run(0.3)
-    assert b"keeps older keys" in world.cluster(world.primary(1)).migrations.log[0].message
+    assert b"keeps hidden keys" in world.cluster(world.primary(1)).migrations.log[0].message
     assert Client(keeper).call(f"MIGRATE {HOST} 7011 {{06S}}a 0 5000") == OK
     world.run_until(lambda: world.is_only_with(1))
     assert count_at(world, 7011) == b":2\r\n"
@@ -177,7 +177,33 @@ def test_the_first_step_of_a_repair_cannot_make_kept_keys_valid(world):
     move(world, to=1)
     keeper = restore(world, 7001, backup)
     world.run_until(lambda: keeper.said(f"MIGRATE {HOST} 7011"))
-    assert b"keeps older keys" in keeper.call("CLUSTER", "SETSLOT", "0", "STABLE")
-    assert b"keeps older keys" in keeper.call("CLUSTER", "DELSLOTS", "0")
+    assert b"keeps hidden keys" in keeper.call("CLUSTER", "SETSLOT", "0", "STABLE")
+    assert b"keeps hidden keys" in keeper.call("CLUSTER", "DELSLOTS", "0")
     assert keeper.call("CLUSTER", "FLUSHSLOT", "0") == OK
     assert Client(keeper).call("CLUSTER SETSLOT 0 STABLE") == OK
+
+
+def test_a_repair_that_ignores_the_refusal_of_delslots_stops_at_its_next_step(world):
+    backup = folder_of(world.servers[7001])
+    move(world, to=1)
+    keeper = restore(world, 7001, backup)
+    world.run_until(lambda: keeper.said(f"MIGRATE {HOST} 7011") and world.is_calm())
+    operator, name_owner = Client(keeper), f"CLUSTER SETSLOT 0 NODE {node_id(7011)}"
+    assert operator.call(name_owner) == OK
+    assert b"keeps hidden keys" in operator.call("CLUSTER DELSLOTS 0")
+    assert b"keeps hidden keys" in operator.call(name_owner)
+    world.run(2)
+    assert operator.call(name_owner) == OK
+    assert operator.call(f"MIGRATE {HOST} 7011 {{06S}}a 0 5000 REPLACE") == OK
+
+
+def test_the_advice_names_the_databases_with_kept_keys():
+    world = Shards(min_sync_replicas="0", cluster_databases="4")
+    Client(world.primary(0)).call("SET Qi 1", "SELECT 1", "SET {06S}a 1", "SELECT 3", "SET {06S}a 1")
+    backup = folder_of(world.servers[7001])
+    move(world, to=1)
+    keeper = restore(world, 7001, backup)
+    world.run_until(lambda: keeper.said(f"MIGRATE {HOST} 7011"))
+    for number in range(4):
+        for text in (f"SELECT {number}", f'7011 "" {number} 5000'):
+            assert bool(keeper.said(text)) == (number in (1, 3))
