@@ -247,6 +247,8 @@ class Witness:
         if ledger.number > before:
             request.on_acknowledged.append(self.promises.of_write())
             request.change = ledger.number
+            if self.site.is_synchronous:
+                request.on_acknowledged.append(partial(self._check_confirmed, request.offset))
             self.site.changed_bytes += sum(len(word) + 16 for _, _, argv in calls for word in argv)
 
     def _note_uncompared(self, connection, request, call: Call) -> None:
@@ -273,6 +275,11 @@ class Witness:
         if not self.world.causes & OUTAGES and offset < self.machine.offset():
             holders = sum(replica.offset() > offset for replica in self.site.shard_of(self.machine)[1:])
             self.world.require(request.reply <= holders, f"WAIT on {self.machine} counts a replica without the write")
+
+    def _check_confirmed(self, offset: int) -> None:
+        if not self.world.causes & OUTAGES:
+            is_held = any(replica.offset() >= offset for replica in self.site.shard_of(self.machine)[1:])
+            self.world.require(is_held, f"{self.machine} acknowledges a write that no replica has")
 
     def forbids(self, connection, request) -> bool:
         """Whether the rights of the connection's user may refuse this request."""

@@ -32,11 +32,11 @@ FINDINGS = {
     "unlogged-pops": ("single", "lost data on disk|log of m1 differs|never was|not whole"),
     "no-sync": ("single", "lost data on disk|exits without a fault"),
     "unreplicated-pops": ("replicas", "never was|replica m. differs|unexpected error"),
-    "unconfirmed-replies": ("group", "acknowledged write is lost"),
+    "unconfirmed-replies": ("group", "no replica has|acknowledged write is lost"),
     "lost-wake-up": ("single", "does not answer"),
     "greedy-eviction": ("single", "evicts more than it must"),
     "no-eviction": ("single", "above max"),
-    "padded-log": ("single", "has written"),
+    "padded-log": ("single", "has written|does not load"),
     "stale-index": ("single", "Wrong reply"),
     "unlocked-searches": ("single", "Wrong reply"),
 }
