@@ -100,6 +100,10 @@ class Mirror:
             self.world.fail(f"Keys vanish on {self.machine}: {evicted[:4]}", evicted[0][1])
         elif evicted:
             self.room.check_evicted(evicted)
+        if before[0] != self._removals[0] and self.machine.is_up:
+            # A primary also evicts from a slot that it does not serve while its owner is undecided.
+            for area in [area for area in self.site.areas if area not in self.promises.trails]:
+                self.ledger.add_moment(area, stored_in(self.machine, area))
         for place in gone:
             self.promises.trails[self.site.area_of(place)][-1].evicted.add(place)
             self.plain.remove(place)
