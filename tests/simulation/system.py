@@ -14,6 +14,7 @@ from types import SimpleNamespace
 
 from miniredis import operating_system, real_time
 from miniredis.app import platform, service
+from miniredis.dispatch.environment import Platform
 from miniredis.operating_system import free_memory
 from miniredis.persistence import child
 from miniredis.persistence.service import Worker
@@ -49,9 +50,9 @@ def install(world) -> None:
             Worker: lambda name: Thread(world.process),
             child.start_child: lambda work, now_s, kept=-1: Child(world.process, work, now_s),
             operating_system.boot_id: lambda: b"boot-%d" % world.process.machine.boots,
-            operating_system.resident_bytes: lambda: 30 << 20,
             operating_system.enlarge_pipe: lambda descriptor, size: None,
             operating_system.stolen_ns: list,
+            platform.describe_platform: Platform,  # real paths and CPU times would change the length of INFO
             platform.queued_reader: lambda: int,
             free_memory.available_bytes: lambda: 8 << 30,
         }
