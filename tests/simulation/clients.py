@@ -55,7 +55,7 @@ class Client:
         raise NotImplementedError
 
     def audit(self) -> str:
-        """What it still lacks, or wrongly believes, when all is quiet."""
+        """Describe a missing message or a stale cached value of this client; empty if there is none."""
         return ""
 
     def forget_primaries(self) -> None:

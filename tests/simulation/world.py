@@ -17,7 +17,7 @@ MAX_EVENTS = 3_000_000
 
 
 class Cause(Enum):
-    """What has happened since the installation was last healthy, and may explain an error."""
+    """A kind of mishap or operation.  It excuses certain errors until the installation is healthy again."""
 
     RESTART = auto()
     NETWORK = auto()

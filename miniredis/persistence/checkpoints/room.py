@@ -46,7 +46,7 @@ COOLED_BYTES: Final = 1 << 14
 #: Without a limit, only segments of this size get a reserve; on a nearly full disk it has this size too.
 RESERVING_BYTES: Final = 4 << 20
 DESCRIPTORS_AT_ONCE: Final = 16
-#: So many pieces of a large value are compressed to estimate its record.
+#: The number of samples that estimate the compressed size of a large value; compressing all of it would block.
 PROBES: Final = 16
 PROBE_BYTES: Final = 1 << 15
 #: The commands of these groups store all their arguments in one value.
