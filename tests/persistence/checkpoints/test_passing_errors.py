@@ -41,6 +41,28 @@ def test_indexes_and_expiry_read_a_value_again(begin, before, question):
         disk.error = 0
 
 
+@pytest.mark.parametrize(
+    "question",
+    [
+        "FT.SEARCH i word NOCONTENT",
+        "FT.AGGREGATE i * GROUPBY 0 REDUCE COUNT 0",
+        "MULTI; FT.SEARCH i * LIMIT 0 0; EXEC",
+        "FT.TAGVALS i g",
+        "FT.GET i h",
+        "MULTI; FT.DROPINDEX i DD; EXISTS h; EXEC",
+    ],
+)
+def test_an_index_gives_no_answer_without_a_document_that_it_could_not_read(begin, question):
+    run(healthy := begin(), "HSET h t word g red; FT.CREATE i SCHEMA t TEXT g TAG")
+    healthy.checkpoint()
+    server = begin("copy", disk := MoodyDisk())
+    server.advance(2)
+    assert b"num_docs" in run(server, "FT.INFO i")
+    assert b"not now" in run(server, question)
+    disk.error = 0
+    assert run(server, question) == run(healthy, question)
+
+
 @pytest.mark.parametrize("error", [errno.EMFILE, errno.EIO])
 def test_a_merge_reads_a_segment_again(begin, monkeypatch, error):
     def refuse(*_):

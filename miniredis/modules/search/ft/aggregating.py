@@ -271,6 +271,7 @@ class _NextPage(RunningQuery):
 
     def begin(self) -> None:
         assert isinstance(self.query, CursorRead)
+        self._entry.deadlines.demand_all_read()
         self.query.take_no_more_rows()
 
     def end(self) -> None:
@@ -287,6 +288,7 @@ def next_page(catalog: Catalog, ctx: Context, page: CursorRead) -> object:
         cursor.stop_following()
         return reply_in_slices(catalog.engine, page, cursor.timeout_ms, ctx, cursor.definition.name)
     try:
+        entry.retry_unread()
         return catalog.engine.reads.run(_NextPage(catalog, entry, ctx, page), entry.lock)
     except Exception:
         page.close_unless_kept()

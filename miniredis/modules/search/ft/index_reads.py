@@ -18,13 +18,14 @@ class _IndexRead(RunningQuery):
 
     def __init__(
         self, catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes], open_: Callable[[Entry], SlicedQuery],
-        timeout_ms: int,
+        timeout_ms: int, may_lack_documents: bool,
     ) -> None:  # fmt: skip
         super().__init__(catalog.engine, ctx, timeout_ms)
         self._catalog = catalog
         self._entry = entry
         self._argv = argv
         self._open = open_
+        self._may_lack_documents = may_lack_documents
         self._client_patterns = catalog.client_patterns
 
     def find_lock(self) -> ReadLock:
@@ -42,19 +43,24 @@ class _IndexRead(RunningQuery):
         return entry.lock
 
     def begin(self) -> None:
+        if not self._may_lack_documents:
+            self._entry.deadlines.demand_all_read()
         self.index_name = self._entry.definition.name
         self.start(self._open(self._entry))
 
 
 def read_index(
     catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes], open_: Callable[[Entry], SlicedQuery],
-    timeout_ms: int,
+    timeout_ms: int, may_lack_documents: bool = False,
 ) -> object:  # fmt: skip
     """Run a query on the index that the first argument names.  Returns the reply, or a Deferred if it takes long.
 
-    `open_` is called when the index has all changes, and again if the query must begin again.
+    `open_` is called when the index has all changes, and again if the query must begin again.  Unless
+    `may_lack_documents`, the reply is an error while the disk fails to deliver a document.
     """
-    return catalog.engine.reads.run(_IndexRead(catalog, entry, ctx, argv, open_, timeout_ms), entry.lock)
+    entry.retry_unread()
+    read = _IndexRead(catalog, entry, ctx, argv, open_, timeout_ms, may_lack_documents)
+    return catalog.engine.reads.run(read, entry.lock)
 
 
 class ShortQuery(SlicedQuery):

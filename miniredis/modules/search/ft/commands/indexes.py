@@ -5,11 +5,13 @@ This file has the commands that create, change and name indexes; queries.py has 
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ, WRITE
+from miniredis.datatypes.table import UnavailableValue
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.effects import NOTIFY_GENERIC
@@ -205,10 +207,11 @@ def _watch(server: ModuleServer, entry: Entry) -> None:
         idle_s = (server.engine.time.monotonic_ns() - entry.used_ns) / 1e9
         left_s = entry.definition.temporary_seconds - idle_s
         if left_s <= 0 and ctx.db.expire_policy == EXPIRE_DELETE:
-            _drop(ctx, entry, deletes=True)
-        else:
-            # A replica waits until its primary deletes the index.
-            server.call_later(min(max(left_s, MIN_WAIT_S), MAX_WAIT_S), look)
+            with suppress(UnavailableValue):
+                _drop(ctx, entry, deletes=True)
+                return
+        # A replica waits until its primary deletes the index, and a primary until it can read all documents.
+        server.call_later(min(max(left_s, MIN_WAIT_S), MAX_WAIT_S), look)
 
     server.call_later(min(entry.definition.temporary_seconds, MAX_WAIT_S), look)
 
@@ -393,7 +396,11 @@ def ft_info(ctx: Context, argv: list[bytes]) -> object:
     if shards_of(ctx, argv):
         entry.finish()  # the merge of all shards needs the reply now
         return info_reply(entry, catalog.cursors, resp)
-    return read_index(catalog, entry, ctx, argv, lambda found: ShortQuery(info_reply(found, catalog.cursors, resp)), 0)
+
+    def open_(found: Entry) -> ShortQuery:
+        return ShortQuery(info_reply(found, catalog.cursors, resp))
+
+    return read_index(catalog, entry, ctx, argv, open_, 0, may_lack_documents=True)
 
 
 @indexes.command(

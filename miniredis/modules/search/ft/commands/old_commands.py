@@ -196,7 +196,8 @@ def _document(ctx: Context, entry: Entry, key: bytes) -> object:
     value = _hash_at(ctx, key)
     if value is None or not entry.definition.covers(key):
         return None
-    if not (entry.is_behind() or entry.is_scanning()) and entry.current_index.documents.find(key) is None:
+    is_complete = not (entry.is_behind() or entry.is_scanning() or entry.deadlines.read_error)
+    if is_complete and entry.current_index.documents.find(key) is None:
         return None
     return without_fields(value.items(), entry.definition.special_fields())
 

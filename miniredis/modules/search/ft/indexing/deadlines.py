@@ -2,13 +2,12 @@
 
 The server deletes expired data some time later, and a replica only when its primary says so.  Queries must not find it
 meanwhile, so they first index again the keys whose time has come.  They do the same for the keys that the disk has
-failed to deliver.
+failed to deliver, and get an error while it still fails.
 """
 
 from __future__ import annotations
 
 import math
-from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
@@ -17,9 +16,6 @@ from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 from miniredis.keyspace.database import Database
 from miniredis.modules.json.value import JsonValue
 from miniredis.modules.search.base.schema import Definition
-
-#: The pause before keys that could not be read are tried again, so that queries get their turn while the error lasts.
-RETRY_MS: Final = 10
 
 
 class Deadlines:
@@ -36,7 +32,8 @@ class Deadlines:
         self.has_due = False
         self._query_ms: float = 0.0
         self._unread: set[bytes] = set()
-        self._retry_ms: int = 0
+        #: The error of the last failed read, while the index lacks any key for that reason.
+        self.read_error = b""
 
     def memory(self) -> int:
         return self._keys.memory() if self._keys.size() > 0 else 0
@@ -62,13 +59,28 @@ class Deadlines:
         """Whether a key or a field that is still in the index has expired."""
         return self._keys.count_below(float(now_ms), inclusive=True) > 0
 
-    def note_unread(self, key: bytes, now_ms: int) -> None:
+    def note_unread(self, key: bytes, problem: UnavailableValue) -> None:
         self._unread.add(key)
-        self._retry_ms = now_ms + RETRY_MS + len(self._unread) // 10
+        self.read_error = problem.message
+
+    def retry_unread(self, database: Database) -> None:
+        """Make the unread keys due, if the disk delivers one of them.  So a lasting error costs a query one read."""
+        if not self._unread:
+            return
+        key = self._unread.pop()
+        self._next_ms(database, key)
+        if key not in self._unread:
+            for each in [key, *self._unread]:
+                self._keys.put(each, 0.0)
+            self._unread.clear()
+            self.read_error = b""
+            self.has_due = True
+
+    def demand_all_read(self) -> None:
+        if self.read_error:
+            raise UnavailableValue(self.read_error)
 
     def begin_query(self, now_ms: int) -> None:
-        while self._unread and now_ms >= self._retry_ms:
-            self._keys.put(self._unread.pop(), 0.0)
         if self._keys.size() > 0:
             self._query_ms = float(now_ms)
             self._look()
@@ -88,7 +100,7 @@ class Deadlines:
             value = database.table.peek(key)
         except UnreadableValue as problem:
             if isinstance(problem, UnavailableValue):
-                self.note_unread(key, database.clock.now_ms)
+                self.note_unread(key, problem)
             return -1
         if self._definition.on_json:
             return database.expiry(key) if isinstance(value, JsonValue) else -1

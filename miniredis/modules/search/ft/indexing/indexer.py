@@ -97,13 +97,19 @@ class Entry:
 
     @property
     def index(self) -> SearchIndex:
-        """The index after all changes of its documents.
+        """The index after all changes of its documents.  Raises UnavailableValue if one cannot be read.
 
         This may take long if it `is_incomplete`; call `catch_up` before, to let other clients run.
         """
+        self.retry_unread()
         while self.is_incomplete():
             self.catch_up()
+        self.deadlines.demand_all_read()
         return self.current_index
+
+    def retry_unread(self) -> None:
+        if self.deadlines.read_error:
+            self.deadlines.retry_unread(self._indexer.engine.keyspace.databases[0])
 
     def finish(self) -> None:
         """Index all changes of documents; also needed before the definition is changed."""
@@ -352,7 +358,7 @@ class Indexer:
         entry.long_document = None
         entry.current_index.remove(key)
         if isinstance(defect, UnavailableValue):
-            entry.deadlines.note_unread(key, self.engine.keyspace.now_ms)
+            entry.deadlines.note_unread(key, defect)
             return
         entry.current_index.count_failure(b"Internal error; see the log", key)
         self.engine.log.defect(f"a document could not be indexed: {key!r}", defect)
