@@ -131,6 +131,11 @@ class Delivery:
         """Log what has expired or was evicted, then the command or what it wants replayed."""
         effects = self._effects
         if effects.removals:
+            if self._block is None and any(removal.is_of_command for removal in effects.removals):
+                self._block = []
+                self._log_effects(session, argv, is_dirty)
+                self._log_block()
+                return
             for removal in effects.removals:
                 self._log(removal.db_index, removal.argv, None, FOR_ALL)
         replay = effects.replay

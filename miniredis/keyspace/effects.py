@@ -73,11 +73,13 @@ class Event:
 class Removal:
     """A deletion by expiry or eviction: replayed before the command during which it happened."""
 
-    __slots__ = ("argv", "db_index")
+    __slots__ = ("argv", "db_index", "is_of_command")
 
-    def __init__(self, db_index: int, argv: list[bytes]) -> None:
+    def __init__(self, db_index: int, argv: list[bytes], is_of_command: bool = False) -> None:
         self.db_index = db_index
         self.argv = argv
+        #: The command itself has made this change, so both are one transaction.
+        self.is_of_command = is_of_command
 
 
 def _may_write_document(kind: int, name: bytes) -> bool:
@@ -250,6 +252,11 @@ class Effects:
         """Replay `argv` before the command, for instance the HDEL of expired fields."""
         if self.replaying:
             self.removals.append(Removal(db_index, argv))
+
+    def replay_first(self, db_index: int, argv: list[bytes]) -> None:
+        """Replay `argv` as the first part of the command, even if that is then refused."""
+        if self.replaying:
+            self.removals.append(Removal(db_index, argv, is_of_command=True))
 
     def replay_as(self, argv: list[bytes]) -> None:
         """Replay `argv` instead of the client's command; further calls add commands."""

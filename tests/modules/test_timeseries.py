@@ -379,12 +379,14 @@ def test_replies_have_resp3_types(client: MemoryClient):
 class Recorded(LogSink):
     def __init__(self) -> None:
         self.commands: list[list[bytes]] = []
+        self.blocks: list[list[list[bytes]]] = []
 
     def append(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
         self.commands.append(argv)
 
     def append_block(self, commands: list[Replay]) -> None:
-        self.commands += [each.argv for each in commands]
+        self.blocks.append([each.argv for each in commands])
+        self.commands += self.blocks[-1]
 
 
 def test_replicated_commands_create_the_same_series():
@@ -406,6 +408,18 @@ def test_replicated_commands_create_the_same_series():
         assert not reader.call(*argv).startswith(b"-")
     for key in ("t", "u", "new"):
         assert call(reader, f"DEBUG DIGEST-VALUE {key}") == call(client, f"DEBUG DIGEST-VALUE {key}")
+
+
+@pytest.mark.parametrize("command", ["TS.DEL t 0 9", "TS.ALTER t RETENTION 5", "TS.CREATERULE t v AGGREGATION sum 5"])
+def test_a_dead_rule_ends_in_one_transaction_with_the_command_that_finds_it(command):
+    server, client = serving(TIMESERIES)
+    for words in ("TS.ADD t 1 1", "TS.CREATE u", "TS.CREATE v", "TS.CREATERULE t u AGGREGATION sum 5", "DEL u"):
+        call(client, words)
+    log = Recorded()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
+    call(client, command)
+    assert log.blocks == [[[b"TS.ALTER", b"t"], command.encode().split()]]
 
 
 def test_series_are_saved_and_damaged_ones_are_refused():

@@ -41,7 +41,7 @@ def changing(ctx: Context, key: bytes) -> Series:
     if before != (series.name, series.source, len(series.rules)) and not ctx.client.is_replaying:
         # The command may be refused and not replicated.  TS.ALTER without options cleans and trims in the same way.
         series.trim()
-        ctx.effects.replay_before(ctx.db.index, [b"TS.ALTER", key])
+        ctx.effects.replay_first(ctx.db.index, [b"TS.ALTER", key])
     return series
 
 

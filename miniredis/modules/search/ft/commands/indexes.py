@@ -235,7 +235,7 @@ def _delete_documents(ctx: Context, keys: list[bytes]) -> None:
     if selected.index == 0:
         ctx.replay_as([b"DEL", *keys])
     else:
-        ctx.effects.replay_before(0, [b"DEL", *keys])
+        ctx.effects.replay_first(0, [b"DEL", *keys])
     ctx.db = ctx.keyspace.databases[0]
     try:
         for key in keys:
