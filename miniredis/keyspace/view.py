@@ -148,8 +148,8 @@ class KeyspaceView:
         self._current: _Entry | None = None
         #: The entries that depend on a value that can change in place, by its identity: RENAME changes its key.
         self._pinned: dict[int, _Entry] = {}
-        #: The identities of all values in steps; they may have been freed.
-        self._unfinished: set[int] = set()
+        #: All values in steps, by their identity.  They are kept so that no new value gets the same identity.
+        self._unfinished: dict[int, object] = {}
         self._framed: list[bytes] = []
         #: The disk read that the next step needs; a thread can do it in advance.
         self.wanted: DiskRead | None = None
@@ -207,7 +207,7 @@ class KeyspaceView:
             return False
         entry.large = large
         entry.value_id = id(value)
-        self._unfinished.add(entry.value_id)
+        self._unfinished[entry.value_id] = value
         entry.steps = self._form.write_large(entry.saved, value, large, entry.sink)
         return self._advance(entry)
 
@@ -224,7 +224,7 @@ class KeyspaceView:
     def _end(self, entry: _Entry) -> None:
         if entry.large is not None:
             entry.large.close()
-            self._unfinished.discard(entry.value_id)
+            self._unfinished.pop(entry.value_id, None)
         entry.large = entry.steps = None
         self._unpin(entry)
 

@@ -129,7 +129,7 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
         link = self.link
         link.peer_ip = self.transport.getPeer().host.encode()
         link.local_ip = self.transport.getHost().host.encode()
-        self.bus.protocols.add(self)
+        self.bus.protocols[self] = None
         if self.bus.secret:
             self.seal = Seal(self.bus.secret, token_bytes(NONCE_BYTES), link.node is not None)
             self.sendLine(self.seal.hello())  # type: ignore[no-untyped-call]
@@ -210,7 +210,7 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
         if node is not None and not self.has_received and not self.link.is_closed and not self.bus.secret:
             # The node may not have understood the first frame: begin the next link to it in the other format.
             node.reads_lines_only = not node.reads_lines_only
-        self.bus.protocols.discard(self)
+        self.bus.protocols.pop(self, None)
         self.link.protocol = None
         self.bus.link_gone(self.link)
 
@@ -284,7 +284,7 @@ class Bus:
         self.wrap: Wrap = without_tls
         #: Adds TLS to the factory that accepts connections, if it is configured.
         self.wrap_answering: Callable[[Any], Any] = _as_it_is
-        self.protocols: set[BusProtocol] = set()
+        self.protocols: dict[BusProtocol, None] = {}
         self.refused = 0
         self.limit_exceeded = 0
         self.bytes_sent = 0
