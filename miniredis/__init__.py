@@ -14,10 +14,15 @@ if TYPE_CHECKING:
     from miniredis.embedded.database import open as open
     from miniredis.embedded.errors import OpenError as OpenError
 else:
+    _LAZY = ("open", "Database", "OpenError")
+
+    def __dir__() -> list[str]:
+        """For completion in Jupyter and at the prompt."""
+        return sorted({*globals(), *_LAZY})
 
     def __getattr__(name: str) -> object:
         """Import `open` and its classes at their first use."""
-        if name not in ("open", "Database", "OpenError"):
+        if name not in _LAZY:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         from miniredis.embedded import database
 

@@ -4,7 +4,8 @@ from celery import Celery
 
 import miniredis
 
-db = miniredis.open("data/app")
+db = miniredis.open("data/app", override=True)
+# The queue is in database 0.  Keep a cache in another one, as django_visits.py does: clearing it deletes all its keys.
 app = Celery("celery_tasks", broker=db.url, backend=db.url)
 
 

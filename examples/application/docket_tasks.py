@@ -6,7 +6,7 @@ from docket import Docket, Worker
 
 import miniredis
 
-db = miniredis.open("data/app")
+db = miniredis.open("data/app", override=True)
 
 
 async def greet(name: str) -> None:

@@ -11,7 +11,7 @@ import miniredis
 
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncIterator[None]:
-    with miniredis.open("data/app") as db:
+    with miniredis.open("data/app", override=True) as db:
         async with db.async_client() as app.state.redis:
             yield
 

@@ -6,7 +6,7 @@ from rq import Queue, Worker
 
 import miniredis
 
-db = miniredis.open("data/app")
+db = miniredis.open("data/app", override=True)
 queue = Queue(connection=db.client())
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@ imported Celery.  The aliases name `Transport` and `Backend` of this module, whi
 
 from __future__ import annotations
 
+import re
 from functools import cache
 from importlib import import_module
 from typing import Any
@@ -48,4 +49,7 @@ def __getattr__(name: str) -> type:
 
 
 def _for_celery(url: str) -> str:
-    return "socket" + url.removeprefix("unix") if url.startswith("unix://") else url
+    """kombu ignores redis-py's `?db=1`, which would put the queue into database 0."""
+    if not url.startswith("unix://"):
+        return url
+    return "socket" + re.sub(r"(?<=[?&])db=", "virtual_host=", url.removeprefix("unix"))

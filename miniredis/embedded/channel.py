@@ -48,6 +48,8 @@ class Greeting(NamedTuple):
     linger_s: float | None = None
     #: An empty file, beside which the server shall write a backup before it answers.  This opens nothing.
     backup: str = ""
+    #: Whether the keywords replace those that other processes gave.
+    overrides: bool = False
 
 
 class Welcome(NamedTuple):

@@ -9,13 +9,13 @@ from importlib import import_module
 from threading import Lock
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final
-from weakref import WeakSet
+from weakref import WeakSet, finalize
 
 from miniredis.data_folder.folder import Purpose
 from miniredis.embedded import places
 from miniredis.embedded.channel import LOOPBACK
 from miniredis.embedded.errors import OpenError
-from miniredis.embedded.keywords import NO_SNAPSHOT, directives_of
+from miniredis.embedded.keywords import NO_SNAPSHOT, directives_of, opens_port
 from miniredis.embedded.membership import Membership
 
 if TYPE_CHECKING:
@@ -32,6 +32,7 @@ def open(
     readonly: bool = False,
     linger: float | None = None,
     snapshot: bool = True,
+    override: bool = False,
     **directives: object,
 ) -> Database:
     """Open the database in the folder `path`, which is made if it is missing, and wait until its server is ready.
@@ -45,11 +46,11 @@ def open(
     so that the next `open` is quick.  With `snapshot=False` the last close writes no dump.rdb if the log has all data.
 
     Raises `OpenError` with the cause, also if another process has the database open with another value of a keyword.
+    With `override` the values of this call replace those of the others, as reloaders and notebooks need it.
     """
-    if not isinstance(readonly, int):
-        raise TypeError(f"readonly must be True or False, not {type(readonly).__name__}")
-    if not isinstance(snapshot, int):
-        raise TypeError(f"snapshot must be True or False, not {type(snapshot).__name__}")
+    for keyword, flag in (("readonly", readonly), ("snapshot", snapshot), ("override", override)):
+        if not isinstance(flag, int):
+            raise TypeError(f"{keyword} must be True or False, not {type(flag).__name__}")
     if not snapshot:
         directives[NO_SNAPSHOT] = True
     if linger is not None:
@@ -57,10 +58,14 @@ def open(
             raise TypeError(f"linger must be a number of seconds, not {type(linger).__name__}")
         if not 0 <= linger <= MAX_LINGER_S:
             raise ValueError(f"linger must be between 0 and {MAX_LINGER_S} seconds")
-    name = places.name_of(path)
+    name, given = places.name_of(path), directives_of(directives)
     # This import takes half as long as the start of a server, and the first client needs it.
-    membership = places.join(name, directives_of(directives), readonly, meanwhile=_import_redis, linger_s=linger)
-    return Database(membership.share(), name)
+    membership = places.join(name, given, readonly, meanwhile=_import_redis, linger_s=linger, overrides=bool(override))
+    database = Database(membership.share(), name)
+    if membership.purpose is not Purpose.STORAGE and not opens_port(given):
+        database._finalizer = finalize(database, membership.abandon)
+        database._finalizer.atexit = False  # exit handlers may still use the database
+    return database
 
 
 def _open_again(name: str, temporary_path: str) -> Database:
@@ -75,7 +80,8 @@ def _import_redis() -> None:
 class Database:
     """An open database.  It stays open until `close` or the end of the process; threads and forked children can use it.
 
-    `open` creates it.
+    `open` creates it.  A temporary database also ends when this object and all its clients are garbage, unless its
+    address was handed out.
     """
 
     def __init__(self, membership: Membership, name: str = "") -> None:
@@ -84,6 +90,7 @@ class Database:
         #: Held from the first `close` on: the membership may serve other objects, so each leaves it only once.
         self._closed = Lock()
         self._pools: WeakSet[redis.ConnectionPool] = WeakSet()
+        self._finalizer: finalize[[], Database] | None = None
 
     @property
     def path(self) -> str:
@@ -99,6 +106,7 @@ class Database:
         from urllib.parse import quote  # not at the top: it would delay the start of the server
 
         membership = self._open_membership()
+        self._detach_finalizer()
         password = quote(membership.welcome.password, safe="", errors="surrogateescape")
         login = f":{password}@" if password else ""
         if not membership.socket_path:
@@ -119,13 +127,23 @@ class Database:
 
         client = new_client(self._open_membership(), options)
         self._pools.add(client.connection_pool)
+        self._keep_alive_with(client.connection_pool)
         return client
 
     def async_client(self, **options: Any) -> redis.asyncio.Redis:
         """As `client`, for asyncio.  The caller closes it, in the event loop that used it."""
         from miniredis.embedded.clients import new_async_client
 
-        return new_async_client(self._open_membership(), options)
+        client = new_async_client(self._open_membership(), options)
+        self._keep_alive_with(client.connection_pool)
+        return client
+
+    def _keep_alive_with(self, pool: Any) -> None:
+        pool.miniredis_database = self
+
+    def _detach_finalizer(self) -> None:
+        if self._finalizer is not None:
+            self._finalizer.detach()
 
     def backup(self, path: str | os.PathLike[str]) -> None:
         """Write all data to a new or empty folder, which `open` can open.  The database goes on serving meanwhile.
@@ -150,6 +168,7 @@ class Database:
 
         Raises `OSError` if the data could not be saved; the database is closed all the same.
         """
+        self._detach_finalizer()
         for pool in list(self._pools):
             pool.disconnect()
         if self._closed.acquire(blocking=False):
@@ -171,6 +190,7 @@ class Database:
     def __reduce__(self) -> tuple[object, ...]:
         """Another process that receives this object, as an argument of multiprocessing, opens the same path."""
         if self._membership.purpose is not Purpose.STORAGE:
+            self._detach_finalizer()
             return _open_again, (self.path, self._membership.folder.path)
         return open, (self.path,)
 

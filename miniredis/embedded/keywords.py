@@ -22,6 +22,12 @@ WITHHELD: Final = "withheld"
 NO_SNAPSHOT: Final = "no-snapshot"
 
 
+def opens_port(directives: Directives) -> bool:
+    """Whether others can use the server without its URL."""
+    endings = ("port", "unixsocket", "endpoint", "replicaof", "slaveof")
+    return any(name.endswith(endings) and lines != [["0"]] for name, lines in directives.items())
+
+
 def directives_of(keywords: Mapping[str, object]) -> Directives:
     """Keywords that are None are left out.  Raises TypeError for one that cannot be a directive."""
     directives: Directives = {}

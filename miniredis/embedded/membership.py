@@ -50,11 +50,14 @@ KILLED: Final = (
 class Membership:
     """Call `join`, and later `leave`."""
 
-    def __init__(self, folder: Folder, directives: Directives, linger_s: float | None = None) -> None:
+    def __init__(
+        self, folder: Folder, directives: Directives, linger_s: float | None = None, overrides: bool = False
+    ) -> None:
         self.folder = folder
         self.purpose = folder.purpose()
         self._directives = directives
         self._linger_s = linger_s
+        self._overrides = overrides
         #: The answer of the latest server.
         self.welcome = Welcome()
         #: The path of the Unix socket for clients; empty if they use a loopback port.
@@ -63,6 +66,7 @@ class Membership:
         #: Why there is no server at present; None if there is one, or one starts.
         self.failure: OpenError | None = None
         self.is_open = False
+        self.is_abandoned = False
         self._was_open = False
         #: How many calls of `leave` end it.
         self._uses = 1
@@ -157,6 +161,12 @@ class Membership:
             with suppress(OSError):
                 if advice := self.folder.read(SLOW_CLOSE_NOTE):
                     log_warning(f"{self.folder.path}: {advice}")
+
+    def abandon(self) -> None:
+        """Let the thread call `leave`.  The garbage collector calls this anywhere, so it must not wait or lock."""
+        self.is_abandoned = True
+        with suppress(OSError, IndexError):
+            self._alarm[0].send(b"x")
 
     def _replace_killed_server(self) -> None:
         """The thread had no time for this if the kill came just before the close.  The next server saves the data."""
@@ -272,7 +282,10 @@ class Membership:
     def _greet(self) -> None:
         connection, secret = _control_connection(self.folder, self._sockets)
         try:
-            channel.send(connection, Greeting(self._directives, secret, self._was_open, ROOT, self._linger_s))
+            greeting = Greeting(
+                self._directives, secret, self._was_open, ROOT, self._linger_s, overrides=self._overrides
+            )
+            channel.send(connection, greeting)
             welcome = channel.receive(connection, Welcome)
             if welcome.refusal:
                 raise OpenError(self.folder.path, welcome.refusal)
@@ -307,6 +320,9 @@ class Membership:
             else:
                 ended = is_readable([alarm], BACKOFF_S[min(failures, len(BACKOFF_S)) - 1] if failures else 0)
             if not self.is_open or alarm not in self._alarm:  # gevent's threads do survive a fork
+                return
+            if self.is_abandoned:
+                self.leave()
                 return
             if not self.folder.is_users_lock(self._lock):
                 self.failure = OpenError(self.folder.path, "it was deleted or moved while it was open")

@@ -50,10 +50,11 @@ def join(
     readonly: bool,
     meanwhile: Callable[[], object] | None = None,
     linger_s: float | None = None,
+    overrides: bool = False,
 ) -> Membership:
     """Open the database that `name_of` has named.  Raises `OpenError`."""
     if name != MEMORY and not readonly:
-        membership = Membership(Folder(name), directives, linger_s)
+        membership = Membership(Folder(name), directives, linger_s, overrides)
         membership.join(meanwhile)
         return membership
     if name == MEMORY and readonly:

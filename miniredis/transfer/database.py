@@ -14,7 +14,6 @@ import time
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from pathlib import Path
 from typing import Any, Final
 
 import redis
@@ -22,6 +21,7 @@ from redis.crc import key_slot
 
 from miniredis.embedded.database import open as open_database
 from miniredis.private_names import socket_of
+from miniredis.remote.addresses import may_be_host, server_url
 from miniredis.remote.blocking import BlockingClient, ServerClosed
 from miniredis.remote.redirections import Route, SlotMap, slot_map
 from miniredis.resp.errors import ProtocolError
@@ -32,11 +32,6 @@ DEFAULT_URL: Final = "redis://127.0.0.1:6379"
 SCAN_COUNT: Final = 2000
 MAX_REDIRECTS: Final = 20
 RETRY_AFTER_S: Final = 0.1
-#: A host, with or without a login, a port and a database.  Without a port it must be one that is no folder's name.
-_SERVER: Final = re.compile(
-    r"([^/\\]*@)?(([\w.-]+|\[[\da-f:.]+\]):\d+|localhost|\d+(\.\d+){3}|\[[\da-f:.]+\])(/\d*)?", re.IGNORECASE
-)
-_HOST_NAME: Final = re.compile(r"([a-z\d-]+\.)+(com|net|org|io|cloud|internal|local|lan|svc)", re.IGNORECASE)
 #: For the connections of redis-py.
 SETTINGS: Final[dict[str, Any]] = {"socket_timeout": None}
 if int(redis.__version__.partition(".")[0]) >= 5:
@@ -61,18 +56,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def url_of(database: str) -> str | None:
     """None if `database` names a folder."""
-    if "://" in database:
-        return database
-    if os.path.isdir(database):
-        return None
-    if Path(database).is_socket():
-        return f"unix://{os.path.abspath(database)}"
-    address = re.sub(r"\A:?(?=\d+(/\d+)?\Z)", "127.0.0.1:", database)
-    if _SERVER.fullmatch(address):
-        return f"redis://{address}"
-    if _HOST_NAME.fullmatch(database):
+    if may_be_host(database):
         raise TransferError(f"write {database}:6379 for a server, or ./{database} for a new folder")
-    return None
+    return server_url(database)
 
 
 class ErrorReply(str):

@@ -61,10 +61,9 @@ SECURITY_HEADERS: Final = {
     "cross-origin-resource-policy": "same-origin",
     "cache-control": "no-store",
 }
-NO_PASSWORD_HERE: Final = (
-    "The default user has no password: everybody on this machine can use this console. "
-    "Set a password with CONFIG SET requirepass."
-)
+NO_PASSWORD_HERE: Final = "The default user has no password: everybody on this machine can use this console. "
+SET_PASSWORD: Final = "Set a password with CONFIG SET requirepass."
+PASS_PASSWORD: Final = "Pass requirepass= to miniredis.open, and start all processes of the application again."
 NO_PASSWORD_THERE: Final = (
     "The default user has no password, so it can only be used on the machine of the server. From other machines, "
     "log in as a user with a password."
@@ -243,7 +242,9 @@ class Root(Nowhere):
         notice = ""
         if console.has_no_password():
             if console.is_here(request):
-                notice = NO_PASSWORD_HERE
+                notice = NO_PASSWORD_HERE + (
+                    PASS_PASSWORD if "requirepass" in console.engine.config.pinned else SET_PASSWORD
+                )
                 login = login or console.begin(request, "default", None)
             else:
                 notice = NO_PASSWORD_THERE

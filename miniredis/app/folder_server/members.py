@@ -120,11 +120,14 @@ class Members:
             self._is_retired = True
             self._retire()
             return ""
+        wanted = self._settings.current(greeting.directives) if greeting.is_returning else greeting.directives
         try:
-            self._settings.add(greeting.directives, self._present_keywords())
+            self._settings.add(wanted, self._present_keywords(), greeting.overrides)
         except Unusable as problem:
             return "" if greeting.is_returning else str(problem)
-        self._keywords[connection] = greeting.directives
+        for keywords in self._keywords.values() if greeting.overrides else ():
+            keywords.update({name: wanted[name] for name in wanted.keys() & keywords.keys()})
+        self._keywords[connection] = wanted
         self._installs[connection] = greeting.install
         if greeting.linger_s is not None:
             self._linger.set(greeting.linger_s)

@@ -1,8 +1,8 @@
 """The configuration of an embedded server: its defaults, and the keywords of all processes that have it open.
 
 A keyword takes effect when it is first given, as by CONFIG SET, and stays until the last process has left.  It is
-refused if a process that is still there gave another value, since that process may rely on it.  Those in
-`REMEMBERED` stay until another value is given.
+refused if a process that is still there gave another value, since that process may rely on it, unless `open` got
+`override=True`.  Those in `REMEMBERED` stay until another value is given.
 """
 
 from __future__ import annotations
@@ -39,6 +39,7 @@ DEFAULTS: Final[Directives] = {
     "auto-aof-rewrite-min-size": [["8mb"]],
 }
 SECRET_BYTES: Final = 24
+NEEDS_RESTART: Final = "a new value needs a new server, so close the database in all processes first"
 #: Keeps the loopback ports' password, and the files of running processes, out of a repository.
 GIT_IGNORE: Final = f"*\n!{SETTINGS_FILE}\n"
 
@@ -63,6 +64,7 @@ class Settings:
             directives["requirepass"] = [[self.secret]]
         self.config = _configuration(directives)
         self.config.assign("dir", os.fsencode(folder.path))
+        self.config.pinned["requirepass"] = b"the password is part of db.url, so pass requirepass= to miniredis.open"
 
     def _secret(self) -> str:
         known = self.folder.read("secret")
@@ -70,15 +72,27 @@ class Settings:
             self.folder.write("secret", os.urandom(SECRET_BYTES).hex())
         return self.folder.read("secret")
 
-    def add(self, wanted: Directives, others: Iterable[Directives]) -> None:
+    def current(self, given: Directives) -> Directives:
+        """The keywords of a process that returns after a restart, with the values that have replaced its own."""
+        return {name: lines if _is_secret(name) else self.keywords.get(name, lines) for name, lines in given.items()}
+
+    def add(self, wanted: Directives, others: Iterable[Directives], overrides: bool = False) -> None:
         """Apply all keywords of one more process, or none.  Raises `Unusable`."""
         for other in others:
             for name in wanted.keys() & other.keys():
-                if _value(name, wanted) != _value(name, other):
-                    raise Unusable(f"it is already open with another value of {name}{_shown(name, other)}")
+                if _value(name, wanted) == _value(name, other):
+                    continue
+                conflict = f"it is already open with another value of {name}"
+                if _is_secret(name):  # no file has it, so the others would give the old value to the next server
+                    raise Unusable(conflict)
+                if not overrides:
+                    remedy = NEEDS_RESTART if self._is_fixed(name) else "miniredis.open(..., override=True) replaces it"
+                    raise Unusable(f"{conflict}: {printable(_text(other[name]))}; {remedy}")
         changes = [(name.encode(), _text(wanted[name])) for name in wanted if not self._is_in_effect(name, wanted)]
         if any(name == b"requirepass" for name, _ in changes):
             raise Unusable("it is already open, and another requirepass would make its URL invalid")
+        if fixed := [name.decode() for name, _ in changes if self._is_fixed(name.decode())]:
+            raise Unusable(f"it is already open, and {', '.join(fixed)} cannot be set now: {NEEDS_RESTART}")
         try:
             self.config.set_many(changes, local=True)
         except SetFailed as problem:
@@ -86,6 +100,10 @@ class Settings:
             raise Unusable(f"it is already open, and {names} cannot be set now: {problem}") from problem
         self.keywords.update(wanted)
         self.keep()
+
+    def _is_fixed(self, name: str) -> bool:
+        directive = self.config.find(name)
+        return directive is not None and (directive.fixed or directive.file_only)
 
     def _is_in_effect(self, name: str, wanted: Directives) -> bool:
         if name == NO_SNAPSHOT:
@@ -156,11 +174,6 @@ def _value(name: str, directives: Directives) -> object:
 
 def _text(lines: list[list[str]]) -> bytes:
     return " ".join(word for words in lines for word in words).encode("utf-8", "surrogateescape")
-
-
-def _shown(name: str, directives: Directives) -> str:
-    """The value for an error message, unless it may contain a password."""
-    return "" if _is_secret(name) else f": {printable(_text(directives[name]))}"
 
 
 def _is_secret(name: str) -> bool:

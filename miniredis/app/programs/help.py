@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 from typing import Final
 
@@ -12,6 +13,7 @@ from miniredis.config.arguments import directive_help, help_text, usage_lines
 from miniredis.config.config import Config
 from miniredis.config.directives import all_directives, by_name
 from miniredis.config.reader import ConfigError, printable
+from miniredis.config.values import with_unit
 
 #: Redis's error for an unknown directive, and for a known one with too few arguments.
 BAD_LINE: Final = b"Bad directive or wrong number of arguments"
@@ -140,6 +142,8 @@ def hint_for(problem: ConfigError) -> str:
     words = problem.line.split()
     if b"#" in [word[:1] for word in words]:
         return "A comment needs a line of its own: a # after a value is part of the value."
+    if problem.reason.startswith(b"argument must be a memory"):
+        return _hint_for_size(b"".join(words[1:]).strip(b"\"'").lower())
     if not words or problem.reason not in (BAD_LINE, b"wrong number of arguments"):
         return ""
     name = printable(words[0]).lower()
@@ -150,6 +154,15 @@ def hint_for(problem: ConfigError) -> str:
 
     close = get_close_matches(name, directives, 1)
     return f"There is no directive {name}." + (f" Did you mean {close[0]}?" if close else "")
+
+
+def _hint_for_size(given: bytes) -> str:
+    rule = "A memory value is a whole number with an optional unit, such as 500mb or 2gb."
+    found = re.fullmatch(rb"(\d{0,15}\.?\d{1,15})([kmgt]?)(i?b)?", given)
+    if found is None:
+        return rule
+    unit = (1024 if found[3] else 1000) ** b" kmgt".index(found[2] or b" ")
+    return f"{rule} Write {with_unit(round(float(found[1]) * unit)).decode()}."
 
 
 def version_for(command: str) -> str:

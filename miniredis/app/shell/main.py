@@ -17,6 +17,7 @@ from miniredis.embedded import places
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.keywords import directives_of
 from miniredis.embedded.membership import Membership
+from miniredis.remote.addresses import may_be_host, server_url
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.quoting import split_arguments
 
@@ -30,6 +31,7 @@ Type a command, such as SET greeting "hello world".  Tab completes its name.
   Ctrl-C         stop waiting for a reply
   quit           leave, as does Ctrl-D
 """
+NO_FOLDER: Final = "it is an address, not a folder; redis-cli connects to a server, and ./ before it makes a folder"
 INTERRUPTED: Final = 130
 
 
@@ -66,6 +68,8 @@ def main(words: Sequence[str]) -> int:
     options = parse_options(words)
     try:
         name = places.name_of(options.path)
+        if server_url(options.path) or may_be_host(options.path):
+            raise OpenError(options.path.rpartition("@")[2], NO_FOLDER)
         is_new = name != places.MEMORY and not os.path.exists(name)
         membership = places.join(name, directives_of(dict(options.keywords)), options.readonly)
     except (OpenError, TypeError) as problem:

@@ -3,10 +3,13 @@
 import pickle
 import sys
 
-from celery_tasks import add
+from celery import Celery
+from celery_tasks import add, db
 from killing import kill_server, running
 
 assert type(pickle.loads(pickle.dumps(add.backend))) is type(add.backend)
+Celery(broker=db.url + "?db=2", set_as_current=False).send_task("other")
+assert (db.client().llen("celery"), db.client(db=2).llen("celery")) == (0, 1)
 waiting = [add.delay(number, 1) for number in range(5)]
 kill_server()
 with running(sys.executable, "-m", "celery", "-A", "celery_tasks", "worker", "-c", "2", "--without-mingle"):
