@@ -50,6 +50,8 @@ HASH_CONVERTED: Final = HASH_LISTPACK + CONVERTED
 _EMPTY: Final = pack_of(HASH_LISTPACK, [])
 _OBJECT_BYTES: Final = 120  # the object, and the header and rounding of its `bytes`
 _UNKNOWN: Final = -2
+#: For more fields than this, a pack is unpacked once instead of being searched for each.
+_MAX_PACK_SEARCHES: Final = 16
 
 
 @mypyc_attr(acyclic=True, free_list_len=1)
@@ -318,12 +320,20 @@ class HashValue(Collection):
             found = draw_different(random, found, count)
         elif with_values:
             return self.items()
-        if not with_values:
-            return found
+        return self.items_of(found) if with_values else found
+
+    def items_of(self, fields: list[bytes]) -> list[bytes]:
+        """These existing fields and their values, alternating."""
+        values: dict[bytes, bytes] | None = None
+        if self._table is None and len(fields) > _MAX_PACK_SEARCHES:
+            items = self._packed_items()
+            if fields == items[::2]:
+                return items
+            values = {items[at]: items[at + 1] for at in range(0, len(items), 2)}
         pairs: list[bytes] = []
-        for field in found:
+        for field in fields:
             pairs.append(field)
-            pairs.append(cast(bytes, self.get(field)))
+            pairs.append(cast(bytes, self.get(field)) if values is None else values[field])
         return pairs
 
     # Expiry of fields, in absolute Unix milliseconds.

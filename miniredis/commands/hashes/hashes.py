@@ -372,15 +372,6 @@ def hincrbyfloat(ctx: Context, argv: list[bytes]) -> object:
     return text
 
 
-def flat_pairs(value: HashValue, fields: list[bytes]) -> list[object]:
-    """A flat list: each field followed by its value."""
-    found: list[object] = []
-    for field in fields:
-        found.append(field)
-        found.append(value.get(field))
-    return found
-
-
 @group.command(
     "HRANDFIELD",
     flags="readonly",
@@ -409,10 +400,9 @@ def hrandfield(ctx: Context, argv: list[bytes]) -> object:
         return EMPTY_ARRAY
     random = ctx.keyspace.random
     if count < 0 and is_endless(ctx, -count, value.size()):
-        shown = value.fields()
         if with_values:
-            return drawn_pairs(ctx, flat_pairs(value, shown), -count)
-        return drawn_items(ctx, shown, -count)
+            return drawn_pairs(ctx, cast("list[object]", value.items()), -count)
+        return drawn_items(ctx, value.fields(), -count)
     found = value.random_fields(random, abs(count), count > 0, with_values)
     return [found[at : at + 2] for at in range(0, len(found), 2)] if with_values and ctx.resp == 3 else found
 
@@ -435,9 +425,5 @@ def hscan(ctx: Context, argv: list[bytes]) -> object:
         return scan_reply(0, [])
     options = ScanOptions(argv, 3, b"NOVALUES")
     cursor, fields = value.scan(cursor, options.count)
-    found: list[object] = []
-    for field in options.matching(without_due(ctx.db, value, fields)):
-        found.append(field)
-        if not options.no_values:
-            found.append(value.get(field))
-    return scan_reply(cursor, found)
+    fields = options.matching(without_due(ctx.db, value, fields))
+    return scan_reply(cursor, cast("list[object]", fields if options.no_values else value.items_of(fields)))

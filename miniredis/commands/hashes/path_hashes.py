@@ -356,7 +356,7 @@ def phscan(ctx: Context, argv: list[bytes]) -> object:
         return scan_reply(0, [])
     cursor, fields = record.scan(cursor, count)
     matches = Glob(b"*" if pattern is None else pattern).matches
-    return scan_reply(cursor, [word for field in fields if matches(field) for word in (field, record.get(field))])
+    return scan_reply(cursor, list(record.items_of([field for field in fields if matches(field)])))
 
 
 @group.command(

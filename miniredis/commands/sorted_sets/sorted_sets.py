@@ -446,8 +446,12 @@ def zscan(ctx: Context, argv: list[bytes]) -> object:
     if value is None:
         return scan_reply(0, [])
     options = ScanOptions(argv, 3, b"NOSCORES")
-    if value.tree is None and options.pattern is None and not options.no_values and not value.has_expiries():
+    if value.tree is None and not options.no_values and not value.has_expiries():
         pairs = value.pairs(0, value.size())  # a listpack is not split, and each look-up would search it
+        pattern = options.pattern
+        if pattern is not None:
+            places = [at for at in range(0, len(pairs), 2) if pattern.matches(cast(bytes, pairs[at]))]
+            pairs = [pairs[at + step] for at in places for step in range(2)]
         for at in range(1, len(pairs), 2):
             pairs[at] = format_double(cast(float, pairs[at]))
         return scan_reply(0, pairs)

@@ -158,7 +158,7 @@ def open_sample(ctx: Context, key: bytes, series: Series) -> tuple[int, float] |
     if isinstance(source, Series):
         for rule in source.rules:
             if rule.target == key and rule.open_ms >= series.last_ms():
-                value = source.bucket_value(rule, rule.open_ms)
+                value = source.open_value(rule)
                 if value is not None:
                     return rule.open_ms, value
     return None

@@ -5,6 +5,14 @@ from __future__ import annotations
 from miniredis.modules.timeseries.running import Running
 
 
+class OpenBucketCache:
+    """The aggregate of the samples before the place `end`.  It is valid while samples are only appended."""
+
+    def __init__(self, running: Running) -> None:
+        self.running = running
+        self.end = 0
+
+
 class Rule:
     """A rule from a source series to the series `target`.
 
@@ -21,6 +29,8 @@ class Rule:
         self.counts_earlier = False
         #: None while the open bucket follows from the samples of the source.
         self.running: Running | None = None
+        #: For LATEST; it is never saved.
+        self.cache: OpenBucketCache | None = None
 
     def bucket_of(self, time_ms: int) -> int:
         """The start of the bucket that contains a time, 0 at least."""

@@ -7,7 +7,7 @@ is not written yet is usually computed from the samples; running.py has the exce
 
 from __future__ import annotations
 
-from math import isnan
+from math import isfinite, isnan
 from typing import ClassVar, Final
 
 from mypy_extensions import mypyc_attr
@@ -15,9 +15,15 @@ from mypy_extensions import mypyc_attr
 from miniredis.datatypes.key_index import KeyIndex
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries import saving
-from miniredis.modules.timeseries.aggregates import TWA, aggregate_bucket, aggregate_bucket_in_python
+from miniredis.modules.timeseries.aggregates import (
+    TWA,
+    aggregate_bucket,
+    aggregate_bucket_in_python,
+    copied,
+    with_neighbours,
+)
 from miniredis.modules.timeseries.label_index import LabelIndex
-from miniredis.modules.timeseries.rules import Rule
+from miniredis.modules.timeseries.rules import OpenBucketCache, Rule
 from miniredis.modules.timeseries.series_data import SeriesData
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.numbers import INT64_MAX
@@ -71,6 +77,7 @@ class Series(SeriesData):
             return None
         if self.retention_ms and time_ms < blocks.last_ms - self.retention_ms:
             raise problem(b"Timestamp is older than retention")
+        self._drop_caches()
         place = blocks.count - 1 if time_ms == blocks.last_ms else blocks.find(time_ms)
         if blocks.time_at(place) == time_ms:
             known = blocks.value_at(place)
@@ -102,6 +109,7 @@ class Series(SeriesData):
         begin, end = self.blocks.find(first_ms), self.blocks.find(last_ms + 1)
         if begin >= end:
             return 0
+        self._drop_caches()
         self.blocks.delete(begin, end, self.size_of_chunks())
         return end - begin
 
@@ -141,6 +149,32 @@ class Series(SeriesData):
         end_ms = rule.end_of(begin_ms)
         aggregate = aggregate_bucket if end_ms <= INT64_MAX else aggregate_bucket_in_python
         return aggregate(self.blocks, rule.aggregate, begin_ms, end_ms)
+
+    def open_value(self, rule: Rule) -> float | None:
+        """As `bucket_value` for the open bucket.  Repeated calls read only the samples that were appended since."""
+        blocks, cache = self.blocks, rule.cache
+        if rule.running is not None or rule.open_ms != rule.bucket_of(blocks.last_ms):
+            return self.bucket_value(rule, rule.open_ms)
+        if cache is None or cache.running.begin_ms != rule.open_ms:
+            # Only a second call fills the cache: that is slower than one pass in C, and a late sample may drop it.
+            rule.cache = OpenBucketCache(rule.new_running())
+            return self.bucket_value(rule, rule.open_ms)
+        running = cache.running
+        if cache.end < blocks.count:
+            rule.cache = None  # an error must not leave a part of the samples in it
+            if cache.end == 0:
+                samples = with_neighbours(blocks, blocks.find(rule.open_ms), blocks.count)[0]
+            else:
+                samples = copied(blocks, cache.end, blocks.count)
+            running.add_all(samples.times.tolist(), samples.values.tolist())
+            cache.end, rule.cache = blocks.count, cache
+        if isfinite(running.total) or rule.aggregate.startswith(b"count"):
+            return running.result(blocks.last_ms, blocks.last_value)
+        return self.bucket_value(rule, rule.open_ms)  # it avoids the overflow
+
+    def _drop_caches(self) -> None:
+        for rule in self.rules:
+            rule.cache = None
 
     # -- copying and saving
 

@@ -305,6 +305,11 @@ FORMS = {
     "path hash": Form("<PHSET k {x} FIELDS 1 f v>", ANY + PATHS, WHOLE + "PHPATHDEL k m WITHSUBPATHS", (200, 20)),
     "series": Form(SAMPLES % "", ANY + SERIES, WHOLE + SERIES_LINEAR, (1500, 50)),
     "uncompressed series": Form(SAMPLES % "ENCODING UNCOMPRESSED", SERIES, WHOLE + SERIES_LINEAR, (1500, 50)),
+    "open bucket": Form(
+        "TS.CREATE k; TS.CREATE day; TS.CREATERULE k day AGGREGATION avg 86400000; TS.MADD <k {m}0 {m}.37>",
+        "TS.GET day LATEST | TS.RANGE day - + LATEST",
+        sizes=(1500, 0),
+    ),
     "many series": Form(
         "<TS.CREATE {x} LABELS a b id {x}>",
         """TS.QUERYINDEX a=b id={x} | TS.MGET FILTER a=b id={x} | TS.MRANGE - + FILTER id={x} a!=c
