@@ -6,6 +6,7 @@ import os
 import sys
 from collections.abc import Callable
 from contextlib import suppress
+from importlib.util import find_spec
 from typing import Final
 
 import miniredis
@@ -35,6 +36,16 @@ def build_warning() -> str | None:
             return f"This installation is plain Python, which is slower: {file.read()}"
     except OSError:
         return None
+
+
+def lua_warning() -> str:
+    """Empty unless Lua is missing.  Libraries use scripts without saying so, and then fail far from the cause."""
+    if find_spec("lupa") is not None:
+        return ""
+    return (
+        "This installation of miniredis has no Lua, so scripts, functions, Celery and the locks of redis-py fail. "
+        "Run `pip install lupa`, which may need a C compiler and make."
+    )
 
 
 def unavailable_directives(config: Config) -> list[str]:

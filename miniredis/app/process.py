@@ -25,7 +25,7 @@ from miniredis.app.launcher import STANDARD_ERROR
 from miniredis.app.log import LogFile, ServerLog
 from miniredis.app.memory import WORTH_BYTES, growth_switch
 from miniredis.app.open_files import ClientCapacity, TooFewFiles
-from miniredis.app.platform import build_warning
+from miniredis.app.platform import build_warning, lua_warning
 from miniredis.app.ports.activation import handed_over, inherited_sockets
 from miniredis.app.programs.options import Start, fatal, find_files, read_file
 from miniredis.app.service import ListenFailed, MiniRedisService
@@ -224,7 +224,9 @@ class ServerProcess(OrderedService):
         self.start.launcher.begin()
         for line in self.server.banner():
             self.server.log("notice", line)
-        for line in filter(None, [build_warning(), *self.start.warnings]):
+        for line in filter(
+            None, [build_warning(), "" if self.config.sentinel else lua_warning(), *self.start.warnings]
+        ):
             self.server.log("warning", line)
         self._check_folder()
         capacity, sessions = ClientCapacity(self.config, self.server.log), self.server.engine.clients.sessions

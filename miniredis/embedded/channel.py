@@ -62,6 +62,8 @@ class Welcome(NamedTuple):
     secrets: Directives = NO_DIRECTIVES
     #: False without a refusal if the server cannot see that file, or is of release 0.4 or older.
     has_backed_up: bool = False
+    #: What the server's installation lacks; each process logs it.
+    warning: str = ""
 
 
 Message = TypeVar("Message", Launch, Greeting, Welcome)

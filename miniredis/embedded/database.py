@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from contextlib import suppress
+from functools import cache
 from importlib import import_module
 from threading import Lock
 from types import TracebackType
@@ -16,6 +17,7 @@ from miniredis.embedded import places
 from miniredis.embedded.channel import LOOPBACK
 from miniredis.embedded.errors import OpenError
 from miniredis.embedded.keywords import NO_SNAPSHOT, directives_of, opens_port
+from miniredis.embedded.launch import log_warning
 from miniredis.embedded.membership import Membership
 
 if TYPE_CHECKING:
@@ -61,11 +63,18 @@ def open(
     name, given = places.name_of(path), directives_of(directives)
     # This import takes half as long as the start of a server, and the first client needs it.
     membership = places.join(name, given, readonly, meanwhile=_import_redis, linger_s=linger, overrides=bool(override))
+    if membership.welcome.warning:
+        _warn_once(membership.welcome.warning)
     database = Database(membership.share(), name)
     if membership.purpose is not Purpose.STORAGE and not opens_port(given):
         database._finalizer = finalize(database, membership.abandon)
         database._finalizer.atexit = False  # exit handlers may still use the database
     return database
+
+
+@cache
+def _warn_once(text: str) -> None:
+    log_warning(text)
 
 
 def _open_again(name: str, temporary_path: str) -> Database:

@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+import miniredis
+from embedded.processes import output_of
 from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer
 
@@ -35,3 +37,13 @@ def test_stored_functions_stop_the_start(tmp_path: Path, monkeypatch: pytest.Mon
     monkeypatch.setitem(sys.modules, "lupa", None)
     with pytest.raises(LoadError, match="need the Python package lupa"):
         DiskServer(tmp_path, None, appendonly=appendonly).load()
+
+
+@pytest.mark.medium
+def test_the_start_and_each_process_that_opens_name_the_remedy(tmp_path, monkeypatch, caplog, capfd) -> None:
+    (tmp_path / "sitecustomize.py").write_text("import sys; sys.modules['lupa'] = None")
+    monkeypatch.setattr(sys, "path", [sys.path[0], str(tmp_path), *sys.path[1:]])
+    with miniredis.open(tmp_path / "db") as db, miniredis.open(db.path):
+        output_of("import sys, miniredis; miniredis.open(sys.argv[1])", db.path)
+    for told in (caplog.text, capfd.readouterr().err, (tmp_path / "db" / "miniredis.log").read_text()):
+        assert told.count("pip install lupa") == 1

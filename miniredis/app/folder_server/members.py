@@ -21,6 +21,7 @@ from miniredis import real_time
 from miniredis.app.folder_server.install import has_package
 from miniredis.app.folder_server.linger import Linger
 from miniredis.app.folder_server.settings import Settings, Unusable
+from miniredis.app.platform import lua_warning
 from miniredis.data_folder.folder import Directives
 from miniredis.embedded import channel
 from miniredis.embedded.channel import Greeting, Welcome, is_readable
@@ -53,6 +54,7 @@ class Members:
         self._retire = retire
         self._is_retired = False
         self._port = port
+        self._warning = lua_warning()
         self._reactor = reactor
         self._on_leave = on_leave
         #: The keywords of the processes that gave some; used in the reactor's thread only.
@@ -99,7 +101,8 @@ class Members:
             if not refusal:
                 self._installs[connection] = greeting.install
             password = self._settings.config.string("requirepass")
-            channel.send(connection, Welcome(refusal, password, self._port, self._settings.secrets()))
+            welcome = Welcome(refusal, password, self._port, self._settings.secrets(), warning=self._warning)
+            channel.send(connection, welcome)
             connection.recv(1)
         self._reactor.callFromThread(self._leave, connection)
 

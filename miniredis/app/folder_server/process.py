@@ -18,7 +18,7 @@ from miniredis.app.folder_server.power_cut import PowerCuts
 from miniredis.app.folder_server.settings import Settings
 from miniredis.app.folder_server.slow_close import SlowClose
 from miniredis.app.folder_server.socket_watch import SocketWatch
-from miniredis.app.platform import build_warning
+from miniredis.app.platform import build_warning, lua_warning
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start
 from miniredis.data_folder.copying import keep_line_ends
@@ -119,7 +119,7 @@ class EmbeddedProcess(ServerProcess):
             self._die(repr(defect))
 
     def _note_warning(self, event: LogEvent) -> None:
-        if event.get("redis_level") == "warning" and event["text"] != build_warning():
+        if event.get("redis_level") == "warning" and event["text"] not in (build_warning(), lua_warning()):
             self._warnings.append(event["text"])
         elif "log_failure" in event and "redis_level" not in event:
             # The reactor has caught it, so the start may never end.
