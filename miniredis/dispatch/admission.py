@@ -52,6 +52,7 @@ from miniredis.dispatch.gates import (
     GATE_STALE,
     GATE_SUBSCRIBED,
     GATE_SYNC,
+    GATE_TRACKING,
     GATE_WRITES_REFUSED,
     SLICED_READS,
 )
@@ -133,11 +134,16 @@ class Admission:
             # The usual state of a cluster node: only the slot has to be checked.
             return self.slot_rule.apply(session, command, argv)
         flags: i64 = command.flags
-        if gates == GATE_MEMORY and not flags & PROTECTED and not session.is_replica:
-            # The usual state of a cache.
-            return self.memory_rule.apply(session, command, argv)
-        if gates == GATE_DISK and not flags & PROTECTED and not session.is_replica:
-            return self.disk_rule.apply(session, command, argv)
+        if not flags & PROTECTED and not session.is_replica:
+            # The usual states have one rule.  Tracking has none.
+            if gates == GATE_MEMORY:
+                return self.memory_rule.apply(session, command, argv)
+            if gates == GATE_DISK:
+                return self.disk_rule.apply(session, command, argv)
+            if gates == GATE_ACL:
+                return self.acl_rule.apply(session, command, argv)
+            if gates == GATE_TRACKING:
+                return None
         if gates & GATE_INTERCEPTED:
             instead = self.rules[GATE_INTERCEPTED].apply(session, command, argv)
             if instead is not None:

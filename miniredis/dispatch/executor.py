@@ -344,7 +344,7 @@ class Engine(Server):
                 timer.interrupt()
             else:
                 break
-            if session.gates & AFTER_REPLY:
+            if session.gates & AFTER_REPLY and not session.only_tracks():
                 self.replying.append_by_gates(session, argv, reply)
                 if session.drawn is not None:
                     more = True

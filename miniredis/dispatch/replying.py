@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
 
 from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
@@ -69,9 +69,9 @@ class Replying:
             session.end_answer()
             self.postpone(session, argv, reply)
             return
-        if isinstance(reply, Deferred):
+        if Deferred in type(reply).__mro__:  # isinstance() with an abstract class costs as much as a command
             session.end_answer()
-            self.hold(session, argv, reply)
+            self.hold(session, argv, cast("Deferred[object]", reply))
             return
         mode = session.reply_mode
         if mode == REPLY_SKIP:

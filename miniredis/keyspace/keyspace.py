@@ -55,6 +55,14 @@ class Keyspace:
     def now_ms(self) -> int:
         return self.clock.now_ms
 
+    def databases_with_expiries(self) -> list[Database]:
+        """The databases in which a key, a field or a member has an expiry."""
+        return [
+            database
+            for database in self.databases
+            if database.table.size() > 0 and (database.table.expiring() > 0 or database.volatile_keys.size() > 0)
+        ]
+
     def total_keys(self) -> int:
         return sum(database.size() for database in self.databases)
 

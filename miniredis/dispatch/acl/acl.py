@@ -171,7 +171,9 @@ class AccessControl(Rule):
         return session.user.check(command, argv, database, len(self._clients.keyspace.databases))
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
-        self.demand(session, command, argv, session.context.db.index)
+        user = session.user
+        if user is None or not user.selectors[0].plainly_allows(command, argv):
+            self.demand(session, command, argv, session.context.db.index)
         return None
 
     def demand(self, session: Session, command: Command, argv: list[bytes], database: int) -> None:

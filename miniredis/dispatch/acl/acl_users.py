@@ -12,11 +12,14 @@ import hashlib
 import hmac
 from typing import Final
 
+from mypy_extensions import i64
+
 from miniredis.commands.declaration import NO_AUTH, PUBSUB, Command
 from miniredis.commands.key_specs import READ, WRITE, access_of
 from miniredis.dispatch.acl.acl_databases import denied_database
 from miniredis.dispatch.registry import CommandTable, with_subcommands
 from miniredis.resp.glob import Glob
+from miniredis.resp.key_search import INDEX, RANGE
 
 # Why a command is denied.  If selectors deny it for different reasons, the largest number is reported.
 ALLOWED: Final = 0
@@ -49,6 +52,9 @@ class KeyPattern:
         self.pattern = pattern
         self.access = access
         self.glob = Glob(pattern)
+        prefix = self.glob.prefix()
+        #: The first byte of all matching keys, which rules out most other keys at once; -1 if it varies.
+        self.initial: i64 = prefix[0] if prefix else -1
 
     def covers(self, prefix: bytes, access: int) -> bool:
         """Whether the pattern allows this access to every key with a prefix."""
@@ -76,7 +82,7 @@ class Selector:
         self.key_patterns: list[KeyPattern] = []
         self.channel_patterns: list[Glob] = []
         self.channels: list[bytes] = []
-        self._allowed = bytearray()  # by command id
+        self._allowed: list[bool] = []  # by command id
         #: Command id -> the first arguments with which it is allowed (the deprecated form +select|0).
         self._first_arguments: dict[int, list[bytes]] = {}
         self.rebuild()
@@ -118,7 +124,7 @@ class Selector:
 
     def rebuild(self) -> None:
         """Apply all rules again, for example after commands were added to the server."""
-        self._allowed = bytearray((b"\1" if self.begins_with_all else b"\0") * self.table.next_id)
+        self._allowed = [self.begins_with_all] * self.table.next_id
         self._first_arguments = {}
         self.all_commands = self.begins_with_all and all(rule[0] for rule in self.rules)
         for allow, name in self.rules:
@@ -141,11 +147,11 @@ class Selector:
             self._first_arguments.setdefault(found.id, []).append(argument)
 
     def _put_command(self, allow: bool, command: Command) -> None:
-        self._allowed[command.id] = 1 if allow else 0
+        self._allowed[command.id] = allow
         self._first_arguments.pop(command.id, None)
         if command.subcommands is not None:
             for subcommand in command.subcommands.values():
-                self._allowed[subcommand.id] = 1 if allow else 0
+                self._allowed[subcommand.id] = allow
 
     # -- keys, channels and databases
 
@@ -183,6 +189,16 @@ class Selector:
 
     # -- permission checks
 
+    def plainly_allows(self, command: Command, argv: list[bytes]) -> bool:
+        """A quick test for the usual command with one key.  After False, `check` decides."""
+        if not command.has_one_key or not self.all_databases or command.flags & PUBSUB:
+            return False
+        if not self.all_commands and not self._allows(command, argv):
+            return False
+        return self.all_keys or self.allows_key(
+            argv[1], command.key_access if command.key_access >= 0 else READ | WRITE
+        )
+
     def check(self, command: Command, argv: list[bytes], database: int, count: int) -> int:
         """ALLOWED, or the reason and the position of the denied argument.  `database`: the current one of `count`."""
         if not self.all_databases:
@@ -209,15 +225,25 @@ class Selector:
         return ALLOWED
 
     def _owns_keys(self, command: Command, argv: list[bytes]) -> bool:
-        """Whether the keys are easy to find and may be used in every way, so that no option matters."""
+        """Whether all keys may be used in every way, so that no option matters."""
         if command.has_one_key:
             return self.allows_key(argv[1], READ | WRITE)
-        if len(command.key_specs) != 1 or command.key_search is not None or command.last_key != -1:
-            return False
-        position = command.first_key
-        while position < len(argv) and self.allows_key(argv[position], READ | WRITE):
-            position += command.key_step
-        return position >= len(argv)
+        if command.key_search is not None:
+            return self._owns_keys_at(argv, command.key_search(argv))
+        for spec in command.key_specs:
+            if spec.begin_kind == INDEX and spec.find_kind == RANGE and spec.limit == 0:
+                position = spec.index
+                last = min(position + spec.last, len(argv) - 1) if spec.last >= 0 else len(argv) + spec.last
+                while position <= last:
+                    if not self.allows_key(argv[position], READ | WRITE):
+                        return False
+                    position += spec.step
+            elif not self._owns_keys_at(argv, spec.positions(argv)):
+                return False
+        return True
+
+    def _owns_keys_at(self, argv: list[bytes], positions: list[int] | None) -> bool:
+        return positions is not None and all(self.allows_key(argv[position], READ | WRITE) for position in positions)
 
     def _allows(self, command: Command, argv: list[bytes]) -> bool:
         if command.id >= len(self._allowed):
@@ -228,7 +254,12 @@ class Selector:
         return first is not None and len(argv) > 1 and argv[1].lower() in first
 
     def allows_key(self, key: bytes, access: int) -> bool:
-        return any(pattern.access & access == access and pattern.glob.matches(key) for pattern in self.key_patterns)
+        initial: i64 = key[0] if len(key) > 0 else -1
+        for pattern in self.key_patterns:
+            may_match = pattern.initial == initial or pattern.initial < 0
+            if may_match and pattern.access & access == access and pattern.glob.matches(key):
+                return True
+        return False
 
     def allows_prefix(self, prefix: bytes, access: int) -> bool:
         """Whether every key with this prefix is allowed."""

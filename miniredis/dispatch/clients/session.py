@@ -19,6 +19,7 @@ from miniredis.dispatch.clients.client_memory import SESSION_BYTES, ClientMemory
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.tracking_options import TrackingOptions
 from miniredis.dispatch.gates import (
+    AFTER_REPLY,
     GATE_ACL,
     GATE_MULTI,
     GATE_NO_TOUCH,
@@ -260,6 +261,13 @@ class Session(Client):
         self.drawn = None
         self.end_answer()
         self.out.clear()
+
+    def only_tracks(self) -> bool:
+        """Whether tracking is the client's only gate of AFTER_REPLY, and nothing has to follow this reply."""
+        options = self.tracking
+        if options is None or self.gates & AFTER_REPLY != GATE_TRACKING:
+            return False
+        return not (options.pending or options.caching_given or self.is_answering or self._pushed_meanwhile)
 
     def end_answer(self) -> None:
         """Send what was pushed during a command or its reply, unless more of the reply follows."""

@@ -184,7 +184,8 @@ class Tracking(EventSink):
             if event.modified:
                 if self.prefixes:
                     self._note_change(event.key, client_id)
-                self._invalidate(event.key, client_id, by_change=True)
+                if self.items > 0:
+                    self._invalidate(event.key, client_id, by_change=True)
 
     def unwanted_classes(self) -> int:
         return -1

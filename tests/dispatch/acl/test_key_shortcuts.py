@@ -19,6 +19,13 @@ from miniredis.testing.memory import MemoryServer
         (b"MSET own:1 other own:2 other", True),
         (b"MSET own:1 v read:1 v", False),
         (b"RENAME own:1 other", False),
+        (b"RENAME own:1 own:2", True),
+        (b"BLPOP own:1 other 0", False),
+        (b"ZUNIONSTORE own:1 2 own:2 own:3", True),
+        (b"ZUNIONSTORE own:1 2 own:2 other", False),
+        (b"ZUNIONSTORE other 9 own:2", False),
+        (b"SORT own:1 STORE read:1", False),
+        (b"GEORADIUS own:1 0 0 1 m STORE other", False),
         (b"XREAD STREAMS other 0", False),
     ],
 )
