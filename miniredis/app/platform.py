@@ -63,8 +63,10 @@ def last_known(read: Callable[[], int]) -> Callable[[], int]:
 
     def read_or_remember() -> int:
         nonlocal known
-        with suppress(OSError):
+        try:
             known = read()
+        except OSError:
+            return known
         return known
 
     return read_or_remember

@@ -160,7 +160,8 @@ class Config:
 
     def value(self, name: str) -> object:
         """The value in the type of its kind."""
-        return self._values[self._named[name].name]
+        value = self._values.get(name)
+        return self._values[self._named[name].name] if value is None else value
 
     def is_default(self, name: str) -> bool:
         """Whether the value equals the default."""

@@ -111,7 +111,7 @@ class Disk:
 
     def holds(self, descriptor: int, path: str, size: int) -> bool:
         """Whether `path` still names this open file, and it has this size.  Raises nothing."""
-        return operating_system.is_at(descriptor, path) and os.fstat(descriptor).st_size == size
+        return operating_system.is_at(descriptor, path, size)
 
     def list(self, path: str) -> list[str]:
         return os.listdir(path)

@@ -72,6 +72,8 @@ class LogBuffer(LogSink):
     def take(self) -> bytes:
         """Remove and return all buffered data."""
         self._end_small()
+        if len(self.parts) == 1:
+            return self.parts.pop()
         data = b"".join(self.parts)
         self.parts = []
         return data

@@ -64,6 +64,8 @@ def size_fields(databases: list[Database], samples: Samples, with_memory: bool) 
 def _lines(database: Database, sample: Sample, types: list[tuple[bytes, str]]) -> list[tuple[str, object]]:
     lines: list[tuple[str, object]] = []
     for name, title in types:
+        if name not in sample.counts:
+            continue
         counts = count_sizes(sample, name, database.size())
         if counts:
             shown = ",".join([f"{bucket_name(number)}={count}" for number, count in counts.items()])

@@ -108,16 +108,19 @@ def write_text(descriptor: int, text: bytes) -> int:
     return os.write(descriptor, text)
 
 
-def is_at(descriptor: int, path: str) -> bool:
-    """Whether `path` still names this open file.  Raises nothing."""
+def is_at(descriptor: int, path: str, size: int | None = None) -> bool:
+    """Whether `path` still names this open file, and the file has `size` bytes if that is given.  Raises nothing."""
     try:
+        status = os.fstat(descriptor)
+        if size is not None and status.st_size != size:
+            return False
         if sys.platform == "win32":  # `os.stat` and `os.fstat` do not agree on all of its file systems
             named = win32.open_file(path, os.O_RDONLY)
             try:
                 return os.path.sameopenfile(descriptor, named)
             finally:
                 os.close(named)
-        return os.path.samestat(os.fstat(descriptor), os.stat(path))
+        return os.path.samestat(status, os.stat(path))
     except OSError:
         return False
 

@@ -83,6 +83,8 @@ class AofLog(LogBuffer):
         #: The `end` at the start of the last successful sync.
         self.synced_end: LogEnd | None = None
         self._crc: int = 0
+        #: Written data that `_crc` lacks so far: one call for many short writes is much cheaper than one for each.
+        self._unsummed: list[bytes] = []
         self._uncovered: int = 0
         self._checksum_bytes: int = 0  # approximate bytes of checksums in the file
         self._size_at_tick: int = 0
@@ -110,6 +112,7 @@ class AofLog(LogBuffer):
         self.size = size
         self._uncovered = uncovered
         self._crc = crc
+        self._unsummed = []
         self._checksum_bytes = size // MAX_CHECKSUMS
         self.forget_database()
         if size and self.config.int("aof-history-seconds"):
@@ -140,6 +143,7 @@ class AofLog(LogBuffer):
         self.size = 0
         self._uncovered = 0
         self._crc = 0
+        self._unsummed = []
         self._checksum_bytes = 0
         self._stamped_s = 0
         self._marks = first_line
@@ -227,9 +231,10 @@ class AofLog(LogBuffer):
         if self.descriptor < 0 or self._is_abandoned:
             return  # the server stops: replies that still wait for the log are not sent
         try:
-            if self.checks_file and not self.is_empty() and self.promises_replies():
+            is_always = self.config.text("appendfsync") == b"always"
+            if self.checks_file and (is_always or not self.answers_unwritten) and not self.is_empty():
                 self.check_file()
-            if self.config.text("appendfsync") == b"always":
+            if is_always:
                 self._settle_always()
                 return
             if not self._write() and (not self.answers_unwritten or self.config.int("hot-memory") > 0):
@@ -292,8 +297,8 @@ class AofLog(LogBuffer):
             return True
         if self._unfinished and not self._finish():
             return False
-        covers = self.config.flag("aof-checksum")
-        if self.is_empty() and not self._marks and not (with_checksum and covers and self._uncovered > 0):
+        with_checksum = with_checksum and self.config.flag("aof-checksum")
+        if self.is_empty() and not self._marks and not (with_checksum and self._uncovered > 0):
             return True
         data = self.take()
         if data:
@@ -301,8 +306,9 @@ class AofLog(LogBuffer):
             self._has_commands_since_mark = True
         head = self._marks + self._stamp() if data else self._marks
         text = head + data if head else data
-        covers = covers and (with_checksum or self._uncovered + len(text) >= COVER_BYTES)
+        covers = with_checksum or (self._uncovered + len(text) >= COVER_BYTES and self.config.flag("aof-checksum"))
         if covers:
+            self._sum_written()
             crc = crc64(text, self._crc)
             record = checksum_record(crc, self._uncovered + len(text))
             self._checksum_bytes += len(record)
@@ -342,8 +348,15 @@ class AofLog(LogBuffer):
             self._uncovered = 0
             self._crc = 0
         else:
-            self._crc = crc64(text, self._crc)
+            self._unsummed.append(text)
             self._uncovered += len(text)
+            if self._uncovered >= COVER_BYTES:  # aof-checksum is off
+                self._sum_written()
+
+    def _sum_written(self) -> None:
+        if self._unsummed:
+            self._crc = crc64(b"".join(self._unsummed), self._crc)
+            self._unsummed = []
 
     def _write_succeeded(self) -> None:
         self._written = self.appended

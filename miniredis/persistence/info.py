@@ -56,7 +56,7 @@ def persistence_fields(persistence: Persistence) -> Fields:
         ("current_cow_peak", sum(max(each.peak_bytes, each.extra_bytes()) for each in forkless.running)),
         ("current_cow_size", forkless.extra_bytes()),
         ("current_cow_size_age", 0),
-        ("current_fork_perc", f"{min(keys * 100 / max(total_keys, 1), 100):.2f}"),
+        ("current_fork_perc", f"{min(keys * 100 / max(total_keys, 1), 100):.2f}" if keys else "0.00"),
         ("current_save_keys_processed", keys),
         ("current_save_keys_total", total_keys),
         ("rdb_bgsave_in_progress", int(child is not None)),
