@@ -38,7 +38,6 @@ from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.environment import is_failed_allocation
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.hooks import ShutdownRequest
-from miniredis.modules.loading import LoadedModules
 from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS, LockMode
 from miniredis.operating_system.allocator import Allocator, release_code_pages
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
@@ -55,8 +54,6 @@ class ServerProcess(OrderedService):
 
     #: Servers may share a folder with each other, but not with that of `miniredis.open`.
     folder_lock_mode = LockMode.SHARED
-    #: A server that runs for long takes more time to start, so as not to pause at the first command of a module.
-    imports_modules_early = True
 
     def __init__(self, start: Start, reactor: Any) -> None:
         self.start = start
@@ -279,9 +276,6 @@ class ServerProcess(OrderedService):
         self._install_signal_handlers()
         self.reactor.callWhenRunning(self._install_signal_handlers)
         self.supervisor.starting()
-        modules = self.engine.parts.find(LoadedModules)
-        if modules is not None and self.imports_modules_early:
-            modules.import_small()
         # Data may be loaded at once, but the start is not complete before the reactor runs.
         self.server.on_ready.append(partial(self.reactor.callWhenRunning, self.start.launcher.report_start))
         self.start.launcher.limit_wait(self.reactor)

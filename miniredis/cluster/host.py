@@ -8,12 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from random import Random
 
+from miniredis.cluster.endpoints import preferred_endpoint
 from miniredis.cluster.ownership.held_slots import HeldSlots
-from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, mask_of, parse_record, ranges_in, slots_of
+from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, parse_record, ranges_in, slots_of
 from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.environment import Environment, Settings
 from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
-from miniredis.cluster.protocol.ranges import ranges_of
+from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.cluster.protocol.view import ClusterView
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.pause import FOR_FAILOVER, FOR_SLOT_MIGRATION
@@ -448,23 +449,6 @@ class NodeDirectory(Directory):
     def destination(self, slot: int, session: Session) -> bytes:
         assert self.world.view is not None
         return endpoint(self.world.engine, self.world.view.migrating_to.get(slot), session)
-
-
-def came_by_ipv6(session: Session) -> bool:
-    return session.connection.peer.startswith(b"[")
-
-
-def preferred_endpoint(engine: Engine, node: ClusterNode, session: Session) -> bytes | None:
-    """The endpoint of a node according to cluster-preferred-endpoint-type.
-
-    None: the address that the client already uses.
-    """
-    kind = engine.config.text("cluster-preferred-endpoint-type")
-    if kind == b"hostname":
-        return node.hostname or b"?"
-    if kind == b"unknown-endpoint":
-        return None
-    return node.client_ip(came_by_ipv6(session))
 
 
 def endpoint(engine: Engine, node: ClusterNode | None, session: Session) -> bytes:

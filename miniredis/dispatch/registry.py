@@ -82,6 +82,9 @@ class CommandTable:
                 self._uncalled[name] = command
                 known = command
             known.id = command.id
+            if known.subcommands is not None and command.subcommands is not None:
+                for subcommand in known.subcommands.values():
+                    subcommand.id = command.subcommands[subcommand.name].id
             self.commands[name] = known
         self.next_id = whole.next_id
         for name, command in own.items():

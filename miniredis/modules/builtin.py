@@ -1,9 +1,9 @@
 """The modules that the server includes, described so that their code need not be imported yet.
 
 Every server lists these modules and offers their commands, as Redis 8 does.  A module's package is imported when a
-request names one of its commands or RDB data contains one of its types; a stand-alone server imports the small ones at
-its start.  Until then COMMAND shows the declarations that the build stored in `commands.json`; without that file it
-imports the package.  A package that is not installed is left out.
+request names one of its commands or RDB data contains one of its types.  Until then COMMAND shows the declarations that
+the build stored in `commands.json`; without that file it imports the package.  A package that is not installed is left
+out.
 """
 
 from __future__ import annotations
@@ -37,7 +37,6 @@ class BuiltIn:
         prefixes: str = "",
         commands: str = "",
         directives: str = "",
-        is_small: bool = True,
     ) -> None:
         self.path = path
         self.name = name.encode()
@@ -45,8 +44,6 @@ class BuiltIn:
         self.types = types.split()
         self.categories = categories.split()
         self.directives = directives
-        #: Its import takes some milliseconds, and less than a megabyte.
-        self.is_small = is_small
         self._prefixes = tuple(prefixes.encode().split())
         self._commands = frozenset(commands.encode().split())
 
@@ -99,7 +96,6 @@ BUILT_IN: Final = (
         categories="search",
         prefixes="ft. _ft. search.",
         directives="miniredis.modules.search_directives",
-        is_small=False,
     ),
     BuiltIn(
         "miniredis.modules.vectors",

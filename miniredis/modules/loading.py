@@ -156,12 +156,6 @@ class LoadedModules(ModuleServers):
 
     # -- built-in modules
 
-    def import_small(self) -> None:
-        """Import the small modules now, so that their first commands do not hold up all clients."""
-        for built_in in list(self.unused.values()):
-            if built_in.is_small:
-                self._import_built_in(built_in)
-
     def _apply_arguments(self, words: list[bytes], settings: list[tuple[bytes, bytes]]) -> None:
         """Handle MODULE LOAD of a library that a built-in module replaces.  Raises `SetFailed`."""
         translated, ignored = read_arguments(words)

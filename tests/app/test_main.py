@@ -67,13 +67,13 @@ def test_python_runs_the_package_as_a_server(running: list[ServerProcess]) -> No
 
 
 @pytest.mark.medium
-def test_the_server_imports_the_small_modules_before_it_is_ready(running: list[ServerProcess]) -> None:
+def test_the_server_imports_no_module_before_it_is_ready(running: list[ServerProcess]) -> None:
     server = ServerProcess([*SCRIPT, *WORDS], env=ENVIRONMENT)
     running.append(server)
     server.wait_ready()
     assert server.stop() == 0
     start = server.output.partition("Ready to accept")[0]
-    assert re.findall(r"Module '(\w+)' loaded", start) == ["bf", "timeseries", "ReJSON", "vectorset"]
+    assert re.findall(r"Module '(\w+)' loaded", start) == []
 
 
 def test_the_help_of_the_package_names_the_short_command() -> None:

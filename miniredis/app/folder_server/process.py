@@ -54,7 +54,6 @@ class EmbeddedProcess(ServerProcess):
     """`report` is the descriptor on which the process that started this one waits."""
 
     folder_lock_mode = LockMode.EXCLUSIVE
-    imports_modules_early = False
 
     def __init__(self, start: Start, reactor: Any, settings: Settings, launch: Launch, report: int) -> None:
         with suppress(OSError):

@@ -6,10 +6,8 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from miniredis.cluster.commands.arguments import cluster_of, node_argument, slot_argument
-from miniredis.cluster.figures import cluster_info_fields
-from miniredis.cluster.host import came_by_ipv6, preferred_endpoint
+from miniredis.cluster.endpoints import came_by_ipv6, preferred_endpoint
 from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
-from miniredis.cluster.protocol.nodes_file import describe
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
@@ -47,6 +45,8 @@ def cluster_help(ctx: Context, argv: list[bytes]) -> object:
 )
 def info(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
+    from miniredis.cluster.figures import cluster_info_fields  # here, so that other servers start sooner
+
     lines = cluster_info_fields(cluster, cluster.migrations)
     return Verbatim(b"txt", "".join(f"{name}:{value}\r\n" for name, value in lines).encode())
 
@@ -69,6 +69,8 @@ def _lines(ctx: Context, nodes: Iterable[ClusterNode]) -> list[bytes]:
     """The lines of CLUSTER NODES for some nodes, with the addresses for this client."""
     cluster = cluster_of(ctx)
     session = session_of(ctx)
+    from miniredis.cluster.protocol.nodes_file import describe  # here, so that other servers start sooner
+
     return describe(
         cluster.view, nodes, cluster.world.wall_offset_ms(), session.connection.is_tls, came_by_ipv6(session)
     )

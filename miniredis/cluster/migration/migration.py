@@ -5,8 +5,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING, Final
 
-from miniredis.cluster.ownership.record import mask_of
-from miniredis.cluster.protocol.ranges import Ranges, format_range, slots_in
+from miniredis.cluster.protocol.ranges import Ranges, format_range, mask_of, slots_in
 from miniredis.resp.replies import MapReply
 
 if TYPE_CHECKING:

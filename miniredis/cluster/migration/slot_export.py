@@ -15,9 +15,9 @@ from miniredis.cluster.migration.node_login import ANSWER_S
 from miniredis.cluster.migration.slot_stream import SlotStream
 from miniredis.cluster.migration.target_format import QUESTIONS, format_of, kind_of, modules_of
 from miniredis.cluster.ownership.inquiries import is_refused, keeps_no_record, record_question
-from miniredis.cluster.ownership.record import Kind, Transfer, mask_of, parse_record
+from miniredis.cluster.ownership.record import Kind, Transfer, parse_record
 from miniredis.cluster.protocol.node import ClusterNode
-from miniredis.cluster.protocol.ranges import Ranges
+from miniredis.cluster.protocol.ranges import Ranges, mask_of
 from miniredis.resp.errors import ReplyError
 
 NO_LINKS: Final = b"this server cannot connect to others"

@@ -20,9 +20,9 @@ from miniredis.cluster.migration.moving import Target, TargetLinks
 from miniredis.cluster.migration.slot_export import NO_LINKS, Export, Exports
 from miniredis.cluster.migration.slot_import import Import, ImportRequest
 from miniredis.cluster.migration.slot_senders import MiniredisSender, RedisSender, SlotSender, ValkeySender
-from miniredis.cluster.ownership.record import Kind, Transfer, mask_of
+from miniredis.cluster.ownership.record import Kind, Transfer
 from miniredis.cluster.protocol.node import ClusterNode
-from miniredis.cluster.protocol.ranges import ranges_of
+from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.resp.errors import error
 

@@ -11,9 +11,9 @@ from typing import Final
 from miniredis.cluster.host import RECORD_NOTE
 from miniredis.cluster.migration.node_login import ask_once
 from miniredis.cluster.ownership.ownership import Ownership
-from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, format_mask, mask_of, parse_record
+from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, format_mask, parse_record
 from miniredis.cluster.protocol.node import ClusterNode
-from miniredis.cluster.protocol.ranges import ranges_of
+from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.resp.errors import ReplyError
 
 RECORD_OPTION: Final = b"slot-record"

@@ -7,9 +7,9 @@ from dataclasses import replace
 from miniredis.cluster.host import DROP_SLICE
 from miniredis.cluster.ownership.held_slots import UNDECIDED
 from miniredis.cluster.ownership.ownership import Ownership
-from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, mask_of, slots_of
+from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, slots_of
 from miniredis.cluster.protocol.node import ClusterNode
-from miniredis.cluster.protocol.ranges import ranges_of
+from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.dispatch.sinks import FOR_REPLICAS
 from miniredis.resp.errors import ReplyError, error
 

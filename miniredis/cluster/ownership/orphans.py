@@ -14,9 +14,9 @@ from typing import Final
 from miniredis.cluster.migration.node_login import ask_once
 from miniredis.cluster.ownership.inquiries import is_refused, keeps_no_record
 from miniredis.cluster.ownership.ownership import Ownership
-from miniredis.cluster.ownership.record import Kind, format_mask, mask_of, parse_mask
+from miniredis.cluster.ownership.record import Kind, format_mask, parse_mask
 from miniredis.cluster.protocol.node import FAIL, NOADDR, PFAIL, ClusterNode
-from miniredis.cluster.protocol.ranges import ranges_of
+from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.resp.errors import error
 

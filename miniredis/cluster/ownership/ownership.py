@@ -54,13 +54,12 @@ from miniredis.cluster.ownership.record import (
     SlotRecord,
     Transfer,
     format_mask,
-    mask_of,
     ranges_in,
     slots_of,
 )
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.participant import Participant
-from miniredis.cluster.protocol.ranges import ranges_of
+from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING
 from miniredis.dispatch.log_buffer import after_log
 from miniredis.resp.errors import ReplyError

@@ -20,11 +20,6 @@ MAX_EPOCHS = 16
 
 
 @lru_cache(maxsize=64)
-def mask_of(ranges: Ranges) -> int:
-    return sum((2 << last) - (1 << first) for first, last in ranges)
-
-
-@lru_cache(maxsize=64)
 def ranges_in(mask: int) -> Ranges:
     return tuple((run.start(), run.end() - 1) for run in re.finditer("1+", f"{mask:b}"[::-1]))
 

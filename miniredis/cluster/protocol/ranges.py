@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
+from functools import lru_cache
 
 from miniredis.keyspace.slots import SLOTS
 
@@ -59,3 +60,8 @@ def parse_range(text: bytes) -> tuple[int, int]:
     if high < low:
         raise ValueError(f"no range of slots: {text[:20]!r}")
     return low, high
+
+
+@lru_cache(maxsize=64)
+def mask_of(ranges: Ranges) -> int:
+    return sum((2 << last) - (1 << first) for first, last in ranges)

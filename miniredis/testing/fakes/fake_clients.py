@@ -99,7 +99,7 @@ class ServerConnection:
         super().__init__(**connection_options(self.server, options, self.default_timeout_s))
 
     def _name_library(self, session: Session) -> None:
-        """Do what CLIENT SETINFO does; that command would import all rarely used ones."""
+        """Do what CLIENT SETINFO does, without the time of two requests."""
         session.library_name, session.library_version = (text.encode() for text in self.library)
 
 

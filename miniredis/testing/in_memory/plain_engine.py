@@ -23,7 +23,14 @@ from miniredis.config.config import Config
 from miniredis.dispatch.environment import Log, TimeSource
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.registry import CommandTable
-from miniredis.engine_commands import authentication, connection, pubsub_commands, transactions
+from miniredis.engine_commands import (
+    authentication,
+    client_commands,
+    connection,
+    pubsub_commands,
+    tracking_commands,
+    transactions,
+)
 from miniredis.keyspace.keyspace import Keyspace
 
 #: Without containers, because other modules may declare their subcommands.
@@ -57,9 +64,9 @@ DATA_GROUPS: Final = [
 @cache
 def data_commands() -> CommandTable:
     """The command table that plain engines copy."""
-    return CommandTable(
-        [*DATA_GROUPS, authentication.group, connection.group, pubsub_commands.group, transactions.group], copies=False
-    )
+    # redis-py sends CLIENT SETINFO on each connection.  Two of these modules declare all subcommands of CLIENT.
+    about_clients = (authentication, client_commands, connection, pubsub_commands, tracking_commands, transactions)
+    return CommandTable([*DATA_GROUPS, *(module.group for module in about_clients)], copies=False)
 
 
 def build_plain_engine(
