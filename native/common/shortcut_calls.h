@@ -12,6 +12,24 @@ take_two_arguments(PyObject *const *args, Py_ssize_t count, PyObject *names, CPy
     return 1;
 }
 
+PyObject *
+import_compiled(PyObject *name, PyObject *(*create)(void), int (*execute)(PyObject *), CPyModule **module,
+                CPyModuleCache *cache, CPyImportState *state, CPyModuleLockAPI *locks, PyObject *library,
+                PyObject *suffix)
+{
+    PyObject *loaded, *file, *imported;
+    if (CPyImport_IsInitialized(state))
+        return CPyDict_GetItem(PyImport_GetModuleDict(), name);
+    loaded = CPyDict_GetItem(PyImport_GetModuleDict(), library);
+    file = loaded == NULL ? NULL : PyObject_GetAttrString(loaded, "__file__");
+    Py_XDECREF(loaded);
+    if (file == NULL)
+        return NULL;
+    imported = CPyImport_ImportNative(name, create, execute, module, cache, state, locks, file, suffix, 0);
+    Py_DECREF(file);
+    return imported;
+}
+
 #ifndef Py_GIL_DISABLED
 
 #include <string.h>

@@ -10,6 +10,11 @@
 int take_two_arguments(PyObject *const *args, Py_ssize_t count, PyObject *names, CPyArg_Parser *parser, PyObject **first,
                        PyObject **second);
 
+/* units.py puts this in place of the code that mypyc writes for each import of a compiled module. */
+PyObject *import_compiled(PyObject *name, PyObject *(*create)(void), int (*execute)(PyObject *), CPyModule **module,
+                          CPyModuleCache *cache, CPyImportState *state, CPyModuleLockAPI *locks, PyObject *library,
+                          PyObject *suffix);
+
 /* Python delays the freeing of deeply nested objects, and links them through their headers for the garbage collector.
  * mypyc asks for that also for `acyclic` classes, which have no header, so the link would overwrite the block before.
  * A deallocator of NULL turns the delay off.  Such objects nest only by way of lists and dicts, which keep it. */

@@ -21,7 +21,7 @@ from setuptools.command.build_ext import build_ext
 from setuptools.command.build_py import build_py
 from setuptools.errors import CCompilerError, ExecError
 
-from tools.compiler.flags import compiler_flags, linker_flags
+from tools.compiler.flags import QUICKER_GCC, compiler_flags, linker_flags
 from tools.compiler.objects import ObjectCache
 from tools.compiler.selection import ROOT, compiled_modules, native_modules
 from tools.compiler.units import importer
@@ -60,12 +60,17 @@ def _missing_tool() -> str | None:
         return "mypyc is not installed"
     if IS_WINDOWS and sysconfig.get_platform() != "win-amd64":
         return "on Windows only x86-64 is compiled"
+    return _problem_with(FLAGS)
+
+
+def _problem_with(flags: list[str]) -> str | None:
+    """None if the C compiler works with these options."""
     compiler = os.environ.get("CC") or sysconfig.get_config_var("CC") or ("gcc" if IS_WINDOWS else "cc")
     with tempfile.TemporaryDirectory() as folder:
         source = Path(folder, "probe.c")
         source.write_text("#include <Python.h>\n")
         include = sysconfig.get_paths()["include"]
-        command = [*shlex.split(compiler), *FLAGS, "-I", include, "-c", str(source), "-o", f"{source}.o"]
+        command = [*shlex.split(compiler), *flags, "-I", include, "-c", str(source), "-o", f"{source}.o"]
         try:
             done = subprocess.run(command, capture_output=True, check=False)
         except OSError:
@@ -162,8 +167,9 @@ class BuildExtensions(build_ext):
             units.append((source.stat().st_size * (3 if is_hot else 1), source, self._level if is_hot else "-Og"))
         jobs: dict[Future[str], int] = {}
         folders = [*listing["include_dirs"], str(RARE.parent)]
+        quicker = [] if _problem_with([*FLAGS, *QUICKER_GCC, "-Werror"]) else QUICKER_GCC
         for work, source, level in sorted(units, reverse=True):  # the longest first, so that all cores end together
-            flags = [*FLAGS, *GENERATED_FLAGS, level]
+            flags = [*FLAGS, *GENERATED_FLAGS, *quicker, level]
             jobs[pool.submit(self._objects.compile, source, flags, [RARE, *SHORTCUTS], folders)] = work
         done, total, shown = 0, sum(jobs.values()), -1
         for job in as_completed(jobs):

@@ -19,6 +19,14 @@ _OF_SYSTEM = {
     ],
 }
 
+#: Options of GCC for mypyc's code, which consists of calls and tests.  These passes find next to nothing in it, and
+#: take a quarter of the time at -O2.  The last two options save bookkeeping of the compiler itself.
+QUICKER_GCC = [
+    "-fno-code-hoisting", "-fno-gcse", "-fno-ipa-icf", "-fno-rerun-cse-after-loop", "-fno-schedule-insns2",
+    "-fno-tree-pre", "-fno-tree-pta", "-fno-tree-vectorize", "-fno-tree-vrp", "-ftrack-macro-expansion=0",
+    "--param=ggc-min-heapsize=262144",
+]  # fmt: skip
+
 
 def compiler_flags(platform: str) -> list[str]:
     # Round after each multiplication, as Python does: on Arm, compilers otherwise join it with an addition.

@@ -1,12 +1,13 @@
 """Rearranges the C files of mypyc into translation units that compile quickly and seldom change.
 
-mypyc writes one file for each module, and two headers that declare everything.  Compiling them as they are has four
+mypyc writes one file for each module, and two headers that declare everything.  Compiling them as they are has five
 costs, which the units avoid:
 
 - Most functions run seldom, and optimising them takes three times as long as compiling them plainly.  The hot functions
   of a package are therefore moved to a unit of their own, and only that is optimised.
 - Each file parses Python.h and both headers.  A unit joins several modules and has only the declarations that it uses.
 - A quarter of the machine code prepares the arguments of tracebacks.  A unit has them in a table.
+- Each import of a compiled module is 40 lines, which run once.  A unit calls one function instead.
 - Literals and labels are numbered through all modules, so one new string changes every file.  A unit numbers its own.
 
 This relies on the form of the generated code, so pyproject.toml fixes the version of mypyc, and the build fails if a
@@ -21,7 +22,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 #: A larger unit shares the time for Python.h among more modules; a smaller one is compiled sooner after a change.
-MODULES_PER_UNIT = 8
+MODULES_PER_UNIT = 14
 
 # The patterns for code begin with fixed letters where they can: `re` finds those ten times as fast.
 _GENERATED_NAME = re.compile(r"CPy\w+|miniredis___\w+|tuple_T\w+")
@@ -45,6 +46,23 @@ _REPLY_ERROR = re.compile(r"CPyType_(?:resp___)?errors___ReplyError")
 _TWO_ARGUMENTS = re.compile(r"CPyArg_ParseStackAndKeywordsSimple(\(args, nargs, kwnames, &parser, &\w+, &\w+\))")
 #: mypyc writes `1 << bits` for an `i64` with a literal of C's type `int`, which loses all from the 32nd bit on.
 _SHIFTED_LITERAL = re.compile(r" = (-?\d+) (<<|>>) (?=cpy_r_)")
+#: How a function gets another compiled module, up to the test of the result.
+_IMPORT = re.compile(
+    r"""= \(void \*\)&CPyModule_(?P<module>\w+);
+.*&CPyImportState_\w+;
+.* = (?P<locks>CPyModuleLockAPI_\w+);
+(?:.*\n){12}.*CPyInitOnly_\w+;
+(?:.*\n){3}.* = (?P<library>\w+\[\d+\]);.*
+(?:.*\n){12}.* = (?P<suffix>\w+\[\d+\]);.*
+.* = (?P<name>\w+\[\d+\]);.*
+(?P<result>.*) = CPyImport_ImportNative\(.*, 0\);
+ +CPy_DECREF\(\w+\);
+"""
+)
+_IMPORT_CALL = r"""= NULL;
+\g<result> = import_compiled(\g<name>, CPyInitOnly_\g<module>, CPyExec_\g<module>, &CPyModule_\g<module>__internal,
+        &CPyModule_\g<module>, &CPyImportState_\g<module>, \g<locks>, \g<library>, \g<suffix>);
+"""
 #: Faster versions of mypyc's most frequent calls, from native/common.
 _SHORTCUTS = '#include "shortcuts.h"\n'
 #: What the rewriting looks for in mypyc's code.  If one is not found, the build would be slower or wrong, unnoticed.
@@ -180,7 +198,7 @@ def arrange(
     untraced = declarations.find(_REPLY_ERROR) or "NULL"
     for unit in _group(modules, hot):
         table = f"literals_of_{unit.name}"
-        code, literals = _renumber(_LITERAL, table + "[%d]", unit.text)
+        code, literals = _renumber(_LITERAL, table + "[%d]", _IMPORT.sub(_IMPORT_CALL, unit.text))
         code, _ = _renumber(_LABEL, "__LL%d", code)
         code = _SHIFTED_LITERAL.sub(r" = \1LL \2 ", code)
         code = shorten_tracebacks(_TWO_ARGUMENTS.sub(r"take_two_arguments\1", code), untraced)
