@@ -27,9 +27,10 @@ PACKAGE = ROOT / "miniredis"
 ORDER = (
     "operating_system",
     "data_folder",
-    "embedded",
     "lua",
     "native",
+    "redis_py",
+    "embedded",
     "resp",
     "config",
     "datatypes",
@@ -53,7 +54,7 @@ ORDER = (
     "transfer",
     "testing",
 )
-INNER = ORDER[ORDER.index("native") : ORDER.index("scripting") + 1]
+INNER = ("native", *ORDER[ORDER.index("resp") : ORDER.index("scripting") + 1])
 #: The layers of modules/search: each imports only from those before it.  All but the last are inner packages.
 SEARCH_LAYERS = ("base", "analysis", "expr", "index", "query", "execution", "aggregation", "ft")
 #: These packages use the engine through its interfaces and never import each other.

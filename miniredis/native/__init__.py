@@ -14,8 +14,8 @@ from typing import Any, Final
 MODULES: Final = (
     "bits", "bytework", "clock", "counting", "decimals", "defrag", "digests", "doc_sets", "entries", "filters",
     "growth", "id_maps", "info_lines", "intsets", "item_packs", "json_paths", "json_text", "list_packs", "lua_bridge",
-    "lzf", "membership", "positions", "postings", "ranges", "rdb_items", "records", "samples", "score_packs",
-    "score_trees", "sorting", "terms", "tls", "vectors",
+    "lzf", "membership", "plain_values", "positions", "postings", "ranges", "rdb_items", "records", "samples",
+    "score_packs", "score_trees", "sorting", "terms", "tls", "vectors",
 )  # fmt: skip
 
 

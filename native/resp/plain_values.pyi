@@ -1,0 +1,6 @@
+"""The interface of plain_values.c."""
+
+def pack_request(arguments: tuple[object, ...], /) -> bytes | None: ...
+def parse_reply(
+    data: bytes | bytearray, at: int, decodes: bool, sets_are_lists: bool, /
+) -> tuple[object, int] | None: ...
