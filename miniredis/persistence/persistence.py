@@ -131,7 +131,8 @@ class Persistence:
         ):
             self.rewriter.begin()
         self._release_unused_files()
-        self.live.resume_writes(has_base_failed=not self.rewriter.last_ok and not self.rewriter.is_running())
+        is_under_way = self.rewriter.is_running() or self.rewriter.is_scheduled
+        self.live.resume_writes(has_base_failed=not self.rewriter.last_ok and not is_under_way)
 
     def _watch_files(self) -> None:
         """Notice if another program has changed the log's files, and begin a new log a moment later."""

@@ -92,7 +92,8 @@ class Rewriter:
         #: The number of changes that could not be logged, and how many of them the base contains.
         self._gaps = 0
         self._gaps_in_base = 0
-        self._next_try_s = 0
+        #: The time of the last failure, or 0 if the next attempt need not wait.
+        self._failed_s = 0
         self._began_s = 0
         self.rewrites = 0
         self.failures = 0
@@ -344,7 +345,20 @@ class Rewriter:
     def _forget_delay(self) -> None:
         """A checkpoint that a full disk has failed may free room now."""
         if self.checkpoints.is_on():
-            self._next_try_s = 0
+            self._failed_s = 0
+
+    def _may_try(self, log: AofLog) -> bool:
+        """Whether the pause after a failure is over.  It is long only while nothing depends on the next attempt."""
+        if self.failures == 0 or log.sync_errors:  # such a log cannot be used before there are new files
+            return True
+        room = self.checkpoints.room
+        if room.has_limits():
+            pause_s = min(self.failures - 1, RETRY_S)
+        elif self._needs_base(log) or room.reserve.is_spent:
+            pause_s = RETRY_S
+        else:
+            pause_s = min(RETRY_S << min(self.failures - 1, 10), MAX_RETRY_S)
+        return not 0 <= self._now_s() - self._failed_s < pause_s
 
     def schedule(self) -> None:
         self.is_scheduled = True
@@ -363,7 +377,7 @@ class Rewriter:
 
     def is_rewrite_due(self) -> bool:
         log = self.live.log
-        if log is None or self.checkpoints.is_passive or self._now_s() < self._next_try_s:
+        if log is None or self.checkpoints.is_passive or not self._may_try(log):
             return False
         if self._needs_base(log):
             return True
@@ -388,7 +402,7 @@ class Rewriter:
         checkpoints.review(self.is_running())
         if self.is_running() or log is not self.live.log or log.is_displaced:
             return
-        may_try, tail = self._now_s() >= self._next_try_s, self.live.tail_size()
+        may_try, tail = self._may_try(log), self.live.tail_size()
         is_held = checkpoints.holds_files(tail)
         is_needed = self._needs_base(log) or (not is_held and checkpoints.is_due(tail))
         is_due = self.is_scheduled or (is_needed and may_try)
@@ -484,7 +498,7 @@ class Rewriter:
                 self.files.disk.unlink(temporary)
 
     def _failed(self, operation: Operation, phase: Phase, problem: Exception) -> None:
-        checkpoints, log = self.checkpoints, self.live.log
+        checkpoints = self.checkpoints
         if operation is Operation.MERGE:
             checkpoints.note_failure("Segments cannot be merged", problem)
             return
@@ -496,14 +510,9 @@ class Rewriter:
         checkpoints.room.on_write_error(problem)
         self.last_ok = self.wants_compaction = False
         self.last_duration_s = self._now_s() - self._began_s
-        delay_s = min(RETRY_S << min(self.failures, 10), MAX_RETRY_S)
-        if checkpoints.room.has_limits():  # writers, or the room on the disk, depend on the next one
-            delay_s = min(self.failures, RETRY_S)
-            if phase in (Phase.NEW_TAIL, Phase.WRITING):
-                checkpoints.failure = text
-        if log is not None and log.sync_errors:
-            delay_s = 0  # the log cannot be used before there are new files
-        self._next_try_s = self._now_s() + delay_s
+        if checkpoints.room.has_limits() and phase in (Phase.NEW_TAIL, Phase.WRITING):
+            checkpoints.failure = text
+        self._failed_s = self._now_s()
         self.failures += 1
 
     # -- the state

@@ -176,6 +176,41 @@ def test_with_always_a_write_waits_for_the_first_base(start: Start, cause: str) 
     assert start(appendonly="yes").digest() == server.digest()
 
 
+def after_failed_rewrites(start: Start, disk: FaultyDisk) -> DiskServer:
+    server = start(disk, appendfsync="always", forkless_policy="prefer-forkless")
+    fill(server)
+    disk.fails = lambda number, name: name == "write"
+    for _ in range(8):
+        server.client().run("BGREWRITEAOF")
+        finish_first_base(server)
+    disk.fails, server.keeps_threads = (lambda number, name: False), True
+    return server
+
+
+def test_refused_writes_do_not_wait_for_the_long_pause_after_failed_rewrites(start: Start) -> None:
+    server = after_failed_rewrites(start, disk := FaultyDisk())
+    server.client().run("CONFIG SET appendonly yes")
+    disk.fails = lambda number, name: name == "write"
+    finish_first_base(server)
+    assert server.client().run("SET a 1").startswith(b"-MISCONF")
+    disk.fails = lambda number, name: False
+    server.poll(7)
+    finish_first_base(server)
+    assert server.client().run("SET a 1") == b"+OK\r\n"
+
+
+def test_an_old_failure_refuses_no_write_while_the_first_base_waits_for_its_turn(start: Start) -> None:
+    server = after_failed_rewrites(start, FaultyDisk())
+    writer = server.client()
+    writer.run("BGSAVE")
+    writer.run("CONFIG SET appendonly yes")
+    writer.send(b"SET a 1\r\n")
+    server.poll()
+    for _ in range(2):
+        finish_first_base(server)
+    assert writer.received() == b"+OK\r\n"
+
+
 def test_with_always_writes_are_refused_while_the_first_base_fails(start: Start) -> None:
     disk = FaultyDisk()
     server = stalled_first_base(start, "CONFIG SET", disk)
