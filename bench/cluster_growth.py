@@ -58,13 +58,13 @@ def measure(count: int, is_binary: bool) -> Growth:
         network.is_binary = is_binary
         network.codec_every = 1
         crashed_ms = cluster.crash(cluster.machines[0])
-        cluster.run(crashed_ms + TIMEOUT_MS - cluster.events.now_ms)
+        cluster.run(crashed_ms + TIMEOUT_MS - cluster.events.now)
         frames = network.messages
         size = network.bytes / network.coded
         noticed_ms = taken_ms = agreed_ms = 0.0
         while not agreed_ms:
             cluster.run(STEP_MS)
-            now_ms = cluster.events.now_ms - crashed_ms
+            now_ms = cluster.events.now - crashed_ms
             if not noticed_ms and all_hold_it_failed(cluster):
                 noticed_ms = now_ms
             if not taken_ms and cluster.takeovers():

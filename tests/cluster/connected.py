@@ -79,7 +79,7 @@ class ConnectedCluster(SimulatedCluster):
             machine.world = World(machine, machine.random, self.settings(machine))
             view = views[machine.name] = copied(first.participant.view, machine.world, machine.name)
             machine.drive(SavesEpochs(machine.world, view), machine.random.random() * TICK_MS)
-        now_ms, chance = self.events.now_ms, self.network.chance
+        now_ms, chance = self.events.now, self.network.chance
         for machine in self.machines:
             view = views[machine.name]
             view.started_ms = 0
@@ -92,7 +92,7 @@ class ConnectedCluster(SimulatedCluster):
 
     def crash(self, machine: Machine, waited_ms: int = 0) -> float:
         """Crash a machine and return when.  The others continue as if they had waited so long for its answer."""
-        crashed_ms = self.events.now_ms
+        crashed_ms = self.events.now
         machine.crash()
         self.run(TICK_MS)  # the others notice that their links are lost
         for other in self.machines:
@@ -109,6 +109,6 @@ class ConnectedCluster(SimulatedCluster):
         Otherwise that takes some rounds of pings in a large cluster, with hundreds of frames for each node.
         """
         assert machine.participant is not None
-        last_ms = int(self.events.now_ms) - self.timeout_ms // 2 + 500
+        last_ms = int(self.events.now) - self.timeout_ms // 2 + 500
         for node in machine.participant.view.peers():
             node.pong_ms = min(node.pong_ms, last_ms)

@@ -7,7 +7,6 @@ seconds.
 
 from __future__ import annotations
 
-import heapq
 import zlib
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -24,30 +23,11 @@ from miniredis.cluster.protocol.participant import TICK_MS, Participant
 from miniredis.cluster.protocol.ranges import Ranges
 from miniredis.cluster.protocol.view import ClusterView
 from miniredis.keyspace.slots import SLOTS
+from simulation.clock import EventClock
 
 START_MS = 10_000_000
 AGREE_MS = 30_000
 PORT = 7000
-
-
-class Events:
-    """A queue of events; the clock jumps from one to the next."""
-
-    def __init__(self) -> None:
-        self.now_ms: float = START_MS
-        self.done = 0
-        self._queue: list[tuple[float, int, Callable[[], None]]] = []
-
-    def later(self, delay_ms: float, call: Callable[[], None]) -> None:
-        self.done += 1
-        heapq.heappush(self._queue, (self.now_ms + delay_ms, self.done, call))
-
-    def run_until(self, end_ms: float) -> None:
-        queue = self._queue
-        while queue and queue[0][0] <= end_ms:
-            self.now_ms, _, call = heapq.heappop(queue)
-            call()
-        self.now_ms = end_ms
 
 
 class Rules:
@@ -61,7 +41,7 @@ class Rules:
         self.votes: dict[tuple[bytes, int], bytes] = {}
 
     def broken(self, machine: Machine, what: str) -> AssertionError:
-        return AssertionError(f"{self.name}, {machine.events.now_ms - START_MS:.0f} ms: node {machine.number} {what}")
+        return AssertionError(f"{self.name}, {machine.events.now - START_MS:.0f} ms: node {machine.number} {what}")
 
     def look_at(self, machine: Machine) -> None:
         assert machine.participant is not None
@@ -90,7 +70,7 @@ class Rules:
 class Network:
     """Which nodes reach each other, the delay, and the share of frames that is lost."""
 
-    def __init__(self, events: Events, chance: Random, codec_every: int) -> None:
+    def __init__(self, events: EventClock, chance: Random, codec_every: int) -> None:
         self.events = events
         self.chance = chance
         #: One in `codec_every` frames is encoded and decoded again; 0: none.
@@ -142,7 +122,7 @@ class SimulatedLink(Link):
         assert message.header is not None
         if type(message) is Vote:
             machine.rules.voted(machine, self.remote.name, message.header.current_epoch)
-        now_ms = network.events.now_ms
+        now_ms = network.events.now
         network.trace = zlib.crc32(
             b"%d %d %d %d" % (now_ms * 1000, machine.number, self.remote.number, message.header.current_epoch),
             network.trace,
@@ -221,7 +201,7 @@ class World(Environment):
         self.is_writing = False
 
     def now_ms(self) -> int:
-        return int(self.machine.events.now_ms + self.machine.jumped_ms)
+        return int(self.machine.events.now + self.machine.jumped_ms)
 
     def wall_offset_ms(self) -> int:
         return self.machine.wall_ms
@@ -279,7 +259,7 @@ class World(Environment):
                 machine.offset = max(machine.offset, primary.offset)
                 machine.heard_ms = self.now_ms()
         elif machine.participant is not None and machine.participant.view.is_up:
-            machine.offset = int(machine.events.now_ms)
+            machine.offset = int(machine.events.now)
         return machine.offset
 
     def data_age_ms(self) -> int:
@@ -293,7 +273,7 @@ class World(Environment):
 class Machine:
     """What survives a crash: the disk and the address; also the running node, if any."""
 
-    def __init__(self, number: int, events: Events, network: Network, rules: Rules, seed: str) -> None:
+    def __init__(self, number: int, events: EventClock, network: Network, rules: Rules, seed: str) -> None:
         self.number = number
         self.name = b"%040x" % (number + 1)
         self.ip = b"10.0.0.%d" % number
@@ -449,7 +429,7 @@ class SimulatedCluster:
     """A formed cluster of `count` nodes, of which about every `shard_size`th is a primary."""
 
     def __init__(self, name: str, count: int, shard_size: int, timeout_ms: int, codec_every: int = 0) -> None:
-        self.events = Events()
+        self.events = EventClock(START_MS)  # it counts milliseconds
         self.rules = Rules(name)
         self.network = Network(self.events, Random(f"{name} network"), codec_every)
         self.timeout_ms = timeout_ms
@@ -501,7 +481,7 @@ class SimulatedCluster:
             own.synced = own.written = text + b"vars currentEpoch %d lastVoteEpoch 0\n" % primaries
 
     def run(self, for_ms: float) -> None:
-        self.events.run_until(self.events.now_ms + for_ms)
+        self.events.advance(for_ms)
 
     def picture(self, machine: Machine) -> object:
         """The part of a node's view that must become equal on all nodes; None while it sees a failure."""
@@ -532,12 +512,12 @@ class SimulatedCluster:
 
     def time_to_agree(self) -> float:
         """Run until all nodes agree and return the milliseconds; AssertionError after 30 seconds."""
-        start_ms = self.events.now_ms
+        start_ms = self.events.now
         while not self.agrees():
-            if self.events.now_ms - start_ms > AGREE_MS:
+            if self.events.now - start_ms > AGREE_MS:
                 raise AssertionError(f"{self.rules.name}: no agreement after {AGREE_MS} ms\n{self.describe()}")
             self.run(250)
-        return self.events.now_ms - start_ms
+        return self.events.now - start_ms
 
     def describe(self) -> str:
         lines: list[str] = []

@@ -52,7 +52,7 @@ def test_nodes_with_binary_frames_agree_after_a_failure(nodes: int) -> None:
         cluster.forget_answers(cluster.machines[-1])
         while not cluster.takeovers():
             cluster.run(250)
-            assert cluster.events.now_ms - crashed_ms < TIMEOUT_MS * 3 / 2
+            assert cluster.events.now - crashed_ms < TIMEOUT_MS * 3 / 2
         cluster.start(cluster.machines[0])
         cluster.time_to_agree()
         assert cluster.takeovers() == 1

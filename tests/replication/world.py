@@ -11,7 +11,6 @@ from collections import deque
 from collections.abc import Callable
 from random import Random
 
-from event_clock import EventClock
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
@@ -32,6 +31,7 @@ from miniredis.replication.interfaces import (
 )
 from miniredis.replication.replication import ServerReplication
 from miniredis.testing.memory import MemoryClient, MemoryServer
+from simulation.clock import EventClock
 
 #: Bytes that can be in transit to a peer that does not read.
 WINDOW = 4096
@@ -74,7 +74,7 @@ class World(Network):
         end = self.clock.seconds() + seconds
         while self.clock.advance_to_next(end):
             self.after_step()
-        self.clock.advance(end - self.clock.seconds())
+        self.clock.advance_to(end)
         self.after_step()
 
     def after_step(self) -> None:

@@ -27,5 +27,4 @@ def test_seeds_that_once_failed(seed):
 
 @pytest.mark.medium
 def test_the_same_seed_gives_the_same_events():
-    first, second = run(3), run(3)
-    assert [host.events for host in first.sentinels()] == [host.events for host in second.sentinels()]
+    assert run(3).trace == run(3).trace

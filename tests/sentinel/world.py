@@ -11,7 +11,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 
-from event_clock import EventClock
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Status
 from miniredis.sentinel import watch
@@ -20,6 +19,7 @@ from miniredis.sentinel.instances import Address, Instance, OnReply
 from miniredis.sentinel.quorum import answer_question
 from miniredis.sentinel.state import Sentinel
 from miniredis.sentinel.state_lines import read_state, write_state
+from simulation.clock import EventClock
 
 START_S = 1_700_000_000.0
 #: Data servers listen on 6379, sentinels on 26379, each on an address of its own.
@@ -312,6 +312,10 @@ class World:
     def now_ms(self) -> int:
         return int(self.clock.seconds() * 1000)
 
+    @property
+    def trace(self) -> list[list[tuple[float, str, str]]]:
+        return [host.events for host in self.sentinels()]
+
     def data(self) -> list[DataServer]:
         return [host for host in self.hosts.values() if isinstance(host, DataServer)]
 
@@ -362,11 +366,7 @@ class World:
         self.cut = set()
 
     def run(self, seconds: float) -> None:
-        """Advance from event to event, without a fixed step."""
-        end = self.clock.seconds() + seconds
-        while self.clock.advance_to_next(end):
-            pass
-        self.clock.advance(max(0.0, end - self.clock.seconds()))
+        self.clock.advance(seconds)
 
     def run_until(self, reached: Callable[[], bool], seconds: float) -> float:
         """Run until `reached` is true and return the time taken; fails if it takes longer."""

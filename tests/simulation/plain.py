@@ -19,9 +19,9 @@ from miniredis.formats.dump import dump_value, payload_version, restore_value
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.resp.errors import ReplyError
 from simulation import choices
+from simulation.clock import Timer
 from simulation.contents import DEFINITIONS, state_at, whole
 from simulation.excuses import is_of_disk
-from simulation.process import Timer
 from simulation.story import shown, shown_difference
 from simulation.templates import SCRIPT
 
@@ -114,7 +114,7 @@ class PlainEngine:
                 return run(ctx, argv)
             if call.was_hindered() or not self._is_compared(command):
                 self.was_hindered |= not is_inner
-                return call.reply
+                return None if call.reply is UNKNOWN else call.reply
             return self._choose_alike(name, partial(run, ctx), ctx, call, is_inner)
         finally:
             self._due = due

@@ -8,8 +8,8 @@ from enum import Enum
 from functools import partial
 
 from twisted.internet.defer import succeed
-from twisted.internet.error import AlreadyCalled
 
+from simulation.clock import Timer
 from simulation.disk import posix
 from simulation.network import Connector, Port
 from simulation.system import SystemCalls, Thread
@@ -30,27 +30,6 @@ class End(Enum):
 
 class Ended(BaseException):
     """Unwinds the stack of a process that has ended.  If the server catches it, nothing that it does has an effect."""
-
-
-class Timer:
-    def __init__(self, when: float, call) -> None:
-        self.when, self.call = when, call
-
-    def active(self) -> bool:
-        return self.call is not None
-
-    def getTime(self) -> float:
-        return self.when
-
-    def cancel(self) -> None:
-        if self.call is None:
-            raise AlreadyCalled
-        self.call = None
-
-    def fire(self) -> None:
-        call, self.call = self.call, None
-        if call is not None:
-            call()
 
 
 class Process:

@@ -29,4 +29,4 @@ def profile(name: str):
 def _run_protocol(run_seed, world) -> None:
     outcome = run_seed(world.seed)
     trace = getattr(outcome, "trace", outcome)
-    world.digest.update(trace.digest() if hasattr(trace, "digest") else repr(trace).encode())
+    world.digest.update(repr(trace).encode())

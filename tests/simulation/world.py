@@ -1,14 +1,14 @@
 """The time of one run, its events, and what it tells afterwards."""
 
-import heapq
 from collections import Counter
 from contextlib import contextmanager
 from enum import Enum, auto
 from hashlib import sha1
-from itertools import count
 from random import Random
 
 from twisted.internet.defer import Deferred
+
+from simulation.clock import EventClock
 
 #: The Unix time at which every run begins.
 EPOCH_S = 1_900_000_000
@@ -30,11 +30,11 @@ class Cause(Enum):
     STORAGE = auto()
 
 
-class World:
+class World(EventClock):
     def __init__(self, seed: int, folder: str) -> None:
+        super().__init__()
         self.seed = seed
         self.folder = folder
-        self.now = 0.0
         #: The process whose code is running, and whether a check has interrupted it.
         self.process = None
         self.is_observing = False
@@ -48,8 +48,6 @@ class World:
         self.failure = ""
         #: The keys that the failure is about.
         self.suspects: list[bytes] = []
-        self._events: list[tuple] = []
-        self._order = count()
 
     def chance(self, purpose: str) -> Random:
         """Each purpose has its own numbers, so that a change in one part of a run leaves the choices of the others."""
@@ -57,9 +55,6 @@ class World:
 
     def time(self) -> float:
         return self.now if self.process is None else self.now + self.process.spent_s
-
-    def at(self, when: float, call, *arguments) -> None:
-        heapq.heappush(self._events, (when, next(self._order), call, arguments))
 
     def sleep(self, seconds: float) -> Deferred:
         woken = Deferred()
@@ -83,8 +78,7 @@ class World:
             if ended.called or self.failure:
                 self.counts["events"] = number
                 return
-            self.now, _, call, arguments = heapq.heappop(self._events)
-            call(*arguments)
+            self.run_next()
         self.fail(f"The run does not end within {MAX_EVENTS} events")
 
     @contextmanager
