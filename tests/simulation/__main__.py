@@ -20,6 +20,7 @@ from miniredis.app.platform import is_compiled
 from miniredis.operating_system import is_at
 from simulation import planted, profiles, story
 from simulation.disk import posix
+from simulation.plan import Plan
 from simulation.world import World
 
 #: A seed that needs more CPU time is in an endless loop.
@@ -35,10 +36,12 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m simulation", description=__doc__)
     parser.add_argument("seeds", type=seeds_in, help="such as 1-200 or 7,31")
     parser.add_argument("--profile", choices=profiles.NAMES, default="whole")
+    parser.add_argument("--having", nargs="+", metavar="NAME", help="only seeds with these features or kinds of data")
     parser.add_argument("--workers", type=int, default=1)
     parser.add_argument("--minutes", type=float, help="begin no seed after this time")
     parser.add_argument("--keep-going", action="store_true", help="go on after a failure")
     parser.add_argument("--story", action="store_true", help="print the whole story of a failure")
+    parser.add_argument("--digests", action="store_true", help="print the digest of each seed")
     parser.add_argument("--counts", action="store_true", help="print how often each command and rare path ran")
     parser.add_argument("--plant", choices=planted.BUGS, help="put this bug into the interpreted server")
     parser.add_argument("--coverage", metavar="FILE", help="record the branches of each seed in FILE.SEED")
@@ -143,6 +146,8 @@ def main() -> int:
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(most_files, 10000), most_files))
     simulate = profiles.profile(options.profile)
+    if options.having:
+        options.seeds = [seed for seed in options.seeds if Plan(World(seed, ""), None).has(options.having)]
     if options.plant:
         planted.plant(options.plant)
     gc.disable()
@@ -150,6 +155,8 @@ def main() -> int:
     for seed, (failure, lines, counts, digest) in results(simulate, options):
         totals.update(counts)
         digests[seed] = digest
+        if options.digests:
+            print(f"Seed {seed} has the digest {digest.hex()[:16]}", flush=True)
         if lines:
             print(*lines, sep="\n")
         if failure:

@@ -24,20 +24,23 @@ AMPLIFICATION, BYTES_A_SECOND = 12, 2000
 MAX_OPEN_FILES = 8
 
 
-async def audit(site) -> None:
+async def audit(site) -> dict:
+    """Returns the states that all disks must have now."""
     await site.demand(lambda: _unfinished_work(site), 30)
     data = _compare_data(site)
     site.ledger.close_round(data)
     for machine in site.machines:
         machine.is_behind = False
         _check_costs(site, machine)
-    if site.settings["appendonly"] == "yes" or _saves_each_second(site):
+    is_stored = site.settings["appendonly"] == "yes" or _saves_each_second(site)
+    if is_stored:
         await _compare_log(site, site.chance.choice(site.machines))
     for query in [query for kind in sorted({*site.plan.kinds} & {*QUERIES}) for query in QUERIES[kind]]:
         for machine in site.machines:
             reply = await machine.call(*query.split())  # outside of a cluster, the witness checks it
             if site.is_cluster and machine.is_primary and query.startswith("FT"):
                 _compare_with_shards(site, machine, query, reply, data)
+    return data if is_stored else {}
 
 
 def _saves_each_second(site) -> bool:

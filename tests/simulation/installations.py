@@ -1,6 +1,5 @@
 """An installation: its machines, how they are set up, and whether they are healthy."""
 
-import shutil
 import traceback
 
 from miniredis.commands.declaration import READONLY
@@ -12,6 +11,7 @@ from simulation.excuses import is_of_disk
 from simulation.ledger import Ledger, Loss
 from simulation.machine import PORT, Machine
 from simulation.network import Network
+from simulation.story import shown
 from simulation.wire import Error
 from simulation.world import Cause
 
@@ -49,8 +49,8 @@ class Site:
         self.has_mishaps = self.is_moving = False
         #: The slot that has moved last, and its tag while all clients crowd on it.
         self.moved_slot, self.busy_tag = self._areas[b"{a}"], ""
-        #: A machine with a copy of its folder.
-        self.old_folder: tuple | None = None
+        #: Copies of the folders of all machines, or None.
+        self.old_folders = None
         self.commands = self._victim = None
         self._machine_count = 0
         self._primary = None
@@ -75,9 +75,6 @@ class Site:
     def begin_round(self, has_mishaps: bool) -> None:
         self.is_quiet, self.has_mishaps, self.last_event = False, has_mishaps, self.world.now
         self._victim = self.chance.choice(self.machines)
-        if self.old_folder is None:
-            folder = self._victim.disk.folder
-            self.old_folder = self._victim, shutil.copytree(folder, f"{folder}.old")
 
     def survives_any_crash(self) -> bool:
         """A synchronous group stops for good if two members lose data."""
@@ -198,6 +195,17 @@ class Site:
                 await machine.call("REPLICAOF", self._primary.host, PORT)
 
     # -- health
+
+    def waiting_client(self) -> str:
+        for client in self.clients:
+            for machine, connection in client.connections.items():
+                if request := connection.unanswered():
+                    return f"{machine} does not answer {shown(request.argv)} of {client.name}"
+        return ""
+
+    async def pause_clients(self) -> None:
+        self.is_quiet = True
+        await self.demand(self.waiting_client, 30)
 
     def problem(self) -> str:
         """Why a client could still get an error; empty if the installation is healthy."""

@@ -4,6 +4,24 @@ from simulation.network import RESET
 from simulation.process import End
 from simulation.world import Cause
 
+#: Whether a machine reads in slices, fetches values, or writes a checkpoint or a new log.
+LONG_WORK = [
+    lambda machine: machine.engine.reads.locks,
+    lambda machine: machine.engine.storage.fetching,
+    lambda machine: machine.service.persistence.persistence.rewriter.is_running(),
+]
+
+
+async def machine_at(site, kinds: list):
+    """Wait briefly for a machine in the middle of such work, which chance would seldom hit; None if there is none."""
+    for _ in range(100):
+        for machine in site.machines:
+            if machine.is_ready and any(is_at_it(machine) for is_at_it in kinds):
+                site.world.counts["acts during long work"] += 1
+                return machine
+        await site.world.sleep(0.001)
+    return None
+
 
 def _duration_s(chance) -> float:
     """Shorter than the timeouts of failovers, or longer."""
@@ -44,6 +62,20 @@ async def partition(site, chance) -> None:
     site.network.cuts -= cuts
 
 
+async def fail_over_late(site, chance) -> None:
+    """The replicas fall behind, but not for long enough to be noticed.  Then the primary of the busiest slot dies."""
+    site.world.causes.add(Cause.NETWORK)
+    cuts = {(primary.host, each.host) for each in site.machines if (primary := site.followed_by(each))}
+    site.network.cuts |= cuts
+    await site.world.sleep(0.8)
+    machine = site.primary_of(site.moved_slot)
+    machine.is_held = True
+    machine.process.end(End.POWER)
+    site.network.cuts -= cuts
+    await site.world.sleep(4.5)
+    machine.is_held = False
+
+
 async def break_connections(site, chance) -> None:
     site.world.causes.add(Cause.NETWORK)
     for transport in list(site.network.transports):
@@ -52,8 +84,18 @@ async def break_connections(site, chance) -> None:
 
 
 async def stall(site, chance) -> None:
+    await _stall(site, chance.choice(site.machines + site.sentinels), _duration_s(chance))
+
+
+async def stall_at_work(site, chance) -> None:
+    for kind in LONG_WORK:
+        if machine := await machine_at(site, [kind]):
+            await _stall(site, machine, 0.6)
+            site.last_event = site.world.now
+
+
+async def _stall(site, machine, seconds: float) -> None:
     site.world.causes.add(Cause.STALL)
-    machine, seconds = chance.choice(site.machines + site.sentinels), _duration_s(chance)
     site.world.tell("operator", f"{machine} stalls for {seconds} s")
     machine.process.busy_until = max(machine.process.busy_until, site.world.now + seconds)
     await site.world.sleep(seconds)
@@ -77,9 +119,12 @@ async def slow_disk(site, chance) -> None:
 
 async def _break_disk(site, chance, failing: dict[str, float]) -> None:
     machine = site.victim(chance)
-    if chance.random() < 0.3:  # right after a start, while values are on disk and indexes are being built
+    if chance.random() < 0.4:  # during or right after a start, while values are on disk and indexes are being built
         await _take_down(site, chance, [machine], End.KILL)
-        await machine.next_start()
+        if chance.random() < 0.5:
+            await machine.next_start()
+        elif not machine.is_up and not machine.is_held:
+            machine.start()
     site.world.causes.add(Cause.DISK)
     site.world.tell("operator", f"the disk of {machine} {f'fails {failing}' if failing else 'fills up'}")
     machine.disk.failing = failing
@@ -97,11 +142,17 @@ async def fail_disk(site, chance) -> None:
     await _break_disk(site, chance, {chance.choice(["read", "write", "sync", "rename"]): chance.choice([0.1, 1])})
 
 
+async def fail_reads(site, chance) -> None:
+    await _break_disk(site, chance, {"read": chance.choice([0.03, 0.2, 1])})
+
+
 async def take_descriptors(site, chance) -> None:
     await _break_disk(site, chance, {"open": chance.choice([0.3, 1])})
 
 
 def mishaps_of(site) -> list:
-    found = [kill, kill, cut_power, cut_power, break_connections, stall, set_clock]
+    found = [kill, kill, cut_power, cut_power, break_connections, stall, stall_at_work, set_clock]
     found += [slow_disk, fill_disk, fail_disk, fail_disk, take_descriptors]
+    found += [fail_reads] * 2 * bool(site.plan.features & {"checkpoints", "hot-memory"})
+    found += [fail_over_late] * (bool(site.sentinels) + 2 * site.is_cluster) * site.survives_any_crash()
     return found + [partition] * 3 * (len(site.machines) > 1)

@@ -1,14 +1,13 @@
 """What an operator does while clients are at work.  Each is a coroutine of the installation and a source of chance."""
 
-import shutil
 import signal
 from functools import partial
 
 from simulation import backups, directives
-from simulation.ledger import Loss
 from simulation.machine import PORT
 from simulation.process import End
 from simulation.resharding import reshard
+from simulation.restores import restore_all, restore_one
 from simulation.world import Cause
 
 
@@ -112,9 +111,7 @@ async def replace_replica(site, chance) -> None:
         return
     site.world.causes.add(Cause.RESTART)
     old_id = site.id_of(machine) if site.is_cluster else ""
-    if site.old_folder is not None:  # it may name the node that is now forgotten
-        shutil.rmtree(site.old_folder[1])
-        site.old_folder = None
+    site.old_folders = None  # they may name the node that is now forgotten
     if site.is_cluster and chance.random() < 0.5:
         await site.insist(machine, "CLUSTER", "RESET", "HARD")
     else:
@@ -132,25 +129,11 @@ async def replace_replica(site, chance) -> None:
     await site.demand(site.problem)
 
 
-async def restore_folder(site, chance) -> None:
-    """Bring back the folder that a machine had earlier; without such a copy, make one."""
-    if site.old_folder is None:
-        machine = chance.choice(site.machines)
-        site.old_folder = machine, shutil.copytree(machine.disk.folder, f"{machine.disk.folder}.old")
-        return
-    (machine, copy), site.old_folder = site.old_folder, None
-    site.world.tell("operator", f"restores the folder of {machine}")
-    machine.process.end(End.KILL)
-    machine.replace_folder(copy)
-    site.allow_loss(Loss.ANY)
-    shutil.rmtree(copy)
-
-
 def operations_of(site) -> list:
     """Each as often as it is to be chosen."""
     has_replicas = len(site.machines) > len(site.primaries())
     found = [configure, change_limit, change_password, pause, save, save, kill_clients, restart, backups.back_up]
     found += [promote, replace_replica] * has_replicas + [hand_over] * 2 * (has_replicas and not site.sentinels)
     if not site.is_synchronous:
-        found += [restore_folder] * (1 + site.is_cluster) + [switch_log] * ("log" in site.plan.features)
+        found += [restore_one, restore_all] * (1 + site.is_cluster) + [switch_log] * ("log" in site.plan.features)
     return found + [reshard] * 12 * site.is_cluster

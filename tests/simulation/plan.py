@@ -1,5 +1,6 @@
 """What a seed chooses before the run: the installation, its features and directives, and the kinds of data."""
 
+from collections import Counter
 from importlib import import_module
 
 from miniredis.dispatch.stats.memory_usage import EMPTY_BYTES
@@ -82,6 +83,10 @@ class Plan:
     def limit(self, name: str, chance) -> str:
         size = int(self.largest_bytes * chance.choice([0.05, 0.3] if name == "hot-memory" else [0.5, 1, 3]))
         return str(size + (EMPTY_BYTES + IDLE_BYTES if name == "maxmemory" else 0))
+
+    def has(self, names: list[str]) -> bool:
+        """Whether it has all these features and kinds of data.  A kind that is named twice must be a frequent one."""
+        return Counter(names) <= Counter([*self.features, *self.kinds])
 
     def set_constants(self) -> None:
         for path, value in self.constants.items():

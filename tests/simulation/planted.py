@@ -1,5 +1,6 @@
 """Bugs that `--plant` puts into the interpreted server, to show that each check of the simulation can fail."""
 
+from dataclasses import replace
 from functools import partialmethod
 from pkgutil import resolve_name
 
@@ -27,6 +28,47 @@ def _padded(self, method) -> bytes:
     return data and data + b"*1\r\n$4\r\nPING\r\n" * 1000
 
 
+def _timed_from_arrival(self, method, end_ns) -> bool:
+    now_ns = self.engine.time.monotonic_ns()
+    if self.is_timed and now_ns > vars(self).setdefault("arrival_ns", now_ns) + self.timeout_ns:
+        self.time_out()
+    return method(self, end_ns)
+
+
+def _noting_rows(self, method, hits) -> bool:
+    self.reads_rows = True
+    return method(self, hits)
+
+
+def _reads_rows(read) -> bool:
+    return hasattr(getattr(read, "query", None), "reads_rows")
+
+
+def _open_after_ranking(self, method, *arguments):
+    return None if self._readers and _reads_rows(self._readers[0]) else method(self, *arguments)
+
+
+def _without_groups(self, method, db_index, argv) -> None:
+    if argv[0] not in (b"XACK", b"XCLAIM", b"XREADGROUP") and argv[:2] != [b"XGROUP", b"SETID"]:
+        method(self, db_index, argv)
+
+
+def _as_waste(self, method, record, slots, owner):
+    return replace(record.stable(slots), copies=record.copies | slots)
+
+
+def _as_failure(self, method, problem) -> None:
+    if self._is_cancelled:
+        self.checkpoints.failure = "it was cancelled"
+    method(self, problem)
+
+
+def _keeping_failure(self, method) -> str:
+    failure, problem = self.failure, method(self)
+    self.failure = failure
+    return problem
+
+
 #: For each bug: the methods, and what takes the place of each.  That gets the object, the method and its arguments.
 BUGS = {
     "no-sync": {"data_folder.disk:Disk.sync": _nothing},
@@ -41,6 +83,22 @@ BUGS = {
     "unlocked-searches": {
         "dispatch.postponing.read_locks:ReadLock.queue_for": _nothing,
         "modules.search.ft.indexing.indexer:IndexLock.version": lambda self, method: 0,
+    },
+    "waiting-times-out": {"modules.search.ft.scheduler:RunningQuery.advance": _timed_from_arrival},
+    "unlocked-rows": {
+        "modules.search.ft.searching:Search._show_some": _noting_rows,
+        "dispatch.postponing.read_locks:ReadLock.queue_for": _open_after_ranking,
+        "dispatch.postponing.read_locks:ReadLock._is_valid": (
+            lambda self, method, read, end_ns: _reads_rows(read) or method(self, read, end_ns)
+        ),
+    },
+    "unmoved-acks": {"cluster.migration.slot_stream:SlotStream.add": _without_groups},
+    "orphaned-slots": {"cluster.ownership.orphans:Orphans.tick": _nothing},
+    "deleted-only-copies": {"cluster.ownership.ownership:Ownership._keeping": _as_waste},
+    "forgotten-documents": {"modules.search.ft.indexing.deadlines:Deadlines.note_unread": _nothing},
+    "failed-by-cancel": {
+        "persistence.rewriting:Rewriter._ended": _as_failure,
+        "persistence.checkpoints.checkpoints:Checkpoints.load_all": _keeping_failure,
     },
 }
 

@@ -23,6 +23,8 @@ class Room:
         memory = self.engine.memory.counted() + KEY_BYTES
         if config.int("hot-memory"):  # an eighth is kept for values, and clients take their room from those
             memory += config.int("maxmemory") // 8 - int(figures["hot_bytes"]) - self.engine.clients.memory.total
+            # hot_bytes counts the list of changed keys twice, since a checkpoint will copy it.
+            memory += self.machine.service.persistence.persistence.rewriter.checkpoints.store.lists // 2
             memory += ADDRESS_BYTES * self.plain.engine.keyspace.total_keys()
         else:
             memory += self._client_bytes + extra_bytes

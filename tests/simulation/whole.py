@@ -11,11 +11,11 @@ from simulation.audit import audit
 from simulation.calls import KINDS, repertoire
 from simulation.clients import clients_of
 from simulation.installations import PATIENCE_S, ClusterSite, Site
-from simulation.mishaps import mishaps_of
+from simulation.mishaps import LONG_WORK, machine_at, mishaps_of
 from simulation.operations import operations_of
 from simulation.plan import Plan
 from simulation.process import Ended
-from simulation.story import shown
+from simulation.restores import OldFolders
 
 ROUNDS = 3
 
@@ -66,11 +66,15 @@ async def _story(site) -> None:
         chains += [
             chance.choices(mishaps, k=chance.choice([1, 2])) for _ in range(chance.choice([1, 2]) * site.has_mishaps)
         ]
-        await gatherResults([world.spawn(_act(site, chance, chain)) for chain in chains])
+        operator, *troubles = [world.spawn(_act(site, chance, chain)) for chain in chains]
+        await gatherResults(troubles)
+        site.has_mishaps = False
+        await operator
         await _recover(site)
-        site.is_quiet = True
-        await site.demand(lambda: _waiting_client(site), 30)
-        await audit(site)
+        await site.pause_clients()
+        on_disk = await audit(site)
+        if not site.is_synchronous and (site.old_folders is None or chance.random() < 0.3):
+            site.old_folders = OldFolders(site, on_disk)
     for machine in site.machines:
         machine.count_figures()
     world.counts["seconds"] = int(world.now)
@@ -79,6 +83,8 @@ async def _story(site) -> None:
 async def _act(site, chance, acts: list) -> None:
     for act in acts:
         await site.world.sleep(chance.uniform(0, 0.2))
+        if chance.random() < 0.7:
+            await machine_at(site, chance.sample(LONG_WORK, 2))
         site.world.tell("operator", act.__name__.replace("_", " "))
         site.world.counts[f"did {act.__name__}"] += 1
         site.last_event = site.world.now
@@ -119,13 +125,5 @@ async def _recover(site) -> None:
 async def _each_client_steps(site) -> None:
     steps = {client: client.steps for client in site.clients}
     await site.demand(
-        lambda: any(each.steps == steps[each] for each in steps) and (_waiting_client(site) or "idle"), 30
+        lambda: any(each.steps == steps[each] for each in steps) and (site.waiting_client() or "idle"), 30
     )
-
-
-def _waiting_client(site) -> str:
-    for client in site.clients:
-        for machine, connection in client.connections.items():
-            if request := connection.unanswered():
-                return f"{machine} does not answer {shown(request.argv)} of {client.name}"
-    return ""
