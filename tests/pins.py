@@ -34,6 +34,7 @@ ENVIRONMENTS = {
     "limits": ["limits[redis]"],
     "llama-index": ["llama-index-vector-stores-redis", "llama-index-storage-docstore-redis"],
     "mem0": ["mem0ai", "redis<6", "redisvl<0.6"],
+    "pandas": ["pandas", "pyarrow"],
     "redis": ["redis"],
     "redis-4": ["redis<5"],
     "redis-5": ["redis<6"],

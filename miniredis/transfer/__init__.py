@@ -4,7 +4,8 @@ An import reads its file several times, in batches, so that memory does not grow
 only look: they settle the types of the columns, the keys and the schema, and stop at whatever is ambiguous.
 
     files        opens and unpacks a file, and names its format
-    csv_rows, workbooks -> tables -> columns      rows of texts; their header; the type of each column
+    csv_rows, workbooks -> tables -> columns      rows of texts; those that are data; the type of each column
+    headers      finds the header for `tables`
     json_records, parquet                         records that have types already
     sources      gives both kinds the same form: batches of records
     keys, schema, indexes                         the key of a record; a derived schema; the existing ones
@@ -12,4 +13,7 @@ only look: they settle the types of the columns, the keys and the schema, and st
     piped        the console's import, which reaches its server through pipes
 
 An export reads the keys in order into a temporary file, and `writers` turns that into the chosen format.
+
+Scripts rely on the guesses, so a guess changes only if its result was wrong: tests/released/test_released_tables.py.
+An ambiguous file gets a note that names an option, not a further rule.
 """

@@ -41,10 +41,12 @@ _PADDED: Final = re.compile(r"^-?\d+\.\d+0$", re.MULTILINE)
 
 
 class Type(Enum):
-    """The first three keep the text, and differ in the index."""
+    """The first four keep the text, and differ in the index."""
 
     TEXT = "text"
     TAG = "tag"
+    #: One tag, also if it has commas.
+    EXACT = "exact"
     GEO = "geo"
     NUMBER = "number"
     BOOLEAN = "boolean"
@@ -52,7 +54,7 @@ class Type(Enum):
     VECTOR = "vector"
 
 
-KEPT: Final = (Type.TEXT, Type.TAG, Type.GEO)
+KEPT: Final = (Type.TEXT, Type.TAG, Type.EXACT, Type.GEO)
 #: A cell with its line.
 Cell = tuple[int, str]
 
@@ -275,6 +277,8 @@ class Survey:
 
     def _lookalike(self, mark: str, file: FileMarks) -> Cell | None:
         """A fraction that may be a version or a list."""
+        if self.lookalikes.is_amount:
+            return None
         if mark == ".":
             return self.lookalikes.version()
         if file.option or file.has_sure_commas or not self.lookalikes.are_pairs:
@@ -316,6 +320,16 @@ class Survey:
             f"{self._where((line, cell))} is {one} or {other}; choose with --decimal point or --decimal comma,"
             f" or keep the text with --type {self.name}=text"
         )
+
+
+class EagerSurvey(Survey):
+    """For --like 0.4: what may be a version or a list, or is formatted as text, is guessed at like any other cell."""
+
+    def add(self, lines: Sequence[int], cells: Sequence[str]) -> None:
+        super().add(lines, [str(cell) if type(cell) is Text else cell for cell in cells])
+
+    def _lookalike(self, mark: str, file: FileMarks) -> Cell | None:
+        return None
 
 
 class MajoritySurvey(Survey):

@@ -51,7 +51,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         " a password may be in REDISCLI_AUTH",
     )
     parser.add_argument("--prefix", help="the beginning of the keys (default: the name of the file and a colon)")
-    parser.add_argument("--like", choices=["0.3"], help="give the result of that release, where later ones differ")
+    parser.add_argument(
+        "--like", choices=["0.3", "0.4"], help="give the result of that release, where later ones differ"
+    )
 
 
 def url_of(database: str) -> str | None:

@@ -52,19 +52,19 @@ def main(words: Sequence[str]) -> int:
 
 def _format_of(options: argparse.Namespace) -> str:
     ending = ending_of(options.file)
-    if options.like and ending not in (".csv", ".tsv"):
+    if options.like == "0.3" and ending not in (".csv", ".tsv"):
         return str(options.format or "jsonl")
     if options.format is None and is_other_ending(ending):
         raise TransferError(f"{ending} files are not written; the formats are {', '.join(FORMATS)}")
     return str(options.format or (ending[1:] if ending[1:] in FORMATS else "jsonl"))
 
 
-def _writer(form: str, spool: Spool, prefix: str) -> Writer:
+def _writer(form: str, spool: Spool, prefix: str, like: str | None) -> Writer:
     if form in ("csv", "tsv"):
         return TableWriter(spool, prefix, "," if form == "csv" else "\t")
     if form in ("json", "jsonl"):
         return JsonWriter(spool, prefix, is_array=form == "json")
-    return SheetWriter(spool, prefix) if form == "xlsx" else ParquetWriter(spool, prefix)
+    return SheetWriter(spool, prefix) if form == "xlsx" else ParquetWriter(spool, prefix, like_0_4=bool(like))
 
 
 def _run(options: argparse.Namespace) -> int:
@@ -79,14 +79,14 @@ def _run(options: argparse.Namespace) -> int:
     if databases.is_missing_folder(options.database):
         raise TransferError(f"there is no folder {options.database}")
     with Spool() as spool:
-        writer = _writer(form, spool, prefix)
-        writer.is_plain = bool(options.like)
+        writer = _writer(form, spool, prefix, options.like)
+        writer.is_plain = options.like == "0.3"
         with databases.connect(options.database) as database, progress("Reading") as bar:
             export = Export(database, prefix.encode())
             for page in export.pages():
                 writer.add(page)
                 bar.update(len(page.names))
-        if not writer.count and not (options.like and export.left_out.total()):
+        if not writer.count and not (writer.is_plain and export.left_out.total()):
             cause = f"no hash or JSON document under {shown(prefix)} can be written:"
             nothing = f"no key begins with {shown(prefix)}; name another beginning with --prefix"
             raise TransferError("\n".join([cause, *export.left_out.lines()]) if export.left_out.total() else nothing)

@@ -60,6 +60,7 @@ def main(words: Sequence[str], connect: Connect = databases.connect) -> int:
     add("--as", dest="stored_as", choices=["hash", "json"], help="default: hashes for tables, JSON documents for JSON")
     add("--index", action="store_true", help="derive a search schema, show it and create the index")
     add("--index-name", metavar="NAME", help="implies --index (default: the prefix without its colon)")
+    add("--language", metavar="NAME", help="that of the new index, such as german (default: english or chinese)")
     add("--replace", action="store_true", help="replace keys that exist; otherwise they stay")
     add("--dry-run", action="store_true", help="only show what would be done")
     add("--json", action="store_true", help="print the result as JSON, with the columns and the first records")
@@ -161,6 +162,7 @@ class Import:
         self._database = database
         self._prefix = prefix.encode()
         self._options = options
+        self._like_0_3: bool = options.like == "0.3"
         self._notes = notes
         self._say = say
         self._types: dict[str, Type] = dict(options.types)
@@ -171,14 +173,14 @@ class Import:
             self._find_whole_keys()
         self._indexes = indexes_at(database, self._prefix) if database else []
         self._named = read_index(database, self._index.encode()) if database and self._index else None
-        self._shaper = Shaper(self._is_json(), options.stored_as is not None, notes, joins_cells=bool(options.like))
+        self._shaper = Shaper(self._is_json(), options.stored_as is not None, notes, joins_cells=self._like_0_3)
         covering = [
             each for each in self._indexes if each.covers(self._prefix) and each.is_json == self._shaper.is_json
         ]
         #: The fields of the existing indexes, first those of the one that was named.
         self._existing = [field for each in sorted(covering, key=self._is_other) for field in each.fields]
         self._derived: list[Field] = []
-        self._language: list[str] = []
+        self._index_options: list[str] = []
         self._key_column: str | None = None
         self._first_number = 1
         self._store = Store(None, set(), is_dry=True, replaces=False)
@@ -216,7 +218,7 @@ class Import:
         if stored_as := self._options.stored_as or self._source.stored_as:
             return bool(stored_as == "json")
         has_documents = self._source.has_documents
-        if self._options.like:
+        if self._like_0_3:
             return has_documents
         if {each.is_json for each in self._own_indexes()} == {not has_documents} and (self._named or not has_documents):
             self._notes.add(f"The records become {_NOUNS[not has_documents]}, as the index needs; --as chooses.")
@@ -226,7 +228,7 @@ class Import:
     # -- before the first write
 
     def plan(self) -> None:
-        is_json, named, like = self._shaper.is_json, self._named, self._options.like
+        is_json, named, like = self._shaper.is_json, self._named, self._like_0_3
         if named is not None and (not named.overlaps(self._prefix) or named.is_json != is_json) and not like:
             raise TransferError(
                 f"the index {self._index} exists, but for {_NOUNS[named.is_json]} under"
@@ -267,7 +269,7 @@ class Import:
 
     def _unique_id_column(self) -> str | None:
         """A column with a gap or a repetition is passed over, unless the keys would be taken for its values."""
-        like = self._options.like
+        like = self._like_0_3
         found, flaws = None, {}
         for column in id_columns(name for name in self._source.names if not (like and "." in name)):
             try:
@@ -337,7 +339,7 @@ class Import:
                 yield {}
 
     def _derive_schema(self) -> None:
-        schema = Schema(self._shaper.is_json, self._types, by_majority=bool(self._options.like))
+        schema = Schema(self._shaper.is_json, self._types, self._options.like)
         with progress("Examining", self._source.count) as bar:
             for (_, records), _ in self._source.batches(Findings(), self._shaper.is_json):
                 shaped = []
@@ -347,7 +349,7 @@ class Import:
                 schema.add([record for record, is_json in shaped if is_json == self._shaper.is_json])
                 bar.update(len(records))
         self._derived = schema.fields(self._notes)
-        self._language = ["LANGUAGE", "chinese"] * schema.is_chinese(self._derived)
+        self._index_options = schema.options(self._derived, self._options.language, self._notes)
         if not self._derived:
             raise TransferError("the records have no field that can be indexed; import them without --index")
 
@@ -369,8 +371,8 @@ class Import:
 
     def _create_index(self) -> None:
         on = "JSON" if self._shaper.is_json else "HASH"
-        head = ["FT.CREATE", self._index, "ON", on, "PREFIX", "1", self._prefix.decode(), *self._language, "SCHEMA"]
-        rows = [head, *schema_words(self._derived, self._shaper.is_json)]
+        head = ["FT.CREATE", self._index, "ON", on, "PREFIX", "1", self._prefix.decode()]
+        rows = [[*head, *self._index_options, "SCHEMA"], *schema_words(self._derived, self._shaper.is_json)]
         if self._database is not None and not self._options.dry_run:
             reply = self._database.call(*(word for row in rows for word in row))
             if isinstance(reply, ErrorReply):
@@ -381,11 +383,11 @@ class Import:
     def _write_all(self) -> None:
         shaper, skipped, number = self._shaper, self._store.skipped, self._first_number
         # A hash fits any TEXT and TAG.
-        refusing = [*self._existing, *(self._derived if self._options.like else ())]
+        refusing = [*self._existing, *(self._derived if self._like_0_3 else ())]
         checked = [each for each in refusing if shaper.is_json or each.type not in ("TEXT", "TAG")]
         own = self._own_indexes()
         unread = ""
-        is_chosen = self._index or self._options.stored_as or self._options.like
+        is_chosen = self._index or self._options.stored_as or self._like_0_3
         if not is_chosen and {each.is_json for each in own} == {not shaper.is_json}:
             unread = f"the index {shown(own[0].name)} reads {_NOUNS[own[0].is_json]}; --as chooses"
         with progress("Storing", self._source.count) as bar:

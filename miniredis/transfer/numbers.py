@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
@@ -19,6 +20,15 @@ _CHOICES: Final = frozenset(f"{one},{other}" for other in range(21) for one in r
 _VERSION: Final = re.compile(r"\d{1,2}\.[1-4]?\d")
 _LAST_ZERO: Final = re.compile(r"\d+\.\d+0")
 _VERSION_NAME: Final = re.compile(r"(?<![a-z])(version|ver|release|revision|firmware|section|chapter)s?$")
+_AMOUNT_NAME: Final = re.compile(
+    r"(?<![a-z])(price|preis|prix|precio|cost|fee|amount|betrag|total"
+    r"|weight|gewicht|height|length|rate|temperature)(?![a-z])"
+)
+#: A number with thousands separators or a decimal comma, within a text.
+_NUMBER_WITH_COMMA: Final = re.compile(
+    r"(?<![\w.,:/])(\d{1,3}(,\d{3})+(?!\d)|(\d+|\d{1,3}(\.\d{3})+),\d\d?(?![\d,.:/]))"
+)
+_INTEGERS: Final = re.compile(r"(?!\d\d?(,\d{3})+$)(0|[1-9]\d*)(,(0|[1-9]\d*))*")
 
 
 def _pattern(mark: str, other: str) -> re.Pattern[str]:
@@ -86,15 +96,25 @@ def read_number(cell: str, mark: str) -> Reading | None:
     )
 
 
+def are_commas_in_numbers(texts: Sequence[str]) -> bool:
+    """Whether all commas belong to numbers, as in `$25,000 - $49,999` and `1,5 l`, but not in `101,102` or `1,2`."""
+    if all(map(_INTEGERS.fullmatch, texts)):
+        return False
+    return not any("," in _NUMBER_WITH_COMMA.sub("", each) for each in texts)
+
+
 class Lookalikes:
     """Finds out whether the fractions of a column may be lists such as 1,2 or versions such as 3.10."""
 
     def __init__(self, name: str) -> None:
+        words = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).lower()
         #: Whether this holds for all cells with a comma.
         self.are_pairs = self.are_choices = True
-        self._is_named = _VERSION_NAME.search(re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).lower()) is not None
+        self._is_named = _VERSION_NAME.search(words) is not None
+        self.is_amount = not self._is_named and _AMOUNT_NAME.search(words) is not None
         self._are_versions = True
-        self._has_one_decimal = False
+        #: The different cells with a point in a column without such a name: at most those that `_VERSION` matches.
+        self._dotted: set[str] = set()
         self._last_zero: tuple[int, str] | None = None
 
     def add(self, lines: Sequence[int], cells: Sequence[str], joined: str) -> None:
@@ -105,9 +125,13 @@ class Lookalikes:
         if self._are_versions and "." in joined:
             dotted = [each for each in zip(lines, cells, strict=True) if "." in each[1]]
             self._are_versions = self._is_named or all(_VERSION.fullmatch(cell) for _, cell in dotted)
-            self._has_one_decimal |= any(cell[-2:-1] == "." for _, cell in dotted)
+            if not self._is_named:
+                self._dotted.update(cell for _, cell in dotted)
             self._last_zero = self._last_zero or next((each for each in dotted if _LAST_ZERO.fullmatch(each[1])), None)
 
     def version(self) -> tuple[int, str] | None:
         """A cell whose last zero matters, with its line.  Programs pad all amounts with zeros, or none."""
-        return self._last_zero if self._are_versions and (self._is_named or self._has_one_decimal) else None
+        majors = Counter(each.partition(".")[0] for each in self._dotted)
+        has_series = any(majors[each.partition(".")[0]] > 1 for each in filter(_LAST_ZERO.fullmatch, self._dotted))
+        is_likely = self._is_named or (has_series and any(each[-2:-1] == "." for each in self._dotted))
+        return self._last_zero if self._are_versions and is_likely else None

@@ -1,45 +1,47 @@
-"""Reads and writes Parquet files with pyarrow, a batch at a time."""
+"""Reads Parquet files with pyarrow, a batch at a time."""
 
 from __future__ import annotations
 
 import base64
 import datetime
+import json
 import math
 import re
 import struct
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from decimal import Decimal
-from functools import cache
 from pathlib import Path
 from typing import IO, Any, Final
 from urllib.parse import unquote
 
 from miniredis.transfer.files import Format, check_size, library
-from miniredis.transfer.indexes import is_vector, unpacked
+from miniredis.transfer.indexes import unpacked
 from miniredis.transfer.records import (
-    AS_MEMBER,
     BATCH_BYTES,
     BATCH_RECORDS,
-    KEY_COLUMN,
     Batch,
     Number,
     Record,
     parse_json,
     to_json,
+    to_text,
 )
 from miniredis.transfer.report import Findings, Notes, TransferError, shown
 
-#: The metadata of a column whose values are written as JSON, since they have no one type of Parquet.
-AS_JSON: Final = {b"miniredis.encoding": b"json"}
-#: A row group ends at either limit.
+#: The metadata of an exported column.  "json": its cells are JSON.  "exact": they have the exact values of others.
+ENCODING: Final = b"miniredis.encoding"
+#: Its nulls are members that are null, not missing ones.
+NULLS: Final = b"miniredis.nulls"
+#: Its doubles were stored with at least so many decimals.
+DECIMALS: Final = b"miniredis.decimals"
+#: The most rows of an exported row group.
 GROUP_RECORDS: Final = 20 * BATCH_RECORDS
-GROUP_BYTES: Final = 20 * BATCH_BYTES
 #: Rows that are measured at a time if their texts must be unpacked for that.
 DELTA_RECORDS: Final = 100
 #: The bytes of a value, by its physical type.
 _WIDTHS: Final = {"INT32": 4, "FLOAT": 4, "INT64": 8, "DOUBLE": 8, "INT96": 12}
-_INTEGER: Final = re.compile(r"0|-?[1-9]\d{0,17}", re.ASCII)
+INTEGER: Final = re.compile(r"0|-?[1-9]\d{0,17}", re.ASCII)
 
 
 #: A file, and the values that all its rows have.
@@ -59,14 +61,14 @@ def parts_in(folder: Path) -> list[Part]:
                     raise TransferError(f"a folder is read as the parts of a Parquet table, and {path} is none")
             pairs = (map(unquote, name.split("=", 1)) for name in names[:-1] if "=" in name)
             parts.append((path, {name: value for name, value in pairs if value != "__HIVE_DEFAULT_PARTITION__"}))
-    texts = {name for _, shared in parts for name, value in shared.items() if not _INTEGER.fullmatch(value)}
+    texts = {name for _, shared in parts for name, value in shared.items() if not INTEGER.fullmatch(value)}
     for _, shared in parts:
         shared.update({name: Number(shared[name]) for name in shared.keys() - texts})
     return parts
 
 
 class ParquetRecords:
-    """A null is no value.  The line of a record is the number of its row."""
+    """A null is no value, unless `export` has marked it.  The line of a record is the number of its row."""
 
     def __init__(self, parts: list[Part], notes: Notes, max_bytes: int | None) -> None:
         self._arrow = library("pyarrow", Format.PARQUET)
@@ -134,18 +136,54 @@ class ParquetRecords:
         file = self._open(data, coerce_int96_timestamp_unit="us")
         times = [each.name for each in file.schema if each.physical_type == "INT96" and each.path == each.name]
         exact = {name: self._column(data, name) for name in times}
+        labels, periods = _described_by_pandas(file)
         for rows in file.iter_batches(self._batch_rows, use_threads=False):
             records: list[Record] = [dict(shared) for _ in range(rows.num_rows)]
+            for name, numbers in labels.items():
+                for record, number in zip(records, numbers, strict=False):
+                    record[name] = Number(number)
             for field, column in zip(rows.schema, rows.columns, strict=True):
-                is_json = field.metadata == AS_JSON
                 values = self._values(column)
+                if field.name in periods:
+                    values = [self._period(each, periods[field.name], field.name) for each in values]
                 if field.name in exact:
                     both = zip(values, exact[field.name], strict=False)
                     values = [fine if str(fine)[:4] == str(coarse)[:4] else coarse for coarse, fine in both]
-                for record, value in zip(records, values, strict=True):
-                    if value is not None:
-                        record[field.name] = parse_json(value) if is_json else self._plain(value, field)
+                self._add_column(records, field, values)
             yield records
+
+    def _add_column(self, records: list[Record], field: Any, values: list[Any]) -> None:
+        about = field.metadata or {}
+        encoding = about.get(ENCODING)
+        if DECIMALS in about:
+            values = with_decimals(values, int(about[DECIMALS][:2]))
+        for record, value in zip(records, values, strict=True):
+            if value is None:
+                if NULLS in about:
+                    record[field.name] = None
+            elif encoding == b"exact":
+                exact = parse_json(value)
+                if not isinstance(exact, dict):
+                    raise ValueError(f"the column {shown(field.name)} is damaged")
+                # Another program may have changed a cell since the export.
+                record.update({name: each for name, each in exact.items() if _is_same(record.get(name), each)})
+            else:
+                record[field.name] = parse_json(value) if encoding == b"json" else self._plain(value, field)
+
+    def _period(self, count: Any, unit: str, name: str) -> Any:
+        """pandas stores a period as the number of its units since 1970."""
+        if type(count) is not int:
+            return count
+        if unit == "D":
+            return datetime.date(1970, 1, 1) + datetime.timedelta(count)
+        if unit == "M":
+            return f"{1970 + count // 12}-{count % 12 + 1:02}"
+        if unit == "Q-DEC":
+            return f"{1970 + count // 4}Q{count % 4 + 1}"
+        if unit in ("Y-DEC", "A-DEC"):
+            return 1970 + count
+        self._notes.add(f"{shown(name)} has periods of pandas, which are stored as counts of {shown(unit)} since 1970.")
+        return count
 
     def _column(self, data: IO[bytes] | Path, name: str) -> Iterator[Any]:
         for rows in self._open(data).iter_batches(BATCH_RECORDS, columns=[name], use_threads=False):
@@ -209,67 +247,39 @@ def _duration(count: int, unit: str) -> str:
     return f"{text}{'' if '.' in text else '.000000'}{nanos:03}" if nanos else text
 
 
-def _is_double(text: str) -> bool:
-    try:
-        return repr(float(text)) == text and math.isfinite(float(text))
-    except ValueError:
-        return False
+def _described_by_pandas(file: Any) -> tuple[dict[str, Iterator[int]], dict[str, str]]:
+    """The labels of the rows, which are in no column if they are a range; and the unit of each column of periods."""
+    labels: dict[str, Iterator[int]] = {}
+    periods: dict[str, str] = {}
+    with suppress(LookupError, TypeError, ValueError, OverflowError, RecursionError):  # the file is not from pandas
+        about = json.loads(file.schema_arrow.metadata[b"pandas"])
+        for index in (each for each in about["index_columns"] if isinstance(each, dict)):
+            numbers = range(index["start"], index["stop"], index["step"])
+            name = "index" if index["name"] is None else str(index["name"])
+            is_default = index["name"] is None and numbers == range(len(numbers))
+            # A part of a table has the metadata of the whole one.
+            if not is_default and len(numbers) == file.metadata.num_rows and name not in file.schema_arrow.names:
+                labels[name] = iter(numbers)
+        for column in about["columns"]:
+            if period := re.fullmatch(r"period\[(.+)\]", column["numpy_type"]):
+                periods[column["field_name"]] = period[1]
+    return labels, periods
 
 
-def _kinds(value: Any, in_hash: bool) -> set[str]:
-    """The types of Parquet from which `import` gets this value again.  In a hash a number and its text are the same."""
-    if isinstance(value, bool):
-        return {"bool"}
-    if not isinstance(value, str):
-        return {"vector"} if in_hash and is_vector(value) else set()
-    kinds = {"string"} if in_hash or type(value) is str else set()
-    if in_hash or type(value) is Number:
-        kinds |= {"int64"} if _INTEGER.fullmatch(value) else {"double"} if _is_double(value) else set()
-    return kinds
+def with_decimals(value: Any, count: int) -> Any:
+    """A value whose doubles are numbers with at least `count` decimals.  Nothing is rounded."""
+    if isinstance(value, float) and math.isfinite(value):
+        if "e" in (text := repr(value)):
+            return Number(text)
+        whole, _, fraction = text.removesuffix(".0").partition(".")
+        return Number(f"{whole}.{fraction.ljust(count, '0')}".rstrip("."))
+    if isinstance(value, dict):
+        return {name: with_decimals(each, count) for name, each in value.items()}
+    return [with_decimals(each, count) for each in value] if isinstance(value, list) else value
 
 
-def write_parquet(file: IO[bytes], batches: Iterable[Sequence[Record]], again: Iterable[Sequence[Record]]) -> None:
-    """The records are needed twice, since the types of the columns come first."""
-    arrow, parquet = library("pyarrow", Format.PARQUET), library("pyarrow.parquet", Format.PARQUET)
-    types: dict[str, tuple[Any, Callable[[Any], object]]] = {
-        "int64": (arrow.int64(), int),
-        "double": (arrow.float64(), float),
-        "string": (arrow.string(), str),
-        "bool": (arrow.bool_(), bool),
-        "vector": (arrow.list_(arrow.float64()), lambda numbers: [*map(float, numbers)]),
-    }
-    kinds: dict[str, set[str]] = {}
-    for records in batches:
-        for record in records:
-            in_hash = record.get(AS_MEMBER, "hash") == "hash"
-            for name, value in record.items():
-                possible = kinds.setdefault(name, {"string"} if name == KEY_COLUMN else set(types))
-                if possible and not (possible == {"string"} and type(value) is str):
-                    possible &= _kinds(value, in_hash)
-    chosen = {name: next((types[each] for each in types if each in kinds[name]), None) for name in kinds}
-    schema = arrow.schema(
-        arrow.field(name, each[0]) if each else arrow.field(name, arrow.string(), metadata=AS_JSON)
-        for name, each in chosen.items()
-    )
-    converters = {name: each[1] if each else to_json for name, each in chosen.items()}
-    with parquet.ParquetWriter(file, schema) as writer:
-        group, count, size = [], 0, 0
-        nulls = cache(arrow.nulls)  # shared by the columns that a batch lacks
-        column_types = dict(zip(schema.names, schema.types, strict=True))
-        for records in again:
-            filled = {
-                name: arrow.array(
-                    [converters[name](each[name]) if name in each else None for each in records], column_types[name]
-                )
-                for name in set().union(*records)
-            }
-            columns = [
-                filled[name] if name in filled else nulls(len(records), each) for name, each in column_types.items()
-            ]
-            group.append(arrow.record_batch(columns, schema=schema))
-            count, size = count + len(records), size + sum(each.nbytes for each in filled.values())
-            if count >= GROUP_RECORDS or size >= GROUP_BYTES:
-                writer.write_table(arrow.Table.from_batches(group))
-                group, count, size = [], 0, 0
-        if group:
-            writer.write_table(arrow.Table.from_batches(group))
+def _is_same(cell: Any, exact: Any) -> bool:
+    """Whether `export` has made a cell of this value."""
+    if type(cell) is str:
+        return cell == to_text(exact)
+    return bool(json.loads(to_json(cell)) == json.loads(to_text(exact)))

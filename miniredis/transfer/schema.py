@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from miniredis.transfer.columns import Type
 from miniredis.transfer.indexes import Field, Place, dotted, is_position, is_vector, json_path
+from miniredis.transfer.numbers import are_commas_in_numbers
 from miniredis.transfer.records import ListCell, Number, Record
 from miniredis.transfer.report import Notes, TransferError, earlier_way, shown
 
@@ -27,10 +28,19 @@ SAMPLE_TEXTS: Final = 1000
 MAX_EXACT_DIGITS: Final = 15
 _PROSE_NAME: Final = re.compile(r"title|name|descr|text|body|summary|content|comment|review|plot", re.IGNORECASE)
 _VECTOR_NAME: Final = re.compile(r"embed|vec", re.IGNORECASE)
-_LIST_NAME: Final = re.compile(r"tag|label|keyword|genre|list|[^su]s$", re.IGNORECASE)
+_LIST_NAME: Final = re.compile(r"tag|label|keyword|genre|categor|topic|skill|list|[^su]s$", re.IGNORECASE)
 _CHINESE: Final = re.compile(r"[\u4e00-\u9fff]")
 #: The length from which a Chinese text counts as a sentence; it has no blanks to count words by.
 SENTENCE_CHARACTERS: Final = 10
+#: More characters in a row than the name of a person has.
+_CHINESE_PHRASE: Final = re.compile(r"[\u4e00-\u9fff]{5}")
+_SIGNED: Final = re.compile(r"[-+]?\d+([.,]\d+)? ?%?")
+#: The words that an index leaves out by default.  Importing them from the search module would load all of it.
+STOPWORDS: Final = (
+    "a is the an and are as at be but by for if in into it no not of on or such that their then there these they"
+    " this to was will with"
+)
+_ONLY_STOPWORDS: Final = re.compile(rf"\W*+(?:(?:{STOPWORDS.replace(' ', '|')})\b\W*+)+", re.IGNORECASE)
 #: For tags that contain commas.
 SEPARATORS: Final = "|;~^`\x1f"
 #: FT.CREATE takes a field with such a name for an option of the field before it; SORTABLE ends the first kind.
@@ -46,6 +56,12 @@ class _Values:
     kinds: set[type] = field(default_factory=set)
     texts: list[str] = field(default_factory=list)
     has_long_integers: bool = False
+    #: An integer that has the same double as its neighbours.
+    inexact: str = ""
+    #: The words of texts that have only stop words, such as the name Will.
+    stopwords: set[str] = field(default_factory=set)
+    #: Whether a list cannot be stored in a hash as tags with commas between them.
+    has_unfit_lists: bool = False
     #: The length of all lists while they are numbers of the same count, then 0; None before the first list.
     dimensions: int | None = None
     has_fractions: bool = False
@@ -57,13 +73,28 @@ class _Values:
 
     def add_texts(self, texts: list[str]) -> None:
         self.texts += [each[:1000] for each in texts[: SAMPLE_TEXTS - len(self.texts)]]
+        for text in set(filter(_ONLY_STOPWORDS.fullmatch, texts)):
+            self.stopwords.update(re.findall(r"\w+", text.lower()))
         joined = "".join(texts)
         self.unused_separators = "".join(each for each in self.unused_separators if each not in joined)
         if "," in joined and len(self.with_commas) < SAMPLE_TEXTS:
             self.with_commas += [each[:1000] for each in texts if "," in each]
 
+    def add_long_numbers(self, numbers: list[str]) -> None:
+        self.has_long_integers |= any(map(str.isdigit, numbers))
+        inexact = (each for each in numbers if each.lstrip("-").isdigit() and abs(float(each)) >= 2**53)
+        self.inexact = self.inexact or next(inexact, "")
+
+    def signed_number(self) -> str:
+        """A text such as +1.5, if all are numbers.  Telephone numbers have neither a fraction nor a minus."""
+        if not all(map(_SIGNED.fullmatch, self.texts)) or all(each.lstrip("+").isdigit() for each in self.texts):
+            return ""
+        return next((each for each in self.texts if each.startswith("+")), "")
+
     def are_lists(self, name: str) -> bool:
         """Whether commas part tags, as in `a,b`.  Unlike the parts of `Portland, OR`, tags occur in any position."""
+        if are_commas_in_numbers(self.with_commas):
+            return False
         if _LIST_NAME.search(name) or not any(", " in each for each in self.with_commas):
             return True
         first = {each.partition(",")[0] for each in self.texts}
@@ -74,6 +105,7 @@ class _Values:
         return len(_CHINESE.findall("".join(self.texts)))
 
     def add_lists(self, lists: list[list[Any]]) -> None:
+        self.has_unfit_lists |= any(type(each) is not str or "," in each for each in chain.from_iterable(lists))
         self.dimensions = len(lists[0]) if self.dimensions is None else self.dimensions
         if self.dimensions and all(len(each) == self.dimensions and is_vector(each) for each in lists):
             numbers = [*map(float, chain.from_iterable(lists))]
@@ -90,23 +122,24 @@ class _Values:
         is_likely = self.has_fractions or _VECTOR_NAME.search(name) is not None
         return is_likely and self.dimensions >= MIN_DIMENSIONS and self.largest <= MAX_COMPONENT
 
-    def is_prose(self, name: str) -> bool:
+    def is_prose(self, name: str, counts_chinese: bool) -> bool:
         """Whether people will search for words of the texts, and not for whole ones."""
         words = sum(any(map(str.isalpha, word)) for text in self.texts for word in text.split(maxsplit=20))
         is_varied = len(set(self.texts)) * 2 > len(self.texts)
         is_long = is_varied and (words >= 2 * len(self.texts) or _PROSE_NAME.search(name) is not None)
-        is_long = is_long or (is_varied and self.chinese_characters() >= SENTENCE_CHARACTERS * len(self.texts))
+        if counts_chinese and is_varied:
+            is_long = is_long or self.chinese_characters() >= SENTENCE_CHARACTERS * len(self.texts)
         return bool(self.texts) and (words >= 4 * len(self.texts) or is_long)
 
 
 class Schema:
     """Give it all records with `add`, then ask for its `fields`.  The records of hashes are flat.
 
-    `wishes` has the types that the user named.  `by_majority`: a field with mostly numbers refuses its texts.
+    `wishes` has the types that the user named.  `like` names an earlier release, whose schema is wanted.
     """
 
-    def __init__(self, is_json: bool, wishes: Mapping[str, Type], by_majority: bool) -> None:
-        self._by_majority = by_majority
+    def __init__(self, is_json: bool, wishes: Mapping[str, Type], like: str | None) -> None:
+        self._like = like
         self._is_json = is_json
         self._wishes = wishes
         self._places: dict[Place, _Values] = {}
@@ -134,8 +167,8 @@ class Schema:
             wrong = next((each for each in values if type(each) is str and not is_position(each)), None)
             if wrong is not None:
                 raise TransferError(f"{shown(wrong)} does not fit --type {dotted(place)}=geo: longitude,latitude")
-        if kinds == {Number} and not self._is_json and max(map(len, values)) > MAX_EXACT_DIGITS:
-            found.has_long_integers |= any(len(each) > MAX_EXACT_DIGITS and each.isdigit() for each in values)
+        if Number in kinds:
+            found.add_long_numbers([each for each in values if type(each) is Number and len(each) > MAX_EXACT_DIGITS])
         if list in kinds:
             lists = [each for each in values if isinstance(each, list)]
             found.add_lists(lists)
@@ -175,25 +208,51 @@ class Schema:
             dimensions = (self._places[place].dimensions or 0) * (type_ == "VECTOR")
             separator = self._separator(place, notes) if type_ == "TAG" and not self._is_json else ","
             found[name] = Field(place, name, type_, dimensions, separator=separator)
+            self._tell_limits(found[name], notes)
         return list(found.values())
+
+    def _tell_limits(self, derived: Field, notes: Notes) -> None:
+        """Name the option if only other stored values would let the index find each of them."""
+        values, name = self._places[derived.place], dotted(derived.place)
+        if name in self._wishes:
+            return
+        if derived.type == "NUMERIC" and values.inexact:
+            notes.add(
+                f"{shown(name)} has integers such as {shown(values.inexact)}, which a search confuses with their"
+                f" neighbours; --type {name}=tag stores them as text and finds them exactly."
+            )
+        elif derived.type == "TAG" and (signed := values.signed_number()):
+            notes.add(f"{shown(name)} stays text: {shown(signed)} may be a code; --type {name}=number converts it.")
+        elif derived.type == "TAG" and values.has_unfit_lists and not self._is_json:
+            notes.add(f"{shown(name)} has lists that a hash keeps as JSON; with --as json their elements are found.")
 
     def _separator(self, place: Place, notes: Notes) -> str:
         values, name = self._places[place], dotted(place)
-        if list in values.kinds or name in self._wishes or self._by_majority or values.are_lists(name):
-            return ","
-        notes.add(f"{shown(values.with_commas[0])} is one tag; --type {name}=tag splits it at commas.")
+        if self._wishes.get(name) is not Type.EXACT:
+            if list in values.kinds or name in self._wishes or self._like or not values.with_commas:
+                return ","
+            if values.are_lists(name):
+                notes.add(f"{shown(values.with_commas[0])} is split into tags; --type {name}=exact keeps it whole.")
+                return ","
+            notes.add(f"{shown(values.with_commas[0])} is one tag; --type {name}=tag splits it at commas.")
         return values.unused_separators[:1] or ","
 
-    def is_chinese(self, fields: list[Field]) -> bool:
-        """Whether the index must split Chinese texts into words."""
-        prose = (self._places[each.place] for each in fields if each.type == "TEXT")
-        return any(each.chinese_characters() * 10 > sum(map(len, each.texts)) for each in prose)
+    def options(self, fields: list[Field], language: str | None, notes: Notes) -> list[str]:
+        """The words of FT.CREATE for the language and the stop words."""
+        prose = [] if self._like else [self._places[each.place] for each in fields if each.type == "TEXT"]
+        language = language or _language(prose, notes)
+        words = ["LANGUAGE", language] if language else []
+        if needed := {word for each in prose for word in each.stopwords}:
+            notes.add(f"Some texts have only stop words, so these are indexed: {', '.join(sorted(needed))}.")
+            left = [word for word in STOPWORDS.split() if word not in needed]
+            words += ["STOPWORDS", str(len(left)), *left]
+        return words
 
     def _type_at(self, place: Place) -> str | None:
         """Empty if the place has no values of its own, and None if they do not fit one type."""
         values, name = self._places[place], dotted(place)
         wish, kinds = self._wishes.get(name), values.kinds
-        if self._by_majority and kinds == {Number, str}:
+        if self._like == "0.3" and kinds == {Number, str}:
             kinds = {Number if values.lead_of_numbers >= 0 else str}
         if None not in place and values.is_vector(name, wish):
             return "VECTOR"
@@ -210,10 +269,26 @@ class Schema:
             if kinds != {Number} and not kinds <= {str, bool}:
                 return None
         if kinds == {Number}:
-            return "TAG" if values.has_long_integers and wish is None else "NUMERIC"
+            is_long = values.has_long_integers or (values.inexact and not self._like)
+            return "TAG" if is_long and wish is None and not self._is_json else "NUMERIC"
+        if wish is Type.EXACT:
+            return "TAG"
         if kinds == {str} and wish in (Type.TEXT, Type.TAG, Type.GEO):
             return wish.name
-        return "TEXT" if kinds <= {str, Number} and values.is_prose(name) else "TAG"
+        return "TEXT" if kinds <= {str, Number} and values.is_prose(name, not self._like) else "TAG"
+
+
+def _language(prose: list[_Values], notes: Notes) -> str | None:
+    """An index either splits Chinese texts into words, or finds the other forms of English words."""
+    chinese = [each for each in prose if each.chinese_characters() * 10 > sum(map(len, each.texts))]
+    if not chinese:
+        return None
+    if len(chinese) < len(prose):
+        if not any(_CHINESE_PHRASE.search(text) for each in chinese for text in each.texts):
+            notes.add("Short texts in Chinese characters are not split into words; --language chinese splits them.")
+            return None
+        notes.add("The index is for Chinese; with --language english it finds the other forms of English words.")
+    return "chinese"
 
 
 def schema_words(fields: list[Field], is_json: bool) -> list[list[str]]:

@@ -10,7 +10,7 @@ from itertools import chain, repeat
 from pathlib import Path
 from typing import Any, Final
 
-from miniredis.transfer.columns import KEPT, Conversion, FileMarks, MajoritySurvey, Survey, Type, Wish
+from miniredis.transfer.columns import KEPT, Conversion, EagerSurvey, FileMarks, MajoritySurvey, Survey, Type, Wish
 from miniredis.transfer.csv_rows import CsvRows, Quoting
 from miniredis.transfer.files import Format, ending_of, format_of, open_data
 from miniredis.transfer.json_records import WHOLE, JsonRecords, is_json
@@ -87,7 +87,7 @@ class TableSource(Source):
         self.names = table.names
         self._table = table
         self._delimiter = delimiter
-        self._guessing = MajoritySurvey if options.like else Survey
+        self._guessing = {"0.3": MajoritySurvey, "0.4": EagerSurvey}.get(options.like, Survey)
 
     def survey(self, wishes: Mapping[str, Wish], guesses: Sequence[Type]) -> None:
         for name, wish in wishes.items():
@@ -108,7 +108,7 @@ class TableSource(Source):
                 self._id_places.append(self._spool.write((lines, ids)))
                 for survey, cells in zip(surveys, columns, strict=True):
                     survey.add(lines, cells)
-        if self.names[0] == KEY_COLUMN and not self._mark and self._guessing is Survey:
+        if self.names[0] == KEY_COLUMN and not self._mark and self._guessing is not MajoritySurvey:
             # An export has its values as they were stored; only numbers that need no change get their type.
             surveys = [each for each in surveys if each.wish or not self._table.is_exact or not each.changes_cells()]
         self._settle(surveys, skipped, self._delimiter == ";")
@@ -224,7 +224,7 @@ def open_source(options: argparse.Namespace, notes: Notes, stack: ExitStack) -> 
     if options.file != "-" and (folder := Path(options.file)).is_dir():
         return RecordSource(ParquetRecords(parts_in(folder), notes, max_bytes).batches, notes, options, spool)
     data, name = stack.enter_context(open_data(options.file, max_bytes))
-    form = format_of(data, "" if options.like else name)
+    form = format_of(data, "" if options.like == "0.3" else name)
     if form is Format.PARQUET:
         return RecordSource(ParquetRecords([(data, {})], notes, max_bytes).batches, notes, options, spool)
     rows: Sheet | CsvRows
@@ -235,8 +235,10 @@ def open_source(options: argparse.Namespace, notes: Notes, stack: ExitStack) -> 
         if file.encoding == FALLBACK and not options.encoding:
             notes.add("The file is not UTF-8 and is read as Windows-1252; --encoding names another encoding.")
         if not options.delimiter and is_json(file):
-            member = options.records or (WHOLE if options.like or ending_of(name) in (".jsonl", ".ndjson") else None)
-            source = RecordSource(JsonRecords(file, member, notes, spool).batches, notes, options, spool)
+            is_whole = options.like == "0.3" or ending_of(name) in (".jsonl", ".ndjson")
+            member = options.records or (WHOLE if is_whole else None)
+            records = JsonRecords(file, member, notes, spool, reads_columns=not options.like)
+            source = RecordSource(records.batches, notes, options, spool)
             source.has_documents = True
             return source
         if ending_of(name) in (".json", ".jsonl", ".geojson") and file.head.startswith(("[", "{")):
@@ -253,5 +255,6 @@ def open_source(options: argparse.Namespace, notes: Notes, stack: ExitStack) -> 
         has_no_titles=bool(options.header_line) or rows.is_exported,
         exactly=from_cell if rows.is_exported and is_csv else _same if rows.is_exported or options.all_text else None,
         has_exact_names=rows.is_exported,
+        like_0_4=bool(options.like),
     )
     return TableSource(table, rows.delimiter if isinstance(rows, CsvRows) else "", notes, options, spool)

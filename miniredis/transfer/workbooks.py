@@ -35,6 +35,9 @@ _NO_VALUE: Final = re.compile(rb'<c (?![^>]*t="str")[^>]*><f[^<]*</f>(<v ?/>|<v>
 _PADDING: Final = re.compile(r"(0+)(?:\.(0+))?")
 #: The same for codes in groups: 00000-0000.
 _MASK: Final = re.compile(r"0+(?:-0+)+")
+#: And for any other digits after a zero, with marks between them: 0# ## ## ## ##, (000) 000-0000, 000.000.000-00.
+_CODE: Final = re.compile(r"[( ]*0[0#() ./-]*")
+_CONDITION: Final = re.compile(r"\[([<>=]+)(\d+)\]")
 #: ECMA-376, 18.8.30: the built-in dates and times of Chinese, Japanese, Korean and Thai, which openpyxl lacks.
 _REGIONAL: Final = {**dict.fromkeys([*range(27, 37), *range(50, 59), *range(71, 82)], "yyyy"), 79: "[h]"}
 #: In a number format: texts, fills, and colours, conditions and locales, but not the [h] of a duration.
@@ -98,14 +101,35 @@ def _text_of(cell: Any, epoch: datetime.datetime) -> str:
         return str(value)
     # Excel has 15 digits; more are the noise of a sum such as 0.1 + 0.2.
     text = str(value) if isinstance(value, int) else format(Decimal(f"{value:.{MAX_DIGITS}g}"), "f")
-    shape = re.sub(r'\[[^]]*\]|[\\"]|;@$', "", cell.number_format)
-    if padding := _PADDING.fullmatch(shape):
+    text = _with_zeros(text, cell.number_format)
+    return Number(text) if _NUMBER.fullmatch(text) else Text(text)
+
+
+def _section(number_format: str, value: int) -> str:
+    """The part of a format such as `[<=99999]00000;00000-0000` that shows a number which is not negative."""
+    for section in number_format.split(";"):
+        found = _CONDITION.search(section)
+        if found is None or ("<" if value < int(found[2]) else ">" if value > int(found[2]) else "=") in found[1]:
+            return section
+    return ""
+
+
+def _with_zeros(text: str, number_format: str) -> str:
+    """A number with the zeros that its format adds."""
+    if padding := _PADDING.fullmatch(re.sub(r'\[[^]]*\]|[\\"]|;@$', "", number_format)):
         whole, _, fraction = text.partition(".")
         fraction = fraction.ljust(len(padding[2] or ""), "0")
-        text = whole.zfill(len(padding[1])) + ("." + fraction if fraction else "")
-    elif _MASK.fullmatch(shape) and text.isdigit() and len(text) <= shape.count("0"):
-        text = shape.replace("0", "{}").format(*text.zfill(shape.count("0")))
-    return Number(text) if _NUMBER.fullmatch(text) else Text(text)
+        return whole.zfill(len(padding[1])) + ("." + fraction if fraction else "")
+    if not text.isdigit() or "0" not in number_format:
+        return text
+    section = _section(number_format, int(text))
+    shape, places = re.sub(r'\[[^]]*\]|_.|[\\"]', "", section), _LITERAL.sub("", section)
+    if _MASK.fullmatch(shape) and len(text) <= shape.count("0"):
+        return shape.replace("0", "{}").format(*text.zfill(shape.count("0")))
+    if not _CODE.fullmatch(shape) or "." in places or "/" in places:  # without quotes, these begin a fraction
+        return text
+    literal_zeros = re.match(r'["\\](0+)', section)
+    return (literal_zeros[1] if literal_zeros else "") + text.zfill(len(re.sub(r"[^0#]", "", places).lstrip("#")))
 
 
 def _has_table(sheet: Any) -> bool:

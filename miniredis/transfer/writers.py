@@ -19,7 +19,7 @@ from miniredis.transfer.csv_rows import NO_DELIMITER, CsvRows
 from miniredis.transfer.files import Format, format_of, library
 from miniredis.transfer.json_records import is_json
 from miniredis.transfer.keys import ID_COLUMNS, id_columns
-from miniredis.transfer.parquet import write_parquet
+from miniredis.transfer.parquet_export import write_parquet
 from miniredis.transfer.records import (
     AS_MEMBER,
     KEY_COLUMN,
@@ -161,8 +161,9 @@ class JsonWriter(Writer):
 
 
 class ParquetWriter(Writer):
-    def __init__(self, spool: Spool, prefix: str) -> None:
+    def __init__(self, spool: Spool, prefix: str, like_0_4: bool) -> None:
         super().__init__(spool, prefix)
+        self._like_0_4 = like_0_4
         library("pyarrow", Format.PARQUET)
 
     def _kept(self, page: Page) -> Any:
@@ -181,7 +182,7 @@ class ParquetWriter(Writer):
             yield records
 
     def write(self, file: IO[bytes]) -> None:
-        write_parquet(file, self._records(), self._records())
+        self.notes += write_parquet(file, self._records(), self._records(), self._like_0_4)
 
 
 class TableWriter(Writer):

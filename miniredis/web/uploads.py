@@ -40,7 +40,7 @@ READ_BYTES: Final = 64 * 1024
 #: A page may set only these options, none of which names a file or a server.
 SWITCHES: Final = ("dry-run", "index", "replace", "append", "row-keys", "all-text")
 OPTIONS: Final = (
-    *("prefix", "as", "key", "type", "decimal"),
+    *("prefix", "as", "key", "type", "decimal", "language"),
     *("encoding", "delimiter", "quoting", "header-line", "columns", "sheet", "records"),
 )
 

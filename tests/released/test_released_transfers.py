@@ -73,6 +73,12 @@ def test_an_option_gives_the_earlier_result_in_all_but_its_wording(server, name)
     assert transfers.run_case(name, server, "--like", "0.3") | {"messages": []} == EARLIER[name] | {"messages": []}
 
 
+@pytest.mark.nightly
+@pytest.mark.parametrize("name", [name for name in LATER if name not in STOPPED])
+def test_an_option_gives_the_result_of_0_4(server, name):
+    assert transfers.run_case(name, server, "--like", "0.4") | {"messages": []} == LATER[name] | {"messages": []}
+
+
 def test_the_releases_differ_only_in_the_listed_cases():
     assert list(EARLIER) == list(transfers.FIRST_CASES)
     assert list(LATER) == [*transfers.FIRST_CASES, *transfers.LATER_CASES]

@@ -11,6 +11,9 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from miniredis.modules.search.analysis.tokenizer import STOPWORDS
+from miniredis.transfer import schema
+
 VECTOR = "[0.5, 1, 2, 3, 4, 5, 6, 7]"
 
 
@@ -231,3 +234,28 @@ def test_the_derived_index_finds_the_values_of_its_file(desk, stored_as):
 def test_a_list_in_a_cell_is_found_by_its_parts(desk, cells):
     assert desk.load(table(*cells), "--index") == 0
     assert desk.found("@x:{red}") == ["shop:1"]
+
+
+@pytest.mark.parametrize(
+    ("content", "option", "query"),
+    [
+        (table("Acme,Inc", "Acme"), "--type x=exact", '@x:{"Acme,Inc"}'),
+        (table("calm, warm", "dark", "dark", "dark"), "--type x=tag", "@x:{warm}"),
+        (table("+1.5", "-0.7"), "--type x=number", "@x:[1 2]"),
+        (table("[1, 2]", "[3]"), "--as json", "@x:[2 2]"),
+        (f'{{"x": {2**60}}}\n{{"x": null}}\n{{"x": {2**60 + 1}}}', "--type x=tag", f"@x:{{{2**60}}}"),
+        (table("Plays all your songs", name=["无线耳机"]), "--language chinese", "耳机"),
+        (table("Plays all your songs", name=["今天我们去公园"]), "--language english", "song"),
+    ],
+)
+def test_an_ambiguous_column_gets_a_note_whose_option_finds_its_values(desk, content, option, query):
+    assert desk.load(content, "--index", "--dry-run") == 0
+    assert option in desk.output
+    assert desk.load(content, "--index", *option.split()) == 0
+    assert desk.found(query) == ["shop:1"]
+
+
+def test_only_the_stop_words_that_are_a_whole_text_are_indexed(desk):
+    assert set(schema.STOPWORDS.encode().split()) == STOPWORDS
+    assert desk.load("name\nWill\nAnn\n", "--index") == 0
+    assert (desk.found("will"), desk.found("the ann")) == (["shop:1"], ["shop:2"])

@@ -5,7 +5,7 @@ import { h, fill, head, table, card, flushCard, badge, size, amount, loading } f
 
 // Half of what the server takes in one request.
 const PIECE = 512 * 1024;
-const TYPES = ["text", "tag", "number", "boolean", "json", "vector", "geo"];
+const TYPES = ["text", "tag", "exact", "number", "boolean", "json", "vector", "geo"];
 const KEYS = { "": "A column such as id, else numbers", append: "Numbers after the highest (--append)", "row-keys": "Numbers from 1 (--row-keys)" };
 
 let dropped = null;
@@ -89,6 +89,7 @@ function showPreview(place, file) {
       setting("Encoding", "encoding", line("automatic")),
       setting("Delimiter", "delimiter", line("automatic")),
       setting("Quoting", "quoting", choice({ "": "Automatic", double: "double", backslash: "backslash", single: "single", none: "none" })),
+      setting("Language of the index", "language", line("automatic")),
       setting("Header in line", "header-line", line("automatic")),
       setting("Without a header", "columns", line("id,name")),
       setting("Sheet", "sheet", line("the first")),

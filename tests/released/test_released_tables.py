@@ -1,0 +1,46 @@
+"""The guesses of `import` do not change: a result may differ from a release's only if the old value was wrong.
+
+Where two releases contradict each other, the latest one holds, and `--like` gives the result of the earlier one.
+"""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from miniredis.testing import MiniRedis
+from released.tables import COUNT, Table, result_of
+
+RESULTS = {
+    release: [*map(json.loads, (Path(__file__).parent / "files" / commit / "tables.jsonl").read_text().splitlines())]
+    for release, commit in {"0.3": "3299fbaa", "0.4": "8f8a466b", "0.5": "d5e0b395"}.items()
+}
+LATEST = list(RESULTS)[-1]
+#: These tables have each layout in each format twice; the others run at night.
+FIRST = 110
+
+
+@pytest.fixture(scope="module")
+def server():
+    with MiniRedis("thread") as started:
+        yield started
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "seed", [pytest.param(seed, marks=[pytest.mark.nightly] * (seed >= FIRST)) for seed in range(COUNT)]
+)
+def test_a_table_is_found_by_its_values_as_in_each_release_that_was_right(server, seed):
+    table = Table(seed)
+    result, output = result_of(table, server)
+    told = {each.name for each in table.columns if each.is_ambiguous and f"{each.name}=" in output}
+    assert {part for part, summary in result.items() if summary.startswith("wrong")} <= told, (table.title, output)
+    for release, results in RESULTS.items():
+        right = {part: summary for part, summary in results[seed].items() if summary.startswith("right")}
+        if changed := {part for part in right if result[part] != right[part]}:
+            assert release != LATEST, (table.title, changed)
+            latest = RESULTS[LATEST][seed]
+            assert all(result[part] == latest[part] for part in changed if latest["rows"].startswith("right"))
+            assert right.items() <= result_of(table, server, "--like", release)[0].items(), (table.title, release)
