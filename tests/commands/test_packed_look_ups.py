@@ -18,7 +18,9 @@ HASH_READS = ["HSCAN k 0", "HSCAN k 0 MATCH f*[0-8]", "HRANDFIELD k {n} WITHVALU
         ("ZADD k", "{0} f{0}", "ZSCAN k 0 MATCH f*[0-8]"),
     ],
 )
-def test_reading_most_items_of_a_pack_takes_linear_time(fill, item, read):
+def test_reading_most_items_of_a_pack_takes_linear_time(fill, item, read, monkeypatch):
+    monkeypatch.setattr("miniredis.datatypes.sorted_sets.sorted_sets.PACKED_ENTRIES", 256)  # as with the code in C
+
     def lines(size):
         client = MemoryServer().connect()
         call(client, " ".join([fill.format(n=size), *map(item.format, range(size))]))

@@ -20,11 +20,12 @@ def with_rule(aggregate, bucket_ms):
 
 @pytest.mark.interpreted
 @pytest.mark.parametrize("read", ["TS.GET u LATEST", "TS.RANGE u - + LATEST"])
-def test_polling_does_not_grow_with_the_bucket(read):
+@pytest.mark.parametrize(("bucket_ms", "polls"), [(10**6, 3), (86_400_000, 1)])
+def test_polling_does_not_grow_with_the_bucket(read, bucket_ms, polls):
     def lines(size):
-        _, client = with_rule("avg", 10**6)
+        _, client = with_rule("avg", bucket_ms)
         call(client, "TS.MADD" + "".join(f" t {at} 1" for at in range(size)))
-        for at in range(size, size + 3):
+        for at in range(size, size + polls):
             call(client, f"TS.ADD t {at} 2")
             counted = executed_lines(lambda: call(client, read))
         return counted
@@ -33,12 +34,13 @@ def test_polling_does_not_grow_with_the_bucket(read):
 
 
 @pytest.mark.parametrize("aggregate", [name.decode() for name in NAMES])
-def test_polling_gives_the_aggregate_of_all_samples(aggregate):
-    (server, client), random = with_rule(aggregate, 100), Random(aggregate)
-    for time_ms in range(30, 700, 7):
+@pytest.mark.parametrize("unit_ms", [1, 60_000])
+def test_polling_gives_the_aggregate_of_all_samples(aggregate, unit_ms):
+    (server, client), random = with_rule(aggregate, 100 * unit_ms), Random(aggregate)
+    for time_ms in range(30 * unit_ms, 700 * unit_ms, 7 * unit_ms):
         value = random.choice(["nan", "1.7e308", "-0"]) if random.random() < 0.2 else random.uniform(-9, 9)
-        late_ms = time_ms - random.randrange(30)
-        others = [f"TS.ADD t {late_ms} {value} ON_DUPLICATE last", f"TS.DEL t {late_ms} {late_ms + 9}"]
+        late_ms = time_ms - random.randrange(30) * unit_ms
+        others = [f"TS.ADD t {late_ms} {value} ON_DUPLICATE last", f"TS.DEL t {late_ms} {late_ms + 9 * unit_ms}"]
         call(client, random.choice([f"TS.ADD t {time_ms} {value}"] * 10 + others))
         series = server.engine.keyspace.databases[0].peek(b"t")
         (rule,) = series.rules

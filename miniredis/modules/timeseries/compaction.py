@@ -5,6 +5,7 @@ from __future__ import annotations
 from array import array
 from bisect import bisect_left
 from math import isfinite, isnan
+from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.dispatch.contexts import engine_of
@@ -12,9 +13,12 @@ from miniredis.dispatch.routing import try_again
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.keyspace.slots import key_slot
 from miniredis.modules.timeseries.aggregates import LAST, TWA
-from miniredis.modules.timeseries.rules import Rule
+from miniredis.modules.timeseries.rules import OpenBucketCache, Rule
 from miniredis.modules.timeseries.series import Series
 from miniredis.resp.errors import ReplyError
+
+#: A bucket of this length has its cache from the first sample on.  Shorter ones get it when LATEST reads them.
+LONG_BUCKET_MS: Final = 3_600_000
 
 
 def live_source(ctx: Context, key: bytes, series: Series) -> bytes:
@@ -65,12 +69,24 @@ def compact(ctx: Context, series: Series, time_ms: int, value: float) -> None:
         if rule.open_ms < 0:
             rule.open_ms = bucket_ms
             rule.running = None if rule.counts_earlier or series.blocks.count == 1 else rule.new_running()
+            rule.cache = _first_cache(series, rule) if series.blocks.count == 1 else None
         elif bucket_ms > rule.open_ms:
             _write_bucket(ctx, series, rule, rule.open_ms)
             rule.open_ms = bucket_ms
-            rule.running = None
+            rule.running, rule.cache = None, _first_cache(series, rule)
+        cache = rule.cache
         if rule.running is not None:
             rule.running.add(time_ms, value)
+        elif cache is not None and cache.end == series.blocks.count - 1:
+            cache.running.add(time_ms, value)
+            cache.end += 1
+
+
+def _first_cache(series: Series, rule: Rule) -> OpenBucketCache | None:
+    """For a bucket that begins with the last sample.  A time-weighted average would need the sample before it too."""
+    if rule.bucket_ms < LONG_BUCKET_MS or rule.aggregate == TWA or series.source:
+        return None
+    return OpenBucketCache(rule.new_running(), series.blocks.count - 1)
 
 
 def compact_late(ctx: Context, series: Series, time_ms: int, replaced: float | None) -> None:

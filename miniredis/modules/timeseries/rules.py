@@ -8,9 +8,9 @@ from miniredis.modules.timeseries.running import Running
 class OpenBucketCache:
     """The aggregate of the samples before the place `end`.  It is valid while samples are only appended."""
 
-    def __init__(self, running: Running) -> None:
+    def __init__(self, running: Running, end: int = 0) -> None:
         self.running = running
-        self.end = 0
+        self.end = end
 
 
 class Rule:
