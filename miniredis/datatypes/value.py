@@ -97,6 +97,10 @@ class Value:
         """The bytes that the value takes of the process's memory.  It is asked after use, so it should be O(1)."""
         raise AssertionError("a value type knows its memory")
 
+    def paged_bytes(self) -> int:
+        """The bytes of its blocks that are on disk, and so not in `memory`; see paging/stubs.py."""
+        return 0
+
     def flat(self) -> bytes | None:
         """All of the value in its flat form (flat_forms.py), or None if it must stay an object."""
         return None

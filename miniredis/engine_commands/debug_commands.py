@@ -273,13 +273,12 @@ def quicklist_details(value: object) -> bytes:
     """The fields that DEBUG OBJECT adds for a quicklist."""
     if not isinstance(value, ListValue) or value.encoding() != b"quicklist":
         return b""
-    nodes = [value.node(place) for place in range(value.block_count())]
     return b" ql_nodes:%d ql_avg_node:%.2f ql_listpack_max:%d ql_compressed:%d ql_uncompressed_size:%d" % (
-        len(nodes),
-        value.size() / len(nodes),
+        value.block_count(),
+        value.size() / value.block_count(),
         value.limits.list_max_listpack_size,
         value.limits.list_compress_depth > 0,
-        sum([node.size for node in nodes]),
+        sum([part.listpack_bytes() for part in value.parts()]),
     )
 
 
@@ -302,9 +301,11 @@ def debug_quicklist(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"Not a quicklist encoded object.")
     log = engine_of(ctx).log
     log("notice", f"quicklist of {value.size()} elements in {value.block_count()} nodes")
-    for place in range(value.block_count()):
+    for place in range(len(value.parts())):
         node = value.node(place)
         container = "plain" if node.plain else "compressed" if node.compressed else "packed"
+        if node.extent() is not None:
+            container = "on disk"
         log(
             "notice",
             f"node {place}: {container}, {node.count} elements, {node.size} bytes, {node.stored_bytes()} stored",

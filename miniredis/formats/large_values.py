@@ -17,6 +17,8 @@ from miniredis.datatypes.guards import GuardedBlock
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.lists.list_blocks import Block
 from miniredis.datatypes.lists.lists import ListValue
+from miniredis.datatypes.paging.queues import Queue
+from miniredis.datatypes.paging.stubs import QueueBlock, blocks_behind
 from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.sorted_sets.frozen_scores import FrozenScores
 from miniredis.datatypes.sorted_sets.score_tree import ScoreTree
@@ -52,7 +54,7 @@ def large_value(registry: ValueRegistry, value: object, version: int, held: Held
     if not isinstance(value, (HashValue, SetValue, SortedSet, ListValue, StreamValue, ArrayValue)):
         return registry.codec(value).large_value(value, version)
     size_bytes = value.memory()
-    if value.size() <= STEP_ELEMENTS and size_bytes <= STEP_BYTES:
+    if value.size() <= STEP_ELEMENTS and size_bytes + value.paged_bytes() <= STEP_BYTES:
         return None
     large = _large_collection(registry, value, version, held)
     if large is not None:
@@ -258,34 +260,53 @@ def _extension(members: FrozenScores, times: FrozenExpiry) -> Iterator[bytes]:
         yield sink.take()
 
 
-class _List(LargeValue):
-    def __init__(self, value: ListValue, held: HeldBytes) -> None:
+class _Queue(LargeValue):
+    def __init__(self, value: Queue, held: HeldBytes) -> None:
         super().__init__()
-        self._blocks: FrozenBlocks = FrozenBlocks(cast(list[GuardedBlock], value.blocks()), held)
+        self._parts: FrozenBlocks = FrozenBlocks(cast(list[GuardedBlock], value.parts()), held)
+        self._block_count: int = value.block_count()
+        self._key: bytes = value.own_key()
+
+    def _blocks(self) -> Iterator[QueueBlock | None]:
+        """Yields None after it has set `wanted`."""
+        index = 0
+        for _ in range(self._parts.count):
+            part = cast(QueueBlock, self._parts.read())
+            extent, count = part.extent(), part.item_count()
+            if extent is not None:
+                self.wanted = extent.page.source.begin_read(extent.page)
+                yield None
+            yield from blocks_behind(part, self._key, index)
+            index += count
+
+    def close(self) -> None:
+        self._parts.close()
+
+
+class _List(_Queue):
+    def __init__(self, value: ListValue, held: HeldBytes) -> None:
+        super().__init__(value, held)
         self._compressor: Compressor | None = value.limits.list_compressor
 
     def save(self, sink: RdbSink) -> Iterator[None]:
-        sink.write_length(self._blocks.count)
-        for _ in range(self._blocks.count):
-            block = cast(Block, self._blocks.read())
-            sink.write_length(CONTAINER_PLAIN if block.plain else CONTAINER_PACKED)
-            yield from write_long_string(block.saved(self._compressor), sink)
+        sink.write_length(self._block_count)
+        for block in self._blocks():
+            if isinstance(block, Block):
+                sink.write_length(CONTAINER_PLAIN if block.plain else CONTAINER_PACKED)
+                yield from write_long_string(block.saved(self._compressor), sink)
             yield
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
-        for _ in range(self._blocks.count):
-            elements = cast(Block, self._blocks.read()).elements(self._compressor)
-            yield from _replay_in_groups([b"RPUSH", key], elements, 1, sink)
+        for block in self._blocks():
+            if isinstance(block, Block):
+                yield from _replay_in_groups([b"RPUSH", key], block.elements(self._compressor), 1, sink)
+            else:
+                yield
 
-    def close(self) -> None:
-        self._blocks.close()
 
-
-class _Stream(LargeValue):
+class _Stream(_Queue):
     def __init__(self, value: StreamValue, code: int, held: HeldBytes) -> None:
-        super().__init__()
-        blocks: list[GuardedBlock] = [value.block(place) for place in range(value.block_count())]
-        self._blocks: FrozenBlocks = FrozenBlocks(blocks, held)
+        super().__init__(value, held)
         self._code: int = code
         entries = sum([group.pending.size() + len(group.consumers) for group in value.groups.values()])
         self.is_live = entries + (0 if value.producers is None else value.producers.count()) > MAX_COPIED_ENTRIES
@@ -301,11 +322,11 @@ class _Stream(LargeValue):
                 yield
         chunks.append(rest.take())
         self.is_live = False
-        sink.write_length(self._blocks.count)
-        for _ in range(self._blocks.count):
-            block = cast(StreamBlock, self._blocks.read())
-            sink.write_string(block.master_id.to_bytes(stream_codec.ID_SIZE, "big"))
-            yield from write_long_string(stream_codec.encode_block(block), sink)
+        sink.write_length(self._block_count)
+        for block in self._blocks():
+            if isinstance(block, StreamBlock):
+                sink.write_string(block.master_id.to_bytes(stream_codec.ID_SIZE, "big"))
+                yield from write_long_string(stream_codec.encode_block(block), sink)
             yield
         for chunk in chunks:
             sink.write_bytes(chunk)
@@ -316,8 +337,9 @@ class _Stream(LargeValue):
         yield from stream_codec.replay_rest(key, self._rest, sink)
 
     def _replay_entries(self, key: bytes, sink: CommandSink) -> Iterator[None]:
-        for _ in range(self._blocks.count):
-            stream_codec.replay_block(key, cast(StreamBlock, self._blocks.read()), sink)
+        for block in self._blocks():
+            if isinstance(block, StreamBlock):
+                stream_codec.replay_block(key, block, sink)
             yield
 
     def send(self, key: bytes, version: int, sink: CommandSink) -> Iterator[None]:
@@ -333,9 +355,6 @@ class _Stream(LargeValue):
         self.is_live = False
         yield from self._replay_entries(key, sink)
         sink.command(last)
-
-    def close(self) -> None:
-        self._blocks.close()
 
 
 class _Array(LargeValue):

@@ -54,6 +54,8 @@ class LargeValue:
         self.size_bytes: int = 0
         #: Whether `send` gives an exact copy on any server that has the type.
         self.has_pieces: bool = False
+        #: The `DiskRead` that the next step needs, if any; a thread can run it in advance.
+        self.wanted: object = None
 
     def save_extension(self, sink: RdbSink) -> Iterator[None]:
         """Write the aux field with `ValueCodec.extension`, if there is one."""

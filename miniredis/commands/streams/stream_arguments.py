@@ -12,7 +12,13 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.stream_blocks import StreamEntry
 from miniredis.datatypes.streams.stream_groups import Consumer, ConsumerGroup
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_MAX, format_id, parse_id
-from miniredis.datatypes.streams.streams import DROP_REFERENCES, KEEP_REFERENCES, WHEN_ACKNOWLEDGED, StreamValue
+from miniredis.datatypes.streams.streams import (
+    DROP_REFERENCES,
+    KEEP_REFERENCES,
+    WHEN_ACKNOWLEDGED,
+    PartlyTrimmed,
+    StreamValue,
+)
 from miniredis.keyspace.effects import NOTIFY_STREAM
 from miniredis.resp.errors import ReplyError, error, invalid_stream_id, printed, syntax_error, wrong_type
 from miniredis.resp.numbers import parse_int64
@@ -195,7 +201,11 @@ class Trimming:
         """Trim the stream; returns the number of deleted entries."""
         if self.references > KEEP_REFERENCES:
             by_length = self.strategy == TRIM_LENGTH
-            gone, self._last_gone = stream.trim_with_groups(self.references, by_length, self.border, self.limit)
+            try:
+                gone, self._last_gone = stream.trim_with_groups(self.references, by_length, self.border, self.limit)
+            except PartlyTrimmed as result:
+                gone, self._last_gone = result.args
+                self.approximate = True
             return gone
         if self.strategy == TRIM_LENGTH:
             return stream.trim_to_length(self.border, self.approximate, self.limit)

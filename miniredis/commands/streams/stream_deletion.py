@@ -23,9 +23,11 @@ STILL_REFERENCED: Final = 2
 class Deletion:
     """Deletes entries one by one and counts them."""
 
-    def __init__(self, stream: StreamValue, references: int) -> None:
+    def __init__(self, stream: StreamValue, ids: NumberedIds) -> None:
         self.stream: StreamValue = stream
-        self.references: int = references
+        self.references: int = ids.references
+        self.ids: list[int] = ids.parse()
+        stream.thaw_entries(self.ids)
         self.deleted: int = 0
         self.acknowledged: int = 0  # entries that were only removed from pending lists
 
@@ -65,8 +67,8 @@ def xdelex(ctx: Context, argv: list[bytes]) -> object:
     ids = NumberedIds(argv, 2)
     if stream is None:
         return [NOT_FOUND] * len(ids.arguments)
-    deletion = Deletion(stream, ids.references)
-    replies: list[object] = [deletion.delete(entry_id) for entry_id in ids.parse()]
+    deletion = Deletion(stream, ids)
+    replies: list[object] = [deletion.delete(entry_id) for entry_id in deletion.ids]
     deletion.notify(ctx, argv[1])
     return replies
 
@@ -86,9 +88,9 @@ def xackdel(ctx: Context, argv: list[bytes]) -> object:
     found = None if stream is None else stream.groups.get(argv[2])
     if stream is None or found is None:
         return [NOT_FOUND] * len(ids.arguments)
-    deletion = Deletion(stream, ids.references)
+    deletion = Deletion(stream, ids)
     replies: list[object] = []
-    for entry_id in ids.parse():
+    for entry_id in deletion.ids:
         if found.acknowledge(entry_id):
             outcome = deletion.delete(entry_id)
             if outcome != DELETED:

@@ -404,6 +404,7 @@ def xclaim(ctx: Context, argv: list[bytes]) -> object:
         ids.append(entry_id)
         first_option += 1
     claim = Claim(ctx, argv, first_option)
+    entries = [stream.get(entry_id) for entry_id in ids]  # a read from the disk can fail, so all precede the changes
     ctx.replay_nothing()
     moved = claim.last_id > found.last_id
     if moved:
@@ -411,9 +412,8 @@ def xclaim(ctx: Context, argv: list[bytes]) -> object:
     consumer = active_consumer(ctx, key, argv[2], found, argv[3])
     replies: list[object] = []
     now_ms = ctx.now_ms
-    for entry_id in ids:
-        pending = found.pending.get(entry_id)
-        entry = stream.get(entry_id)
+    for at, entry_id in enumerate(ids):
+        pending, entry = found.pending.get(entry_id), entries[at]
         if entry is None:
             if pending is not None:
                 drop_pending(ctx, argv, found, pending)
@@ -577,6 +577,8 @@ def xnack(ctx: Context, argv: list[bytes]) -> object:
     found = existing_group(stream, argv[1], argv[2])
     assert stream is not None
     release = Release(argv)
+    if release.force:
+        stream.thaw_entries(release.ids)
     released = 0
     for entry_id in release.ids:
         pending = found.pending.get(entry_id)

@@ -26,6 +26,7 @@ from miniredis.datatypes.streams.stream_blocks import StreamEntry
 from miniredis.datatypes.streams.stream_groups import Consumer, ConsumerGroup, Pending
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.resp.errors import (
     ReplyError,
     error,
@@ -75,6 +76,9 @@ class ReadReply:
     def is_full(self) -> bool:
         """Whether no more entries may be added, for any key."""
         return self._left == 0 or (0 < self._most_bytes <= self._bytes and self._is_begun)
+
+    def is_empty(self) -> bool:
+        return not self._is_begun
 
     def room(self) -> int:
         """The number of entries that this key may still get, as far as it is known before their sizes are."""
@@ -301,7 +305,13 @@ class Reading:
                 continue
             reply.begin(key)
             if self.of_group:
-                self._read_for_group(ctx, key, stream, after, reply)
+                try:
+                    self._read_for_group(ctx, key, stream, after, reply)
+                except UnreadableValue:
+                    if reply.is_empty():  # otherwise the consumer must get what counts as delivered
+                        raise
+                    reply.end(shows_nothing=False)
+                    break
             elif after < stream.last_id:
                 reply.add(stream.range(after + 1, MAX_ID, reply.room()), with_deliveries=False)
             reply.end(self.of_group and after != NEW)
@@ -428,8 +438,11 @@ def first_living(stream: StreamValue, found: ConsumerGroup, limit: int) -> Pendi
     after = -1
     while batch := found.longest_idle(after, limit, BATCH):
         for pending in batch:
-            if stream.get(pending.id) is not None:
-                return pending
+            try:
+                if stream.get(pending.id) is not None:
+                    return pending
+            except UnreadableValue:
+                return pending  # its claim will report the error
         after = batch[-1].age_key
     return None
 

@@ -24,6 +24,7 @@ from miniredis.commands.streams.stream_arguments import (
 from miniredis.datatypes.streams.stream_entries import encode_entries
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, format_id
 from miniredis.datatypes.streams.streams import EVERYTHING, KEEP_REFERENCES, StreamValue
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.formats.xxh3 import digest_fields
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.effects import NOTIFY_STREAM
@@ -152,7 +153,10 @@ def finish_addition(ctx: Context, stream: StreamValue, addition: Addition, argv:
     key = argv[1]
     trimming = addition.trimming
     trims = trimming.strategy != TRIM_NOT
-    has_trimmed = trims and trimming.apply(stream) > 0
+    try:
+        has_trimmed = trims and trimming.apply(stream) > 0
+    except UnreadableValue:  # old entries that cannot be read must not stop new ones
+        trims = has_trimmed = False
     if has_trimmed:
         ctx.notify(NOTIFY_STREAM, b"xtrim", key)
     producer = addition.producer
@@ -235,6 +239,7 @@ def xdel(ctx: Context, argv: list[bytes]) -> object:
     if stream is None:
         return 0
     ids = [parse_strict_id(argument) for argument in argv[2:]]
+    stream.thaw_entries(ids)
     deleted = 0
     for entry_id in ids:
         if stream.delete(entry_id):

@@ -7,8 +7,8 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.compression import Compressor
-from miniredis.datatypes.guards import GuardedBlock
 from miniredis.datatypes.lists.list_packs import EMPTY, pack_count, pack_read
+from miniredis.datatypes.paging.stubs import Extent, QueueBlock
 
 MIN_COMPRESSED: Final = 48  # shorter data is not compressed: LZF would save nothing
 MIN_IMPROVEMENT: Final = 8
@@ -41,7 +41,7 @@ def fits_listpack(fill: int, size: int, count: int, parts: int) -> bool:
 
 
 @mypyc_attr(acyclic=True)
-class Block(GuardedBlock):
+class Block(QueueBlock):
     """A node.  `data` is a pack, which may be `compressed`, or the element itself if the node is `plain`.
 
     `size` is that of the listpack or the element, to which the limits of the configuration refer.
@@ -80,3 +80,32 @@ class Block(GuardedBlock):
     def stored_bytes(self) -> int:
         """Bytes used for the elements, without the object itself."""
         return len(self.data) if self.compressed else self.size
+
+    def item_count(self) -> int:
+        return self.count
+
+    def listpack_bytes(self) -> int:
+        return self.size
+
+    def new_stub(self, extent: Extent, blocks: list[QueueBlock]) -> QueueBlock:
+        return ListStub(extent)
+
+
+@mypyc_attr(acyclic=True)
+class ListStub(Block):
+    """It counts as plain, so that its row neither fills, merges nor compresses it."""
+
+    def __init__(self, extent: Extent) -> None:
+        super().__init__(b"", plain=True)
+        self._extent = extent
+        self.count = extent.count
+        self.size = extent.size
+
+    def extent(self) -> Extent | None:
+        return self._extent
+
+    def copy(self) -> Block:
+        return self
+
+    def describe(self, index: int) -> str:
+        return f"the elements {index} to {index + self.count - 1}"

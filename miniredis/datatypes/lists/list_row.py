@@ -280,7 +280,7 @@ class BlockRow:
     def _check(self) -> None:
         for place, block in enumerate(self.blocks.all()):
             elements = block.elements(self.limits.list_compressor)
-            assert len(elements) == block.count > 0
+            assert block.count > 0 and (len(elements) == block.count or block.extent() is not None)
             if not block.plain:
                 assert self._pack(block) == pack_splice(EMPTY, 0, 0, elements)
                 assert block.size == len(self._pack(block)) - 1

@@ -28,14 +28,16 @@ from miniredis.datatypes.lists.list_packs import (
     pack_reply,
     pack_splice,
 )
+from miniredis.datatypes.lists.paged_list import PagedList
 from miniredis.datatypes.lists.quicklist import Quicklist
-from miniredis.datatypes.value import Value
+from miniredis.datatypes.paging.queues import Paging, Queue
+from miniredis.datatypes.paging.stubs import Extent, QueueBlock
 
 OBJECT_BYTES: Final = 104  # the object, and the header and rounding of its `bytes`
 
 
 @mypyc_attr(acyclic=True, free_list_len=1)
-class ListValue(Value):
+class ListValue(Queue):
     """An ordered sequence of byte strings.  They are in `_row`, or in `_pack` if that is None."""
 
     def __init__(self, limits: EncodingLimits, pack: bytes = EMPTY) -> None:
@@ -103,6 +105,10 @@ class ListValue(Value):
     # Blocks, for code that reads or loads the whole list: persistence, digests, DEBUG.
 
     def block_count(self) -> int:
+        paging = self.paging()
+        return self._part_count() + (0 if paging is None else paging.blocks - paging.stubs)
+
+    def _part_count(self) -> int:
         row = self._row
         return min(pack_count(self._pack), 1) if row is None else row.blocks.size()
 
@@ -110,12 +116,24 @@ class ListValue(Value):
         row = self._row
         return Block(self._pack, plain=False) if row is None else row.blocks.at(place)
 
-    def blocks(self) -> list[Block]:
-        return [self.node(place) for place in range(self.block_count())]
+    def parts(self) -> list[QueueBlock]:
+        row = self._row
+        return [self.node(place) for place in range(self._part_count())] if row is None else row.blocks.all()
 
-    def block_entries(self, place: int) -> list[bytes]:
-        """The elements of one block."""
-        return self.node(place).elements(self.limits.list_compressor)
+    def set_parts(self, parts: list[QueueBlock], key: bytes) -> None:
+        self._pack = EMPTY
+        self._row = PagedList(self.limits, parts, key)
+
+    def paging(self) -> Paging | None:
+        row = self._row
+        return row.paging if isinstance(row, PagedList) else None
+
+    def extent_at(self, index: int) -> Extent | None:
+        """None unless the element at `index` (negative: counted from the end) is on disk."""
+        row = self._row
+        if isinstance(row, PagedList) and -row.size <= index < row.size:
+            return row.extent_at(index + row.size if index < 0 else index)
+        return None
 
     def load_pack(self, pack: bytes) -> None:
         """Append a node read from a file, whatever its size; call `settle` after the last one."""
@@ -207,8 +225,7 @@ class ListValue(Value):
         """Remove that many elements at each end."""
         row = self._row
         if row is not None:
-            row.drop_last(last)
-            row.drop_first(first)
+            row.drop(first, last)
             self._shrink(row, 2)
             return
         if last > 0:
@@ -305,7 +322,7 @@ class ListValue(Value):
         wanted = min(skipped + count, size) if count > 0 else size
         reach = max_compared if max_compared > 0 else size
         row = self._row
-        places = self.block_count()
+        places = self._part_count()
         found: list[int] = []
         passed = step = 0
         while step < places and passed < reach and len(found) < wanted:
@@ -314,9 +331,9 @@ class ListValue(Value):
                 total = size
                 offsets = pack_find(self._pack, element, most)
             else:
-                block = row.blocks.at(places - 1 - step if backwards else step)
-                total = block.count
-                offsets = row.find_in(block, element, most)
+                place = places - 1 - step if backwards else step
+                total = row.blocks.at(place).count
+                offsets = row.find_at(place, element, most)
             for offset in offsets:
                 distance = passed + (total - 1 - offset if backwards else offset)
                 if distance < reach:

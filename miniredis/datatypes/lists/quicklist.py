@@ -91,6 +91,11 @@ class Quicklist(BlockRow):
             self.drop_last(1)
         return element
 
+    def drop(self, first: int, last: int) -> None:
+        """Remove that many elements at each end."""
+        self.drop_last(last)
+        self.drop_first(first)
+
     def drop_first(self, count: int) -> None:
         blocks = self.blocks
         whole = 0
@@ -133,18 +138,21 @@ class Quicklist(BlockRow):
         while count > 0:
             block = self.blocks.at(place)
             here = min(block.count - offset, count)
-            if block.plain and encoded:
-                append_bulk(found, block.data)
-            elif block.plain:
-                found.append(block.data)
-            elif encoded:
-                found.append(pack_reply(self._pack(block), offset, here))
-            else:
-                found.extend(pack_read(self._pack(block), offset, here))
+            self._read_into(found, block, offset, here, encoded)
             count -= here
             offset = 0
             place += 1
         return found
+
+    def _read_into(self, found: list[bytes], block: Block, offset: int, count: int, encoded: bool) -> None:
+        if block.plain and encoded:
+            append_bulk(found, block.data)
+        elif block.plain:
+            found.append(block.data)
+        elif encoded:
+            found.append(pack_reply(self._pack(block), offset, count))
+        else:
+            found.extend(pack_read(self._pack(block), offset, count))
 
     def set(self, index: int, element: bytes) -> None:
         place, offset = self._locate(index)
@@ -164,15 +172,19 @@ class Quicklist(BlockRow):
 
     # Search by value.
 
-    def find_in(self, block: Block, element: bytes, most: int) -> list[int]:
-        """As `pack_find`, for a block of any kind."""
+    def find_at(self, place: int, element: bytes, most: int) -> list[int]:
+        """As `pack_find`, for the block at a place."""
+        return self._find_in(self.blocks.at(place), element, most)
+
+    def _find_in(self, block: Block, element: bytes, most: int) -> list[int]:
+        """Finds nothing in a stub."""
         if block.plain:
-            return [0] if block.data == element else []
+            return [0] if block.data == element and block.extent() is None else []
         return pack_find(self._pack(block), element, most)
 
     def insert(self, pivot: bytes, element: bytes, after: bool) -> bool:
         for place in range(self.blocks.size()):
-            offsets = self.find_in(self.blocks.at(place), pivot, 1)
+            offsets = self._find_in(self.blocks.at(place), pivot, 1)
             if offsets:
                 self._insert(place, offsets[0], element, after)
                 return True
@@ -190,7 +202,7 @@ class Quicklist(BlockRow):
             place = blocks.size() - 1 - step if backwards else step
             block = blocks.at(place)
             if block.plain:
-                if block.data == element:
+                if self._find_in(block, element, 1):
                     self._count_out(block)
                     emptied.add(place)
                 continue

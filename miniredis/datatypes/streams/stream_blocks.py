@@ -11,15 +11,18 @@ from typing import Final, cast
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.collector import untrack
-from miniredis.datatypes.guards import GuardedBlock
 from miniredis.datatypes.packed_entries import LISTPACK_HEADER, listpack_integer_size, listpack_size
+from miniredis.datatypes.paging.queues import STUB_BYTES
+from miniredis.datatypes.paging.stubs import Extent, QueueBlock
 from miniredis.datatypes.streams.stream_entries import DELETED, SAME_FIELDS, append_entry, decode_entries
-from miniredis.datatypes.streams.stream_ids import SEQ_BITS, SEQ_MAX, make_id
+from miniredis.datatypes.streams.stream_ids import SEQ_BITS, SEQ_MAX, format_id, make_id
 
 #: Memory in bytes, without the texts: a block with its IDs and its items in lists, a list of fields, and each field.
 BLOCK_BYTES: Final = 280
 FIELDS_BYTES: Final = 64
 FIELD_BYTES: Final = 48
+_NO_FIELDS: Final[list[bytes]] = []
+_NO_DATA: Final = bytearray()
 
 
 def read_varint(raw: bytes, offset: int) -> tuple[int, int]:
@@ -50,7 +53,7 @@ class StreamEntry:
 
 
 @mypyc_attr(acyclic=True)
-class StreamBlock(GuardedBlock):
+class StreamBlock(QueueBlock):
     """Entries in the order of their IDs; `master_id` and `fields` are those of the first one."""
 
     def __init__(self, master_id: int, fields: list[bytes]) -> None:
@@ -262,6 +265,18 @@ class StreamBlock(GuardedBlock):
         twin._field_bytes = self._field_bytes
         return twin
 
+    def item_count(self) -> int:
+        return self.count
+
+    def new_stub(self, extent: Extent, blocks: list[QueueBlock]) -> QueueBlock:
+        extent.master_id, extent.last_id = self.master_id, cast(StreamBlock, blocks[extent.end - 1]).last_id
+        at = extent.first
+        while extent.first_id < 0 and at < extent.end:
+            block = cast(StreamBlock, blocks[at])
+            extent.first_id = block.first_living()
+            at += 1
+        return StreamStub(extent)
+
     def _check(self) -> None:
         entries = self.all_entries()
         twin = StreamBlock(self.master_id, self.fields)
@@ -273,3 +288,47 @@ class StreamBlock(GuardedBlock):
         assert self.count == len(entries) - self.deleted
         living = self.first_living()
         assert living == next((entry.id for entry in entries if not entry.is_deleted), -1)
+
+
+@mypyc_attr(acyclic=True)
+class StreamStub(StreamBlock):
+    """Has the IDs and the count of its blocks, but no entries."""
+
+    def __init__(self, extent: Extent) -> None:
+        super().__init__(extent.master_id, _NO_FIELDS)
+        self.data = _NO_DATA
+        self.stored = extent
+        self.count = extent.count
+        self.last_id = extent.last_id
+
+    def extent(self) -> Extent | None:
+        return self.stored
+
+    def memory(self) -> int:
+        return STUB_BYTES
+
+    def listpack_bytes(self) -> int:
+        return self.stored.size
+
+    def first_living(self) -> int:
+        return self.stored.first_id
+
+    def copy(self) -> StreamBlock:
+        return self
+
+    def describe(self, index: int) -> str:
+        return f"the entries {format_id(self.master_id).decode()} to {format_id(self.last_id).decode()}"
+
+    def index_in(self, blocks: list[QueueBlock], entry_id: int) -> int:
+        """Among the blocks of its page: the last of its own that begins at or before an ID, or else its first."""
+        low, high = int(self.stored.first), int(self.stored.end)
+        while high - low > 1:
+            middle = (low + high) // 2
+            if cast(StreamBlock, blocks[middle]).master_id <= entry_id:
+                low = middle
+            else:
+                high = middle
+        return low
+
+    def _check(self) -> None:
+        assert self.master_id <= self.last_id and (self.count > 0) == (self.first_living() >= 0)

@@ -2,23 +2,27 @@
 
 add: O(1).  range, from both ends: O(log n + block + m).  delete: O(log n + block).  trim: O(removed blocks) and one
 block.  A deleted entry is only marked; a block is removed when all its entries are deleted.  These rules and the limits
-of a block are those of Redis, because approximate trimming depends on them.
+of a block are those of Redis, because approximate trimming depends on them.  Some blocks may be on disk; see
+datatypes/paging.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.deques import Deque
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamEntry
+from miniredis.datatypes.paging.queues import Paging, Queue, is_one_large_block, read_ahead
+from miniredis.datatypes.paging.stubs import Extent, QueueBlock
+from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamEntry, StreamStub
 from miniredis.datatypes.streams.stream_entries import EncodeEntries
 from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, ConsumerGroup, Tally
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, make_id, radix_tree_nodes
 from miniredis.datatypes.streams.stream_producers import Producers
-from miniredis.datatypes.value import Value
+from miniredis.datatypes.table import UnreadableValue
 
 #: Counters stop here, because files cannot hold more.  XSETID can set them to it.
 MAX_COUNT: Final = (1 << 63) - 1
@@ -26,12 +30,18 @@ MAX_COUNT: Final = (1 << 63) - 1
 ID_BYTES: Final = 16
 MAX_BLOCK_BYTES: Final = 1 << 30
 STREAM_BYTES: Final = 500  # for the objects of a stream without its blocks and groups
+#: With more bytes on disk, the nodes of Redis's radix tree are estimated, since counting them reads all blocks.
+MAX_COUNTED_BYTES: Final = 1 << 20
 EVERYTHING: Final = (1 << 63) - 1  # as a number of entries: no limit
 
 # What happens to references from consumer groups when entries are deleted (KEEPREF, DELREF, ACKED):
 KEEP_REFERENCES: Final = 0  # they stay pending
 DROP_REFERENCES: Final = 1  # they are acknowledged
 WHEN_ACKNOWLEDGED: Final = 2  # only entries that all groups have read and acknowledged are deleted
+
+
+class PartlyTrimmed(Exception):
+    """A trim has ended at a page that cannot be read.  Its arguments are the result up to there."""
 
 
 @mypyc_attr(acyclic=True)
@@ -41,12 +51,13 @@ class StreamBlocks(Deque):
 
 
 @mypyc_attr(acyclic=True)
-class StreamValue(Value):
+class StreamValue(Queue):
     """A stream.  IDs are integers from `stream_ids`; 0 is 0-0, which no entry can have."""
 
     def __init__(self, limits: EncodingLimits) -> None:
         self.limits: EncodingLimits = limits
         self._blocks: StreamBlocks = StreamBlocks()
+        self._paging: Paging | None = None
         self._tree_nodes: int = 0  # 0 until `tree_nodes` is first called; from then on it follows each change
         self._full_bytes: int = 0  # size of all blocks but the last, which alone can grow
         self._length: int = 0
@@ -74,9 +85,7 @@ class StreamValue(Value):
 
     def copy(self) -> StreamValue:
         twin = self.without_entries()
-        for block in self._blocks.all():
-            twin._blocks.append(block.copy())
-        twin._full_bytes = self._full_bytes
+        twin.set_parts([block.copy() for block in self._blocks.all()], self.own_key())
         return twin
 
     def changes_on_read(self) -> bool:
@@ -183,7 +192,9 @@ class StreamValue(Value):
     def add(self, entry_id: int, items: list[bytes]) -> None:
         """Append an entry (fields and values, alternating); its ID must be greater than `last_id`."""
         blocks = self._blocks
-        if blocks.size() == 0 or self._is_full(blocks.at(-1), items):
+        if self._paging is not None and not self._thaw_end():
+            self._append_block(StreamBlock(entry_id, items[::2]))
+        elif blocks.size() == 0 or self._is_full(blocks.at(-1), items):
             if blocks.size() > 0:
                 blocks.at(-1).shrink_to_fit()
             self._append_block(StreamBlock(entry_id, items[::2]))
@@ -207,6 +218,8 @@ class StreamValue(Value):
     def _remove_block(self, place: int) -> None:
         blocks = self._blocks
         master_id = blocks.at(place).master_id
+        if self._paging is not None:
+            self._paging.count(blocks.at(place), -1)
         if blocks.size() > 1:  # if the last block goes, the one before it becomes the last
             self._full_bytes -= blocks.at(min(place, blocks.size() - 2)).memory()
         blocks.delete(place, place + 1)
@@ -238,6 +251,95 @@ class StreamValue(Value):
         max_bytes = limits.stream_node_max_bytes
         return size >= (max_bytes if 0 < max_bytes < MAX_BLOCK_BYTES else MAX_BLOCK_BYTES)
 
+    # Blocks on disk.
+
+    def parts(self) -> list[QueueBlock]:
+        return self._blocks.all()
+
+    def set_parts(self, parts: list[QueueBlock], key: bytes) -> None:
+        blocks, paging = StreamBlocks(), Paging(key)
+        size = length = 0
+        for part in cast("list[StreamBlock]", parts):
+            blocks.append(part)
+            paging.count(part, 1)
+            size += part.memory()
+            length += part.count
+        self._blocks, self._length = blocks, length
+        self._paging = paging if paging.stubs > 0 else None
+        self._full_bytes = size - blocks.at(-1).memory() if parts else 0
+        self._tree_nodes, self._flat = 0, None
+
+    def paging(self) -> Paging | None:
+        return self._paging
+
+    def extent_at(self, entry_id: int) -> Extent | None:
+        """None unless the first entry from this ID on is on disk."""
+        blocks, place = self._blocks, max(self._place_after(entry_id) - 1, 0)
+        if place < blocks.size() and blocks.at(place).last_id < entry_id:
+            place += 1
+        return blocks.at(place).extent() if place < blocks.size() else None
+
+    def _page_at(self, place: int, stub: StreamStub) -> list[QueueBlock]:
+        assert self._paging is not None
+        return self._paging.page_at(self._blocks, place, stub.stored)
+
+    def _blocks_at(self, place: int, start: int, end: int, count: int, backwards: bool) -> list[StreamBlock]:
+        """The block at a place; or, in the order of reading, those of a stub that a read of `count` entries needs."""
+        stub = self._blocks.at(place)
+        if not isinstance(stub, StreamStub):
+            return [stub]
+        found: list[StreamBlock] = []
+        if stub.last_id < start or stub.master_id > end:
+            return found
+        blocks, step = self._page_at(place, stub), -1 if backwards else 1
+        at = stub.index_in(blocks, end if backwards else start)
+        while count > 0 and stub.stored.first <= at < stub.stored.end:
+            block = cast(StreamBlock, blocks[at])
+            if block.last_id < start if backwards else block.master_id > end:
+                break
+            count -= block.count if found else 0  # the first block may have no entry of the range
+            found.append(block)
+            at += step
+        if (2 * at < len(blocks)) == backwards:
+            read_ahead(self._blocks, place, step)
+        return found
+
+    def _thaw(self, place: int, entry_id: int) -> int:
+        """Thaw that block of the stub at a place which would have this ID, and return its place."""
+        blocks, paging, stub = self._blocks, self._paging, self._blocks.at(place)
+        if paging is None or not isinstance(stub, StreamStub):
+            return place
+        total = self._full_bytes + blocks.at(-1).memory() - stub.memory()
+        parts, place = paging.thaw(blocks, place, stub.stored, stub.index_in(self._page_at(place, stub), entry_id))
+        paging.count(stub, -1)
+        for part in cast("list[StreamBlock]", parts):
+            paging.count(part, 1)
+            total += part.memory()
+        self._full_bytes = total - blocks.at(-1).memory()
+        return place
+
+    def _thaw_end(self) -> bool:
+        """False if the last block stays on disk.  A new block serves as well, so adding an entry never fails."""
+        extent = self._blocks.at(-1).extent() if self._blocks.size() > 0 else None
+        if extent is None:
+            return True
+        if not is_one_large_block(extent):
+            with suppress(UnreadableValue):
+                self._thaw(self._blocks.size() - 1, MAX_ID)
+        return self._blocks.at(-1).extent() is None
+
+    def _thaw_front(self, place: int) -> None:
+        read_ahead(self._blocks, place, 1)
+        self._thaw(place, 0)
+
+    def thaw_entries(self, entry_ids: list[int]) -> None:
+        """After this, `get` and `delete` cannot fail for these IDs."""
+        if self._paging is not None:
+            for entry_id in entry_ids:
+                place = self._place_after(entry_id) - 1
+                if place >= 0 and entry_id <= self._blocks.at(place).last_id:
+                    self._thaw(place, entry_id)
+
     # Reading.
 
     def range(self, start: int, end: int, count: int = EVERYTHING) -> list[StreamEntry]:
@@ -246,7 +348,12 @@ class StreamValue(Value):
         blocks = self._blocks
         place = max(self._place_after(start) - 1, 0)
         while place < blocks.size() and blocks.at(place).master_id <= end and len(found) < count:
-            blocks.at(place).read_into(found, start, end, count - len(found))
+            if self._paging is None:
+                blocks.at(place).read_into(found, start, end, count - len(found))
+            else:
+                for block in self._blocks_at(place, start, end, count - len(found), backwards=False):
+                    if len(found) < count:
+                        block.read_into(found, start, end, count - len(found))
             place += 1
         return found
 
@@ -256,7 +363,8 @@ class StreamValue(Value):
         blocks = self._blocks
         place = self._place_after(end) - 1
         while place >= 0 and blocks.at(place).last_id >= start and len(found) < count:
-            blocks.at(place).read_backwards_into(found, start, end, count - len(found))
+            for block in self._blocks_at(place, start, end, count - len(found), backwards=True):
+                block.read_backwards_into(found, start, end, count - len(found))
             place -= 1
         return found
 
@@ -268,18 +376,17 @@ class StreamValue(Value):
         left = count
         first = (start >> SEQ_BITS, start & SEQ_MAX)
         last = (end >> SEQ_BITS, end & SEQ_MAX)
-        blocks = self._blocks
         lowest = max(self._place_after(start) - 1, 0)
         above = self._place_after(end)
         places = range(above - 1, lowest - 1, -1) if backwards else range(lowest, above)
         for place in places:
-            block = blocks.at(place)
-            master = (block.master_id >> SEQ_BITS, block.master_id & SEQ_MAX)
-            piece, found = encode(block.data, block.skipped, master, block.fields, first, last, left, backwards)
-            pieces.append(piece)
-            left -= found
-            if left == 0:
-                break
+            for block in self._blocks_at(place, start, end, left, backwards):
+                master = (block.master_id >> SEQ_BITS, block.master_id & SEQ_MAX)
+                piece, found = encode(block.data, block.skipped, master, block.fields, first, last, left, backwards)
+                pieces.append(piece)
+                left -= found
+                if left == 0:
+                    return pieces, count
         return pieces, count - left
 
     def get(self, entry_id: int) -> StreamEntry | None:
@@ -295,6 +402,8 @@ class StreamValue(Value):
 
     def delete(self, entry_id: int) -> bool:
         """Delete an entry as XDEL does, and update `max_deleted_id`; False if it does not exist."""
+        if self._paging is not None:
+            self.thaw_entries([entry_id])
         place = self._place_after(entry_id) - 1
         if place < 0 or not self._blocks.at(place).mark_deleted(entry_id):
             return False
@@ -317,6 +426,11 @@ class StreamValue(Value):
         whole = 0
         while whole < blocks.size() and self._length - gone > max_length:
             count = blocks.at(whole).count
+            if isinstance(blocks.at(whole), StreamStub) and (
+                0 < limit < gone + count or self._length - gone - count < max_length
+            ):
+                self._thaw_front(whole)
+                continue
             if limit > 0 and gone + count > limit:
                 break
             if self._length - gone - count < max_length:
@@ -333,8 +447,13 @@ class StreamValue(Value):
         blocks = self._blocks
         gone = 0
         whole = 0
-        while whole < blocks.size():
+        while whole < blocks.size() and blocks.at(whole).master_id < min_id:
             count = blocks.at(whole).count
+            if isinstance(blocks.at(whole), StreamStub) and (
+                0 < limit < gone + count or blocks.at(whole).last_id >= min_id
+            ):
+                self._thaw_front(whole)
+                continue
             if limit > 0 and gone + count > limit:
                 break
             if blocks.at(whole).last_id >= min_id:
@@ -349,15 +468,29 @@ class StreamValue(Value):
     def trim_with_groups(self, references: int, by_length: bool, border: int, limit: int) -> tuple[int, int]:
         """Trim exactly to a length or an ID, with DROP_REFERENCES or WHEN_ACKNOWLEDGED.
 
-        Returns the number of deleted entries and the highest ID among them.
+        Returns the number of deleted entries and the highest ID among them.  Raises PartlyTrimmed.
         """
         gone = 0
         last_gone = 0
         place = 0
         stop = False
+        last_id = MAX_ID if by_length else border - 1
+        for group in self.groups.values() if references == WHEN_ACKNOWLEDGED else []:
+            last_id = min(last_id, group.last_id)
         while place < self._blocks.size() and not stop:
             block = self._blocks.at(place)
-            if (by_length and self._length <= border) or (limit > 0 and gone + block.count > limit):
+            if (by_length and self._length <= border) or block.master_id > last_id:
+                break
+            if isinstance(block, StreamStub):
+                try:
+                    place = self._thaw_deletable(place, last_id, references)
+                except UnreadableValue:
+                    if gone == 0:
+                        raise
+                    self.find_first()
+                    raise PartlyTrimmed(gone, last_gone) from None
+                continue
+            if limit > 0 and gone + block.count > limit:
                 break
             for entry_id, offset in block.living():
                 stop = self._length <= border if by_length else entry_id >= border
@@ -378,6 +511,13 @@ class StreamValue(Value):
         if gone > 0:
             self.find_first()
         return gone, last_gone
+
+    def _thaw_deletable(self, place: int, last_id: int, references: int) -> int:
+        """Thaw the first block of a stub that has an entry to delete; return its place, or that after the stub."""
+        for block in self._blocks_at(place, 0, last_id, EVERYTHING, backwards=False):
+            if references == DROP_REFERENCES or not all(self.is_referenced(each) for each, _ in block.living()):
+                return self._thaw(place, block.master_id)
+        return place + 1
 
     def is_referenced(self, entry_id: int) -> bool:
         """Whether any consumer group has not read this entry yet, or not acknowledged it.  O(groups)."""
@@ -461,13 +601,18 @@ class StreamValue(Value):
     # Blocks, for persistence, digests and XINFO.
 
     def block_count(self) -> int:
-        return self._blocks.size()
+        paging = self._paging
+        return self._blocks.size() + (0 if paging is None else paging.blocks - paging.stubs)
 
     def block(self, place: int) -> StreamBlock:
         return self._blocks.at(place)
 
     def tree_nodes(self) -> int:
         """The number of nodes that Redis's radix tree of the blocks would have."""
+        if self._paging is not None:
+            if self._paging.size > MAX_COUNTED_BYTES:
+                return 2 * self.block_count()
+            return radix_tree_nodes([cast(StreamBlock, block).master_id for block in self.all_blocks()])
         if self._tree_nodes == 0:
             self._tree_nodes = radix_tree_nodes([block.master_id for block in self._blocks.all()])
         return self._tree_nodes

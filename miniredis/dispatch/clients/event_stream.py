@@ -13,7 +13,7 @@ from miniredis.datatypes.table import UnreadableValue
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.environment import EngineLog
 from miniredis.dispatch.sinks import Replay
-from miniredis.keyspace.database import Database
+from miniredis.keyspace.database import Database, value_memory
 from miniredis.keyspace.effects import NOTIFY_KEY_MISS, NOTIFY_STREAM, Event
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.glob import Glob
@@ -42,6 +42,15 @@ def without_long_texts(entry: list[bytes], longest: int) -> list[bytes]:
         name, text = entry[at], entry[at + 1]
         shortened += [name, text] if len(text) <= longest else [name + b"-size", b"%d" % len(text)]
     return shortened
+
+
+def _trim(stream: StreamValue, length: int) -> bool:
+    """False if its oldest entries cannot be read from the disk."""
+    try:
+        stream.trim_to_length(length, approximate=False, limit=0)
+    except UnreadableValue:
+        return False
+    return True
 
 
 class EventStream:
@@ -89,14 +98,14 @@ class EventStream:
         is_limited = self._max_bytes > 0
         if is_limited:
             entry = without_long_texts(entry, self._max_bytes // TEXT_DIVISOR)
-        before = stream.memory() if is_limited and stream.size() > 0 else 0
+        before = value_memory(stream) if is_limited and stream.size() > 0 else 0
         entry_id = stream.next_id(database.clock.now_ms)
         stream.add(entry_id, entry)
-        stream.trim_to_length(self._max_length, approximate=False, limit=0)
+        _trim(stream, self._max_length)
         argv = [b"XADD", self._key, b"MAXLEN", b"%d" % stream.size(), format_id(entry_id), *entry]
         commands.append(Replay(database.index, argv, None))
         if is_limited:
-            self._room -= stream.memory() - before
+            self._room -= value_memory(stream) - before
             if self._room < 0:
                 self._trim_streams(stream, commands)
 
@@ -110,16 +119,17 @@ class EventStream:
                 continue
             if isinstance(value, StreamValue):
                 streams[database] = value
-        total = sum([stream.memory() for stream in streams.values()])
+        total = sum([value_memory(stream) for stream in streams.values()])
         while total > self._max_bytes:
             trimmable = [each for each, stream in streams.items() if stream.size() > (1 if stream is newest else 0)]
             if not trimmable:
                 break
-            sizes = [streams[each].memory() for each in trimmable]
+            sizes = [value_memory(streams[each]) for each in trimmable]
             largest = trimmable[sizes.index(max(sizes))]
             stream = streams[largest]
-            stream.trim_to_length(stream.size() * 7 // 8, approximate=False, limit=0)
-            total -= max(sizes) - stream.memory()
+            if not _trim(stream, stream.size() * 7 // 8):
+                break
+            total -= max(sizes) - value_memory(stream)
             commands.append(Replay(largest.index, [b"XTRIM", self._key, b"MAXLEN", b"%d" % stream.size()], None))
         # Clients can make the streams grow too, so measure them again even if there is more room.
         self._room = min(self._max_bytes - total, self._max_bytes // TEXT_DIVISOR)

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
 
 from miniredis.datatypes.flat_forms import FLAT_LIMIT, LIST_LISTPACK, FlatLoader, Opener
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.lists.list_blocks import fits_listpack
+from miniredis.datatypes.lists.list_blocks import Block, fits_listpack
 from miniredis.datatypes.lists.list_packs import pack_adopt, pack_count
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.formats.compact.listpack import ListpackReader
@@ -33,6 +33,11 @@ CONTAINER_PACKED: Final = 2
 NODE_LIMIT: Final = 1 << 17  # larger than any setting of Redis allows; larger nodes are split
 
 
+def save_node(block: Block, limits: EncodingLimits, sink: RdbSink) -> None:
+    sink.write_length(CONTAINER_PLAIN if block.plain else CONTAINER_PACKED)
+    sink.write_string(block.saved(limits.list_compressor))
+
+
 class ListCodec(ValueCodec):
     def __init__(self, limits: EncodingLimits) -> None:
         self._limits: EncodingLimits = limits
@@ -52,10 +57,8 @@ class ListCodec(ValueCodec):
     def save(self, value: object, sink: RdbSink) -> None:
         assert isinstance(value, ListValue)
         sink.write_length(value.block_count())
-        for place in range(value.block_count()):
-            block = value.node(place)
-            sink.write_length(CONTAINER_PLAIN if block.plain else CONTAINER_PACKED)
-            sink.write_string(block.saved(self._limits.list_compressor))
+        for block in value.all_blocks():
+            save_node(cast(Block, block), self._limits, sink)
 
     def flat_openers(self) -> dict[int, Opener]:
         return {LIST_LISTPACK: self._open_flat}
@@ -79,15 +82,15 @@ class ListCodec(ValueCodec):
 
     def digest(self, value: object, digest: int) -> int:
         assert isinstance(value, ListValue)
-        for place in range(value.block_count()):
-            for element in value.block_entries(place):
+        for block in value.all_blocks():
+            for element in cast(Block, block).elements(self._limits.list_compressor):
                 digest = digest_mix(digest, element)
         return digest
 
     def replay(self, key: bytes, value: object, sink: CommandSink) -> None:
         assert isinstance(value, ListValue)
-        for place in range(value.block_count()):
-            entries = value.block_entries(place)
+        for block in value.all_blocks():
+            entries = cast(Block, block).elements(self._limits.list_compressor)
             for start in range(0, len(entries), ITEMS_PER_COMMAND):
                 sink.command([b"RPUSH", key, *entries[start : start + ITEMS_PER_COMMAND]])
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from enum import Enum, auto
-from typing import Final
+from typing import Final, cast
 
 from miniredis.datatypes.flat_forms import SHORT_STREAM, FlatLoader, Opener
 from miniredis.datatypes.limits import EncodingLimits
@@ -83,10 +83,8 @@ class StreamCodec(ValueCodec):
     def _save(self, value: object, sink: RdbSink, code: int) -> None:
         assert isinstance(value, StreamValue)
         sink.write_length(value.block_count())
-        for place in range(value.block_count()):
-            block = value.block(place)
-            sink.write_string(block.master_id.to_bytes(ID_SIZE, "big"))
-            sink.write_string(encode_block(block))
+        for block in value.all_blocks():
+            save_node(cast(StreamBlock, block), sink)
         for _ in save_rest(value, sink, code):
             pass
 
@@ -112,8 +110,8 @@ class StreamCodec(ValueCodec):
 
     def digest(self, value: object, digest: int) -> int:
         assert isinstance(value, StreamValue)
-        for place in range(value.block_count()):
-            for entry in value.block(place).all_entries():
+        for block in value.all_blocks():
+            for entry in cast(StreamBlock, block).all_entries():
                 if not entry.is_deleted:
                     digest = digest_mix(digest, b"%d.%d" % (entry.id >> SEQ_BITS, entry.id & SEQ_MAX))
                     for item in entry.items:
@@ -122,14 +120,30 @@ class StreamCodec(ValueCodec):
 
     def replay(self, key: bytes, value: object, sink: CommandSink) -> None:
         assert isinstance(value, StreamValue)
-        for place in range(value.block_count()):
-            replay_block(key, value.block(place), sink)
+        for block in value.all_blocks():
+            replay_block(key, cast(StreamBlock, block), sink)
         for _ in replay_rest(key, value, sink):
             pass
 
     def free_effort(self, value: object) -> int:
         assert isinstance(value, StreamValue)
         return value.block_count() + sum([1 + group.pending.size() for group in value.groups.values()])
+
+
+def save_node(block: StreamBlock, sink: RdbSink) -> None:
+    sink.write_string(block.master_id.to_bytes(ID_SIZE, "big"))
+    sink.write_string(encode_block(block))
+
+
+def load_own_node(stream: StreamValue, source: RdbSource) -> None:
+    """Append what `save_node` has written as one block.  The loader would drop an empty node, and split a large one."""
+    master_id, listpack = int.from_bytes(source.read_string(), "big"), source.read_string()
+    if _load_usual_node(stream, master_id, listpack) < 0:
+        node = _Node(master_id, ListpackReader(listpack), -1)
+        entries: list[StreamEntry] = []
+        while batch := node.next_entries():
+            entries += batch
+        stream.load_block(master_id, node.fields, entries)
 
 
 def save_rest(value: StreamValue, sink: RdbSink, code: int) -> Iterator[None]:
@@ -406,7 +420,7 @@ class StreamLoader(ValueLoader):
         if last_id >= 0:
             self._last_id = last_id
             self._end_node()
-            block = self._stream.block(self._stream.block_count() - 1)
+            block = self._stream.block(-1)
             return block.count + block.deleted
         node = _Node(master_id, ListpackReader(blob), self._last_id)
         master_id = node.master_id

@@ -50,7 +50,7 @@ def elements_of(value: ListValue) -> list[bytes]:
     value._check()
     found: list[bytes] = []
     for place in range(value.block_count()):
-        found += value.block_entries(place)
+        found += value.node(place).elements(value.limits.list_compressor)
     return found
 
 
