@@ -7,15 +7,17 @@ import pytest
 
 from miniredis.dispatch.gates import GATE_DISK
 from miniredis.dispatch.rules import Rule
-from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.output import Output
+from miniredis.keyspace.segments.paged_form import PagedForm
 from miniredis.keyspace.segments.segment import SegmentFile
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.keyspace.view import KeyspaceView
 from miniredis.persistence.checkpoints.gate import DiskGate
 from miniredis.testing.memory import MemoryServer
 
+#: So small that most collections are stored as pages, and the others still as records.
+PAGED_BYTES = 200
 #: The tests with these words in their names are not about what clients get from a value on disk.
 NOT_FOR_DISK = (
     # These tests measure the memory of values, or hold an object that is replaced when its value returns.
@@ -45,6 +47,7 @@ class Cooling(Rule):
         self.engine = engine
         self.store = SegmentStore(engine.keyspace)
         self.store.limit = self.store.unsaved_limit = 1 << 50
+        self.store.paged_bytes = PAGED_BYTES
         self.gate = DiskGate(engine, self.store, bool, bool)
 
     def apply(self, session, command, argv):
@@ -56,7 +59,8 @@ class Cooling(Rule):
         store = self.store
         store.settle(is_between_commands=True)
         tables = [database.table for database in store.keyspace.databases]
-        if any((table.backing.changed if table.backing else table).size() for table in tables):
+        is_retimed = any(backing.expiries.unsaved.size() for backing in store.backings)
+        if is_retimed or any((table.backing.changed if table.backing else table).size() for table in tables):
             self.save()
         for database, backing in store.current():
             for key in backing.warm.keys_with_prefix(b""):
@@ -64,7 +68,7 @@ class Cooling(Rule):
 
     def save(self):
         store, output = self.store, Output(1 << 30)
-        view = KeyspaceView(CheckpointForm(store, store.keyspace, output, compress=False), bool, 0)
+        view = KeyspaceView(PagedForm(store, store.keyspace, output, compress=False), bool, 0)
         while not view.is_done:
             view.step()
         view.close()
@@ -77,10 +81,12 @@ class Cooling(Rule):
                 if each.dead_bytes + each.deletion_bytes == each.total_bytes and not each.readers:
                     new.backing.segments.remove(each)
                     store.remove_segment(each)
+        store.pages.collect(is_all_committed=True)
         store.backings = [each for each in store.backings if not each.is_abandoned]
 
 
 def pytest_configure():
+    pytest.MonkeyPatch().setattr("miniredis.keyspace.segments.paged_keys.READ_BYTES", 0)
     create = MemoryServer.__init__
 
     def create_with_segments(self, *arguments, **keywords):

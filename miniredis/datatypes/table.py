@@ -106,6 +106,9 @@ class Backing:
     def note_change(self, key: bytes) -> None:
         """A key in memory has changed."""
 
+    def note_expiry(self, table: Table, key: bytes, at_ms: int) -> None:
+        """A key gets another expiry."""
+
     def note_seen(self, key: bytes, group: bytes, consumer: bytes) -> None:
         """A consumer of a stream was seen now.  That is no change: an empty poll must not write the stream again."""
 
@@ -255,6 +258,10 @@ class Table:
     def make_resident(self, key: bytes, value: object) -> None:
         records_put(self._records, key, value, None, None, None)
 
+    def measure_again(self, key: bytes) -> None:
+        """The memory of a value has changed without a lookup."""
+        records_get(self._records, key)
+
     def cold_memory(self) -> int:
         """The part of `contents_memory` for cold keys."""
         return records_cold_memory(self._records)
@@ -280,9 +287,7 @@ class Table:
         if self.guards is not None:
             self._before_change(key)
         if self.backing is not None and self.expiry(key) != at_ms:
-            if self.address(key) is not None:
-                self.get(key)  # only a key in memory can count as changed
-            self.backing.note_change(key)
+            self.backing.note_expiry(self, key, at_ms)
         return records_set_expiry(self._records, key, at_ms)
 
     def expiring(self) -> int:

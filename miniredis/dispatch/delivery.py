@@ -36,6 +36,8 @@ class Delivery:
         self._time = time
         #: Retries the clients that are blocked on changed keys; `Blocking` sets it.
         self.serve_waiting: Callable[[], None] = _serve_nobody
+        #: Gets the arguments of `deliver` if `effects.wants_commands`.
+        self.collect_commands: Callable[[Session, list[bytes], bool], None] | None = None
         self.watching = WatchedKeys(keyspace)
         self.event_sinks: list[EventSink] = []
         #: Receives only the effects that concern `effects.followed`: the search indexes.
@@ -96,6 +98,9 @@ class Delivery:
         The caller must panic if this raises an exception.
         """
         effects = self._effects
+        if effects.wants_commands and self.collect_commands is not None:
+            effects.want_commands(is_wanted=False)
+            self.collect_commands(session, argv, is_dirty)
         only_sink = self.only_sink
         if only_sink is not None and self.nesting == 0 and effects.is_empty():
             if is_dirty:

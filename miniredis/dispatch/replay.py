@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from miniredis.datatypes.table import UnreadableValue
@@ -28,6 +29,8 @@ class LogReplay:
         self.failures: int = 0
         #: The offset in the file up to which miniredis 0.1 wrote it.
         self.first_release_end: int = 0
+        #: If set, it gets the database and each command first, and returns whether it has dealt with that.
+        self.intercept: Callable[[int, list[bytes]], bool] | None = None
         self._engine: Engine = engine
         self._session: Session = engine.own_session(ClientConnection())
         begin_replay(self._session)
@@ -65,7 +68,7 @@ class LogReplay:
             self._run_block(block)
         elif self._block is not None:
             self._block.append(argv)
-        else:
+        elif self.intercept is None or not self.intercept(self._session.context.db.index, argv):
             self._run(argv)
 
     def _run_block(self, block: list[list[bytes]]) -> None:

@@ -8,11 +8,13 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.datatypes.records import EXPIRY_OVERHEAD, KEY_OVERHEAD
+from miniredis.datatypes.value import Value
 from miniredis.dispatch.contexts import engine_of
 from miniredis.engine_commands.memory_report import MemoryReport
 from miniredis.keyspace.database import value_memory
 from miniredis.keyspace.segments.key_list import weight_at
 from miniredis.keyspace.segments.segment import LOCATION
+from miniredis.keyspace.segments.store import backing_of
 from miniredis.resp.errors import syntax_error
 from miniredis.resp.replies import OK, MapReply, Verbatim
 
@@ -43,11 +45,16 @@ def memory_usage(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
     if not ctx.db.exists(key):
         return None
-    address = ctx.db.table.address(key)
-    if address is not None:
-        return weight_at(address, LOCATION)
-    value_memory(ctx.db.table.peek(key))  # the table hides a module's defect
-    return ctx.db.table.memory_of(key)
+    address, backing = ctx.db.table.address(key), backing_of(ctx.db)
+    if address is not None and backing is not None:
+        head = backing.paged.recorded(key)
+        return weight_at(address, LOCATION) + (0 if head is None else head.paged_bytes)
+    return _paged_bytes(ctx.db.table.peek(key)) + ctx.db.table.memory_of(key)
+
+
+def _paged_bytes(value: object) -> int:
+    value_memory(value)  # the table hides a module's defect
+    return value.paged_bytes() if isinstance(value, Value) else 0
 
 
 @group.command(

@@ -117,6 +117,10 @@ class RdbReader:
         """Whether a large value has been read only in part."""
         return self._loader is not None
 
+    def partial_value(self) -> object:
+        """What was read of that value; None between values."""
+        return None if self._loader is None else self._loader.value
+
     def offset(self) -> int:
         """The number of input bytes that were parsed."""
         return self._source.offset() if self._compressed is None else self._compressed.offset

@@ -41,15 +41,17 @@ SLOT_KEY_BYTES: Final = 120
 
 
 def value_memory(value: object) -> int:
-    """The size of `value` in bytes, as an object."""
+    """The size of `value` in bytes, as an object with all its blocks."""
     if isinstance(value, (bytes, bytearray)):
         return len(value)
     assert isinstance(value, Value)
-    return value.memory()
+    return value.memory() + value.paged_bytes()
 
 
-def _is_document(value: object) -> bool:
-    return not isinstance(value, bytes) and isinstance(value, Value) and value.is_document()
+def _may_be_document(value: object) -> bool:
+    if isinstance(value, bytes):
+        return False
+    return isinstance(value, ColdValue) or (isinstance(value, Value) and value.is_document())
 
 
 class Database:
@@ -145,6 +147,17 @@ class Database:
             self._delete_hidden(key)
             return None
         return value
+
+    def exists_for_write(self, key: bytes) -> bool:
+        """As `lookup_write`, for a command that changes only the expiry: a value on disk is not read."""
+        if self.table.backing is None:
+            return self.lookup_write(key) is not None
+        if not self.exists(key):
+            self._delete_hidden(key)
+            return False
+        if self.access is not None:
+            self.access.used(key)
+        return True
 
     def fetch(self, requests: list[list[bytes]]) -> None:
         """Prefetch what these requests will read: keys, or the contents of the key that they seem to share."""
@@ -339,7 +352,7 @@ class Database:
                 return False
         elif (value := self.table.pop(key)) is None:
             return False
-        elif _is_document(value) or isinstance(value, ColdValue):
+        elif _may_be_document(value):
             self.effects.note_dropped(self.index, key)
         if self.volatile_keys.size() > 0:
             self.volatile_keys.remove(key)
@@ -360,7 +373,7 @@ class Database:
 
     def report_expiry(self, key: bytes) -> None:
         """Tell the follower, if this is one of its documents, that a command has changed only the expiry."""
-        if self.effects.followed is not None and _is_document(self.table.peek(key)):
+        if self.effects.followed is not None and _may_be_document(self.table.resident(key)):
             self.effects.note_retimed(self.index, key)
 
     def clear(self) -> None:

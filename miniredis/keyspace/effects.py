@@ -126,7 +126,9 @@ class Effects:
         self.names_fields = False
         #: Whether events of expiry and eviction get what was removed; implies `records_all`.
         self.keeps_removed = False
-        #: `records_all`, `replaying` or `concerns_follower`: the engine must deliver the effects.
+        #: Whether the storage needs the commands of the changes that are not delivered yet.
+        self.wants_commands = False
+        #: `records_all`, `replaying`, `concerns_follower` or `wants_commands`: the engine must deliver the effects.
         self.active = False
         self.events: list[Event] = []
         #: Whether `changed_keys` is recorded; implies `records_all`.
@@ -155,7 +157,7 @@ class Effects:
         self.records_all = records_all
         self.listening = records_all or self.followed is not None or self._storage is not None
         self.replaying = replaying
-        self.active = records_all or replaying or self.concerns_follower
+        self.active = records_all or replaying or self.concerns_follower or self.wants_commands
 
     def set_storage(self, storage: KeyStorage | None) -> None:
         self._storage = storage
@@ -170,8 +172,10 @@ class Effects:
 
     def changed_event(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record a changed key with its event; call only while `listening`."""
-        if self._storage is not None or self.lists_keys:
-            self.note_change(db_index, key)
+        if self._storage is not None and not (kind == NOTIFY_GENERIC and name in (b"expire", b"persist")):
+            self._storage.key_changed(db_index, key)  # it learns of expiries from the table
+        if self.lists_keys:
+            self.changed_keys.append((db_index, key))
         if self.followed is not None and _may_write_document(kind, name) and self._follows(db_index, key):
             self._alert_follower()
         elif not self.records_all:
@@ -198,6 +202,10 @@ class Effects:
     def _alert_follower(self) -> None:
         self.concerns_follower = True
         self.active = True
+
+    def want_commands(self, is_wanted: bool) -> None:
+        self.wants_commands = is_wanted
+        self.choose_records(self.records_all, self.replaying)
 
     def name_fields(self, fields: list[bytes]) -> None:
         """Add the changed fields to the last event; call only while `names_fields`."""
@@ -296,4 +304,4 @@ class Effects:
             self.is_reload = False
             self.swapped.clear()
             self.concerns_follower = False
-            self.active = self.records_all or self.replaying
+            self.active = self.records_all or self.replaying or self.wants_commands

@@ -41,8 +41,11 @@ class Keyspace:
         self.is_frozen: bool = False
         #: Set on a replica that accepts writes: a write must not land in a hidden key.
         self.is_writable_replica: bool = False
-        #: Gets a keyspace before each step of loading a snapshot into it, and may move its values to disk.
-        self.while_loading: Callable[[Keyspace], None] | None = None
+        #: Gets a keyspace before each step of loading a snapshot into it, with the key and the value that are read in
+        #: part.  It may move values to disk.
+        self.while_loading: Callable[[Keyspace, bytes, object], None] | None = None
+        #: Whether values may refer to pages on disk, even in a table without a backing.
+        self.has_pages: bool = False
         self._expire_policy: int = EXPIRE_DELETE
         self._shows_expired = False
         self._uses: int = -1

@@ -6,8 +6,10 @@ runs in a forked child, or takes all steps at once.  It is a view (view.py) that
 
 from __future__ import annotations
 
+from errno import EIO
 from typing import Final
 
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
 from miniredis.formats.notes import NOTE_FIELD, NOTES
@@ -47,6 +49,9 @@ class FormWriter:
             view = self._view
             try:
                 chunks.append(view.step())
+            except UnreadableValue as problem:
+                self.close()
+                raise OSError(EIO, problem.message.decode("utf-8", "replace")) from None
             except Exception:
                 self.close()
                 raise
@@ -106,13 +111,14 @@ class SnapshotLoader:
 
     def run(self, most: int = SLICE) -> int:
         """Load up to about `most` keys or elements; return NEED_INPUT, MORE_TO_DO or LOADED."""
-        reader = self.reader
+        reader, budget = self.reader, SLICE
         if self._keyspace.while_loading is not None:
-            self._keyspace.while_loading(self._keyspace)
+            self._keyspace.while_loading(self._keyspace, reader.key, reader.partial_value())
+            budget = STEP_KEYS
             most = min(most, STEP_KEYS)  # compressed values may take far more memory than their input
         while most > 0:
             most -= 1
-            event = reader.next_event(SLICE)
+            event = reader.next_event(budget)
             if event == rdb_file.KEY:
                 self._put(reader)
                 most -= self._load_more(reader, most)

@@ -117,7 +117,7 @@ class Form:
     def parts_of(self, database: Database) -> tuple[Table | None, StoredKeys | None]:
         """The keys to write from memory, which the view may change, or None for all; and those to read from disk."""
         stored = stored_keys(database)
-        return None if stored is None else stored.backing.changed.copy(), stored
+        return None if stored is None else stored.keys_in_memory(), stored
 
     def is_ready(self) -> bool:
         """Whether the view should take its next step."""
@@ -152,6 +152,10 @@ class Form:
 
     def large_value(self, value: object, held: HeldBytes) -> LargeValue | None:
         raise NotImplementedError
+
+    def begin_value(self, saved: SavedKey, value: object, held: HeldBytes) -> LargeValue | None:
+        """None for a value that `write` gets next; otherwise `write_large` does."""
+        return self.large_value(value, held)
 
     def write(self, saved: SavedKey, value: object, sink: RdbSink) -> None:
         """Write a key at once."""

@@ -200,7 +200,7 @@ class KeyspaceView:
         """Encode the entry, or return True if it needs further steps."""
         value = entry.value
         entry.is_begun = True
-        large = self._form.large_value(value, self.held)
+        large = self._form.begin_value(entry.saved, value, self.held)
         if large is None:
             self._form.write(entry.saved, value, entry.sink)
             self._unpin(entry)
@@ -360,8 +360,7 @@ class KeyspaceView:
             elif isinstance(piece, StoredValue):
                 saved = SavedKey(database.keys.table, piece.key, piece.expiry_ms)
                 saved.is_kept = database.kept.contains(piece.key)
-                self._form.write(saved, piece.value, self._sink)
-                self.keys += 1
+                yield from self._write_entry(_Entry(database, saved, piece.value, self._scratch))
             else:
                 self._sink.write_bytes(cast(bytes, piece))
                 self.keys += stored.keys
@@ -447,6 +446,8 @@ class KeyspaceView:
             self._sink.write_bytes(entry.sink.take())
             if entry.steps is None:
                 break
+            if entry.large is not None and isinstance(entry.large.wanted, DiskRead):
+                self.wanted, entry.large.wanted = entry.large.wanted, None
             yield
             self._advance(entry)  # its output follows the early one
         self._hold(entry, -entry.held_bytes)

@@ -21,4 +21,6 @@ ENCODER: Final = _source("replies.lua")
 JSON: Final = _source("json.lua")
 LIBRARIES: Final = _source("libraries.lua")
 MSGPACK: Final = _source("msgpack.lua")
+#: Not for this server: Redis and Valkey run it when they load a folder with pages.
+PAGES: Final = _source("pages.lua")
 WIDE_INTEGERS: Final = _source("integers.lua")

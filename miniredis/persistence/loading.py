@@ -11,6 +11,7 @@ import errno
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
+from itertools import chain
 from typing import Final
 
 from miniredis.data_folder import names
@@ -27,8 +28,11 @@ from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import FirstReleaseScan, is_first_release_base
+from miniredis.formats.rdb_file import shown_key
+from miniredis.keyspace.segments.assembly import Assembly
 from miniredis.keyspace.snapshot import LOADED, NEED_INPUT, SnapshotLoader
 from miniredis.persistence import remedies
+from miniredis.persistence.checkpoints.patches import Patches
 from miniredis.persistence.functions import StoredFunctions
 
 CHUNK: Final = 1 << 20
@@ -49,6 +53,12 @@ def inaccessible(problem: OSError, path: str) -> LoadError:
         return LoadError(f"{path}: {problem}")
     remedy = "Make room on its disk" if problem.errno in (errno.ENOSPC, errno.EDQUOT) else remedies.inaccessible(path)
     return LoadError(remedies.explained(f"{path}: {problem.strerror}", remedy))
+
+
+def warn_of_lost_pages(engine: Engine, keys: list[bytes]) -> None:
+    while keys:
+        text = f"The key {shown_key(keys.pop())} has lost a part of its value, or all of it"
+        engine.log("warning", f"== CRITICAL == {text}: pages are missing in the append only files")
 
 
 @dataclass(eq=False)
@@ -92,7 +102,10 @@ class Loading:
         self.files: list[LoadedFile] = sorted(files, key=lambda file: not file.is_segment())
         #: If set, it gives the steps that load a segment without its values.
         self.load_segment: Callable[[LoadedFile], Iterator[object]] | None = None
+        #: Then this gives the steps after the last segment.
+        self.end_segments: Callable[[], Iterator[object]] = lambda: iter(())
         self._segment: Iterator[object] | None = None
+        self._assembly = Assembly(engine.keyspace, Patches(engine).run)
         self.total_bytes: int = sum([disk.size(file.path) for file in files])
         self.loaded_bytes: int = 0
         self.began_ms: int = engine.time.wall_ms()
@@ -233,6 +246,7 @@ class Loading:
         self._snapshot = None
         self._log = None
         self._replay.begin(file.has_old_renames)
+        self._replay.intercept = self._assembly.take if file.is_segment() else None
         file.identity = disk.identity(file.path)
         if file.copy_path:
             self._copy = disk.open_new(file.copy_path)
@@ -299,6 +313,7 @@ class Loading:
         self.close()
         if self.files[self._place].is_segment():
             self.keys = self._keys_before = self.engine.keyspace.total_keys()
+            warn_of_lost_pages(self.engine, self._assembly.incomplete)
         self._place += 1
         if self._place == len(self.files) and self._replay.failures:
             self.engine.log(
@@ -311,6 +326,8 @@ class Loading:
         if self._segment is None:
             file.size = self.disk.size(file.path)
             self._segment = load(file)
+            if not any(each.name.endswith(names.SEGMENT) for each in self.files[self._place + 1 : self._place + 2]):
+                self._segment = chain(self._segment, self.end_segments())
         for _ in self._segment:
             return
         self._segment = None

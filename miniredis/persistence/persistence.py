@@ -200,7 +200,7 @@ class Persistence:
         else:
             self._limits_changed()
             self.rewriter.cancel()
-            had_segments = bool(self.checkpoints.store.backings)
+            had_segments = self.checkpoints.store.is_used()
             if reason := self.checkpoints.load_all():
                 raise Refused(os.fsencode(reason))
             self._turn_off()

@@ -66,6 +66,7 @@ class Startup:
         ):
             self.checkpoints.room.begin()
             loading.load_segment = self.checkpoints.segments.load
+            loading.end_segments = self.checkpoints.segments.end_load
         for name in self.snapshots.delete_strays():
             self.engine.log("notice", f"Removed {name}, which an interrupted snapshot left")
         if self.engine.config.flag("appendonly") or any(file.is_log for file in files):

@@ -64,7 +64,8 @@ class Writers:
         policy = self.engine.config.text("forkless-policy")
         if policy == b"prefer-forkless":
             return "forkless-policy prefers that"
-        if any(database.table.backing is not None for database in self.engine.keyspace.databases):
+        keyspace = self.engine.keyspace
+        if keyspace.has_pages or any(database.table.backing is not None for database in keyspace.databases):
             return "values are on disk"
         if not operating_system.can_fork():
             return "this system has none"

@@ -125,7 +125,7 @@ def _expire(ctx: Context, argv: list[bytes], command: bytes, seconds: bool, abso
         if when_ms > INT64_MAX:
             raise invalid_expire(command)
     key = argv[1]
-    if ctx.db.lookup_write(key) is None:
+    if not ctx.db.exists_for_write(key):
         return 0
     if condition is not None and not condition.allows(ctx.db.expiry(key), when_ms):
         return 0
@@ -200,7 +200,7 @@ def pexpireat(ctx: Context, argv: list[bytes]) -> object:
 )
 def persist(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    if ctx.db.lookup_write(key) is None or not ctx.db.persist(key):
+    if not ctx.db.exists_for_write(key) or not ctx.db.persist(key):
         return 0
     ctx.db.report_expiry(key)
     ctx.changed(NOTIFY_GENERIC, b"persist", key)

@@ -9,39 +9,51 @@ from mypy_extensions import i64
 
 from miniredis.datatypes.records import ADDRESS_BYTES, ColdValue
 from miniredis.datatypes.streams.streams import StreamValue
-from miniredis.datatypes.table import Backing, Table, UnavailableValue, UnreadableValue
+from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
-from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.effects import KeyStorage
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.segments.expiries import Expiries, set_expiry
+from miniredis.keyspace.segments.heads import FoundPages, Head, RunPatch
 from miniredis.keyspace.segments.key_list import (
     CHANGED,
-    CHECKSUM_MASK,
-    DEAD,
     DELETION,
     FIRST_KIND,
     HAS_COUNTER,
     HAS_DUE,
+    HAS_PAGES,
     HAS_TIME,
     IS_DELETION,
     IS_INDEXED,
+    IS_RETIMING,
     Entry,
     KeyList,
-    checksum_at,
     offset_at,
     size_at,
     weight_at,
 )
-from miniredis.keyspace.segments.segment import LOCATION, WRONG_CHECKSUM, Segment, record_of, slot_of
+from miniredis.keyspace.segments.page_cache import PageCache
+from miniredis.keyspace.segments.paged_keys import PagedKeys
+from miniredis.keyspace.segments.segment import (
+    LOCATION,
+    WHOLE_VALUE,
+    WRONG_CHECKSUM,
+    ReadFailures,
+    Segment,
+    is_intact,
+    record_of,
+)
+from miniredis.keyspace.segments.segment_set import SegmentSet
 
 #: The entries that one step of a start loads.
 STEP_ENTRIES: Final = 4096
 #: Without hot-memory, a string up to this weight leaves memory once it is saved: as a warm key it would take much more
 #: memory than it did before.
 SMALL_WEIGHT: Final = 512
-NO_MEMORY: Final = "the process has no memory left for it; hot-memory limits the values in memory"
+#: A warm value up to this size is written again for a new expiry, since a retiming would cost memory.
+SMALL_RECORD_BYTES: Final = 100
 
 
 def stamp_flag(database: Database) -> int:
@@ -52,6 +64,10 @@ def stamp_flag(database: Database) -> int:
 def _changes_unreported(value: Value) -> bool:
     """Whether any use may change the value.  What expires in a collection or a stream expires in its record too."""
     return value.changes_on_read() and not value.has_expiries() and not isinstance(value, StreamValue)
+
+
+def _without_engine(key: bytes, value: object, commands: list[list[bytes]]) -> object:
+    raise FormatError("only a server can run its patches")
 
 
 class Backings(KeyStorage):
@@ -73,8 +89,9 @@ class Backings(KeyStorage):
         self._dirty_at_loan: int = 0
         self.lookups: int = 0
         self.misses: int = 0
-        self.failures: int = 0
-        self.last_failure: str = ""
+        self.failures = ReadFailures()
+        self.cache = PageCache(self.segments, keyspace.limits, self.failures)
+        self.run_patch: RunPatch = _without_engine
         #: The clock for `statistics.disk_ns`.
         self.monotonic_ns: Callable[[], int] = int
 
@@ -97,6 +114,7 @@ class Backings(KeyStorage):
                     table = self.keyspace.databases[index].table
                     if isinstance(table.backing, TableBacking):
                         table.backing.note_conversions(table)
+            self.note_uses()
             for backing in self.backings:
                 backing.settle(has_changes, is_between_commands)
             self.has_lent = not is_between_commands
@@ -104,19 +122,30 @@ class Backings(KeyStorage):
     def before_warming(self, backing: TableBacking, table: Table, key: bytes, weight: int, is_use: bool) -> None:
         """A value is about to enter memory."""
 
-    def note_size(self, key: bytes, weight: int) -> None:
+    def note_size(self, backing: TableBacking, key: bytes, weight: int, is_load: bool) -> None:
         """A value that can change in place was loaded or saved."""
 
+    def note_uses(self) -> None:
+        """The loans are about to end."""
 
-class TableBacking(Backing):
+    def is_pinned(self, backing: TableBacking, key: bytes) -> bool:
+        return False
+
+    def load_head(self, key: bytes, head: Head) -> object:
+        """Raises UnreadableValue and FormatError."""
+        return head.load(key, self.cache, self.keyspace.values, self.run_patch)
+
+
+class TableBacking(SegmentSet):
     """The backing of one table.  It has no reference to it, so that a dropped table is freed at once."""
 
     def __init__(self, shared: Backings, database: int) -> None:
-        super().__init__()
+        super().__init__(shared.segments, shared.keyspace.values, database)
         self.shared = shared
-        #: The number that its segments select.  After SWAPDB the table is in another database.
-        self.database = database
-        self.segments: list[Segment] = []
+        self.paged = PagedKeys()
+        self.expiries = Expiries(shared.segments)
+        #: During a start: key -> the address and the entry of its last head.
+        self._found_heads: dict[bytes, tuple[bytes, Entry]] = {}
         #: Warm key -> its address.
         self.warm = Table()
         #: Changed or deleted key -> the address of its last record; empty if it has none.
@@ -137,11 +166,7 @@ class TableBacking(Backing):
         #: The part of `changed_bytes` for keys that were deleted.  The stamp of such a key in `changed` is its share.
         self.deleted_bytes: int = 0
 
-    def segment_of(self, address: bytes) -> Segment:
-        return self.shared.segments[slot_of(address)]
-
     def address_of(self, table: Table, key: bytes) -> bytes:
-        """The address of the last record with a value of this key; empty if it has none."""
         return cast(bytes, table.address(key) or self.warm.peek(key) or self.changed.peek(key) or b"")
 
     # -- reading
@@ -150,7 +175,13 @@ class TableBacking(Backing):
         return self.segment_of(address).kinds[address[LOCATION]]
 
     def lists_memory(self) -> int:
-        return self.warm.contents_memory() + self.changed.contents_memory() + self.recent.contents_memory()
+        total = self.warm.contents_memory() + self.changed.contents_memory() + self.recent.contents_memory()
+        return total + self.amendments_memory()
+
+    def amendments_memory(self) -> int:
+        """The patches and expiries that wait for a checkpoint."""
+        unsaved = self.expiries.unsaved
+        return self.paged.command_bytes + (unsaved.contents_memory() if unsaved.size() > 0 else 0)
 
     def saved_memory(self, table: Table) -> int:
         """The bytes that the table would gain if all values were loaded; negative if these are tiny."""
@@ -158,35 +189,33 @@ class TableBacking(Backing):
 
     def extra_memory(self, table: Table) -> int:
         """Without hot-memory the data counts at least as if it were all loaded."""
-        return self.lists_memory() if self.shared.limit > 0 else max(self.lists_memory(), self.saved_memory(table))
+        retimings = self.expiries.recorded
+        lists = self.lists_memory() + (retimings.contents_memory() if retimings.size() > 0 else 0)
+        return lists if self.shared.limit > 0 else max(lists, self.saved_memory(table))
 
     def read(self, key: bytes, address: bytes) -> object:
         return self._decode(key, address, None)
 
     def _decode(self, key: bytes, address: bytes, data: bytes | None) -> object:
         segment, shared = self.segment_of(address), self.shared
-        size, may_pass = size_at(address, LOCATION), False
+        head = self.paged.recorded(key) if self.paged.by_key else None
         try:
-            if data is None:
-                data = segment.file.read(offset_at(address, LOCATION), size)
-            if len(data) == size and crc64(data) & CHECKSUM_MASK == checksum_at(address, LOCATION):
-                value = segment.kinds[address[LOCATION]].decode(shared.keyspace.values, data)
-                if self._seen and isinstance(value, StreamValue):
-                    for (group, consumer), seen_ms in self._seen.get(key, {}).items():
-                        value.groups[group].consumers[consumer].seen_ms = seen_ms
-                return value
-            reason = WRONG_CHECKSUM
-        except MemoryError:
-            reason, may_pass = NO_MEMORY, True
-        except OSError as failure:
-            reason, may_pass = failure.strerror or str(failure), True
-        except FormatError as problem:
-            reason = str(problem)
-        shared.failures += 1
-        shared.last_failure = segment.failure(key, reason)
-        code = b"OOM " if reason == NO_MEMORY else b"ERR "
-        message = code + " ".join(shared.last_failure.splitlines()).encode("utf-8", "backslashreplace")
-        raise UnavailableValue(message) if may_pass else UnreadableValue(message)
+            if head is not None:
+                value = shared.load_head(key, head)
+            else:
+                if data is None:
+                    data = segment.file.read(offset_at(address, LOCATION), size_at(address, LOCATION))
+                if not is_intact(data, address):
+                    raise FormatError(WRONG_CHECKSUM)
+                value = segment.kinds[address[LOCATION]].decode(self.registry, data)
+        except (MemoryError, OSError, FormatError) as problem:
+            shared.failures.note_problem(segment.file.path, problem)
+        else:
+            if self._seen and isinstance(value, StreamValue):
+                for (group, consumer), seen_ms in self._seen.get(key, {}).items():
+                    value.groups[group].consumers[consumer].seen_ms = seen_ms
+            return value
+        raise shared.failures.error(key, WHOLE_VALUE)
 
     def warm_up(self, table: Table, key: bytes, address: bytes, data: bytes | None, is_use: bool) -> object:
         """Load a cold key, whose bytes may have been read already.  Raises UnreadableValue."""
@@ -199,7 +228,7 @@ class TableBacking(Backing):
         self.warm_weight += weight
         self.shared.misses += 1
         if not isinstance(value, bytes):
-            self.shared.note_size(key, weight)
+            self.shared.note_size(self, key, weight, is_load=True)
         return value
 
     def warm_all(self, table: Table) -> None:
@@ -231,20 +260,24 @@ class TableBacking(Backing):
                 shared.begin_loans()
             self._lent.add(key)
             if isinstance(value, Value) and _changes_unreported(value):
-                self.note_change(key)
+                self.write_again(key)
         return value
 
     def take_back(self, key: bytes) -> None:
         self._lent.discard(key)
+
+    def is_lent(self, key: bytes) -> bool:
+        return key in self._lent
 
     # -- changes
 
     def settle(self, has_changes: bool, ends_loans: bool) -> None:
         if has_changes:
             for key in self._lent:
-                self.note_change(key)
+                self.write_again(key)
         if ends_loans:
             self._lent.clear()
+            self.paged.end_command()
 
     def note_conversions(self, table: Table) -> None:
         for key in self._lent:
@@ -252,20 +285,40 @@ class TableBacking(Backing):
             if isinstance(address, bytes):
                 value = table.resident(key)
                 if isinstance(value, Value) and value.encoding() != cast(Value, self.stand_in(address)).encoding():
-                    self.note_change(key)
+                    self.write_again(key)
 
     def note_change(self, key: bytes) -> None:
         if key is not self._latest and (self.changed.contains(key) or self.warm.contains(key)):
             self.note_write(key, None)
+
+    def write_again(self, key: bytes) -> None:
+        self.paged.stop_patch(key)
+        self.note_change(key)
+
+    def note_expiry(self, table: Table, key: bytes, at_ms: int) -> None:
+        address = cast("bytes | None", self.warm.peek(key))
+        is_large = address is not None and (size_at(address, LOCATION) > SMALL_RECORD_BYTES or key in self.paged.by_key)
+        if is_large or table.address(key) is not None:
+            self.expiries.note(key, at_ms)
+        else:
+            self.note_change(key)
 
     def note_seen(self, key: bytes, group: bytes, consumer: bytes) -> None:
         if not self.recent.contains(key):
             self._seen.setdefault(key, {})[group, consumer] = self.shared.keyspace.now_ms
 
     def note_write(self, key: bytes, address: bytes | None) -> None:
-        self._latest = key
+        paged = self.paged.by_key.get(key) if self.paged.by_key else None
+        if paged is None:
+            self._latest = key
+        elif self.paged.note_change(paged):
+            self.shared.keyspace.effects.want_commands(is_wanted=True)
+            if not self.shared.has_lent:  # so that `settle` finds a change that was not a command's
+                self.shared.begin_loans()
         if not self.recent.set(key, b""):
             return
+        if self.expiries.unsaved.size() > 0:
+            self.expiries.unsaved.discard(key)
         if self._seen:
             self._seen.pop(key, None)
         if address is not None:
@@ -281,6 +334,8 @@ class TableBacking(Backing):
         self._keep_changed(key, address)
 
     def note_removal(self, key: bytes) -> None:
+        if self.paged.by_key:
+            self.paged.stop_patch(key)
         address = cast(bytes, self.changed.peek(key))
         if address and self.changed.stamp(key) < 0:
             size = int(self.segment_of(address).bytes_of(address))
@@ -305,8 +360,7 @@ class TableBacking(Backing):
             self.changed_bytes -= size
         else:
             self.live_bytes -= size
-        segment.states[record] = DEAD
-        segment.dead_bytes += size
+        segment.bury(address)
 
     def take_changed(self) -> Table:
         """Begin a checkpoint, and return the keys that it must write."""
@@ -318,7 +372,13 @@ class TableBacking(Backing):
     # -- new segments
 
     def adopt(self, table: Table, segment: Segment, keys: KeyList, is_merge: bool, cools: bool) -> Iterator[None]:
-        """Let the keys of a segment that was just written refer to it.  All steps must be taken."""
+        return self._adopt(table, segment, keys, is_merge, cools)
+
+    def before_copy(self, entry: Entry) -> None:
+        if self.expiries.recorded.size() > 0:
+            set_expiry(entry, self.expiries.recorded.peek(entry.key))
+
+    def _adopt(self, table: Table, segment: Segment, keys: KeyList, is_merge: bool, cools: bool) -> Iterator[None]:
         self.segments.append(segment)
         for block in keys.blocks():
             record = block.first
@@ -328,7 +388,9 @@ class TableBacking(Backing):
                     segment.states[record] = DELETION
                 else:
                     address = segment.address(record, entry.location)
-                if not is_merge:
+                if entry.flags & IS_RETIMING:
+                    self.expiries.adopt(entry, segment, address, is_merge)
+                elif not is_merge:
                     self._adopt_saved(table, segment, entry, address, cools)
                 elif address:
                     self._adopt_moved(table, segment, entry.key, address)
@@ -339,14 +401,19 @@ class TableBacking(Backing):
         key = entry.key
         if self.deleted_bytes > 0:
             self.deleted_bytes -= max(self.changed.stamp(key), 0)
-        if 0 < self.shared.disk_limit < entry.size + segment.overhead:
+        self.expiries.bury(key)
+        size = int(entry.size + segment.overhead)
+        if self.paged.by_key:
+            self.paged.note_record(key, entry.flags & HAS_PAGES != 0)
+            size += self.paged.stored_bytes_of(key)
+        if 0 < self.shared.disk_limit < size:
             self.shared.unfit_keys.append(key)
         old = cast(bytes, self.changed.pop(key))
         if old:
             self._bury(old)
         is_text = not entry.kind.encoding()
         if not is_text:
-            self.shared.note_size(key, entry.weight)
+            self.shared.note_size(self, key, entry.weight, is_load=False)
         if self.recent.contains(key):
             if address:
                 self._keep_changed(key, address)
@@ -356,7 +423,7 @@ class TableBacking(Backing):
                 self.changed.set(key, b"")
         elif address:
             self._keep_live(segment, address)
-            if (cools and key not in self._lent) or (
+            if (cools and key not in self._lent and not self.shared.is_pinned(self, key)) or (
                 is_text and self.shared.limit == 0 and entry.weight <= SMALL_WEIGHT
             ):
                 table.make_cold(key, address)
@@ -366,6 +433,7 @@ class TableBacking(Backing):
                 self.warm_weight += entry.weight
 
     def _adopt_moved(self, table: Table, segment: Segment, key: bytes, address: bytes) -> None:
+        self.expiries.bury(key)
         old = self.address_of(table, key)
         self._bury(old)
         if self.changed.contains(key):
@@ -412,10 +480,16 @@ class TableBacking(Backing):
     def _load_entry(self, database: Database, entry: Entry, address: bytes, flag: int) -> None:
         table, key = database.table, entry.key
         old = table.address(key)
-        if old is not None:
+        if old is not None and not entry.flags & IS_RETIMING:
             self._bury_cold(old)
         table.backing = None  # these are no changes
-        if entry.flags & IS_DELETION:
+        if entry.flags & IS_RETIMING:
+            self.live_bytes -= self.segment_of(address).overhead
+            self.expiries.adopt(entry, self.segment_of(address), address, is_merge=False)
+            table.set_expiry(key, entry.expiry_ms)
+            if entry.flags & flag:
+                table.set_stamp(key, entry.stamp)
+        elif entry.flags & IS_DELETION:
             database.remove(key)
         else:
             table.put(key, b"", entry.expiry_ms, None, entry.stamp if entry.flags & flag else None)
@@ -426,4 +500,20 @@ class TableBacking(Backing):
                 database.volatile_keys.reschedule(key, entry.due_ms)
             if entry.flags & IS_INDEXED:
                 self.unindexed.add(key)
+            if entry.flags & HAS_PAGES:
+                self._found_heads[key] = (address, entry)
         table.backing = self
+
+    def end_load(self, database: Database, found: FoundPages) -> Iterator[None]:
+        """Call this after the last segment, when all pages are known."""
+        yield from self.expiries.end_load(database.table)
+        while self._found_heads:
+            key, (address, entry) = self._found_heads.popitem()
+            if database.table.address(key) != address:
+                continue
+            head = found.head(key, entry.pages, entry.kind, entry.weight)
+            if head is None:
+                database.remove(key)
+            else:
+                self.paged.load(key, head)
+            yield

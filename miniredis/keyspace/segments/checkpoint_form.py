@@ -22,12 +22,13 @@ from miniredis.formats.registry import LargeValue
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.backing import TableBacking, stamp_flag
-from miniredis.keyspace.segments.key_list import CHECKSUM_MASK, IS_DELETION, Entry
+from miniredis.keyspace.segments.expiries import set_expiry
+from miniredis.keyspace.segments.key_list import CHECKSUM_MASK, IS_DELETION, IS_RETIMING, Entry
 from miniredis.keyspace.segments.kinds import Kind, kind_line
 from miniredis.keyspace.segments.output import Output
 from miniredis.keyspace.segments.reading import StoredKeys
 from miniredis.keyspace.segments.store import SegmentStore
-from miniredis.keyspace.segments.text import checksum_of, entry_for
+from miniredis.keyspace.segments.text import BLOCK_RECORDS, checksum_of, entry_for
 from miniredis.keyspace.snapshot_forms import Form, SavedKey
 
 #: The limit of the text that waits for the disk; the view pauses there.
@@ -45,7 +46,7 @@ class CheckpointForm(Form):
 
     def __init__(self, store: SegmentStore, keyspace: Keyspace, output: Output, compress: bool) -> None:
         super().__init__(keyspace, compress)
-        self._store = store
+        self.store = store
         self.output = output
         #: Whether hashes whose fields expire get the format of Valkey.
         self.is_for_valkey = False
@@ -55,13 +56,16 @@ class CheckpointForm(Form):
         self._stamp_flag = stamp_flag(keyspace.databases[0])
         #: By the number that its database has at this moment.
         self.backings: dict[int, TableBacking] = {}
+        #: Tables, each with its `Expiries.unsaved` of this moment.
+        self._retimed: list[tuple[Table, Table]] = []
         store.settle(is_between_commands=True)
 
     def parts_of(self, database: Database) -> tuple[Table | None, StoredKeys | None]:
         if database.size() == 0 and database.table.backing is None:
             return Table(), None
         database.table.contents_memory()  # for the weights
-        backing = self.backings[database.index] = self._store.back(self.keyspace, database)
+        backing = self.backings[database.index] = self.store.back(self.keyspace, database)
+        self._retimed.append((database.table, backing.expiries.unsaved.copy()))
         return backing.take_changed(), None
 
     def is_ready(self) -> bool:
@@ -77,7 +81,18 @@ class CheckpointForm(Form):
         """Each record knows its table."""
 
     def tail(self, sink: RdbSink) -> Iterator[None]:
-        return iter(())
+        return self._write_retimings()
+
+    def _write_retimings(self) -> Iterator[None]:
+        while self._retimed:
+            table, retimed = self._retimed.pop()
+            for count, (key, expiry) in enumerate(retimed.items(), 1):
+                entry = Entry(key, IS_RETIMING)
+                set_expiry(entry, expiry)
+                self._add_stamp(entry, table)
+                self.output.add(table, cast(TableBacking, table.backing), entry, [])
+                if count % BLOCK_RECORDS == 0:
+                    yield
 
     def frame(self, records: bytes) -> bytes:
         return b""
@@ -91,13 +106,14 @@ class CheckpointForm(Form):
             self.output.add(table, backing, entry, [])
         elif not backing.recent.contains(key):
             backing.changed.discard(key)
+            backing.paged.note_record(key, is_head=False)
 
     def _version_for(self, value: object) -> int:
         """The lowest, except where a reply would show what it lacks: when the consumers of a stream were active."""
         version = rdb_version_of(self.registry.codec(value).code_for(value))
         if self.is_for_valkey and version == FIELD_EXPIRY_RDB_VERSION:
             return VALKEY_RDB_VERSION
-        if self._store.limit > 0 and isinstance(value, StreamValue) and value.groups:
+        if self.store.limit > 0 and isinstance(value, StreamValue) and value.groups:
             return max(version, REDIS_7_2_RDB_VERSION)
         return version
 
@@ -126,10 +142,16 @@ class CheckpointForm(Form):
     def _entry(self, saved: SavedKey, value: object) -> Entry:
         entry = entry_for(saved.key, value, saved.expiry_ms)
         entry.weight = saved.table.last_memory_of(saved.key)
-        if self._stamp_flag:
-            entry.stamp = saved.table.stamp(saved.key)
-            entry.flags |= self._stamp_flag if entry.stamp >= 0 else 0
+        self._add_stamp(entry, saved.table)
         return entry
+
+    def _add_stamp(self, entry: Entry, table: Table) -> None:
+        if self._stamp_flag:
+            entry.stamp = table.stamp(entry.key)
+            entry.flags |= self._stamp_flag if entry.stamp >= 0 else 0
+
+    def _add(self, table: Table, entry: Entry, parts: list[bytes]) -> None:
+        self.output.add(table, cast(TableBacking, table.backing), entry, parts)
 
     def _kind(self, value: object, code: int, version: int, start: bytes, has_extension: bool) -> Kind:
         line = kind_line(value, code, version, start, has_extension)
@@ -149,7 +171,7 @@ class CheckpointForm(Form):
             parts = [self._sink.take()]
             entry.kind = self._kind(value, codec.code_in(value, version), version, parts[0], len(extension) > 0)
         entry.size, entry.checksum = len(parts[0]), checksum_of(parts)
-        self.output.add(saved.table, cast(TableBacking, saved.table.backing), entry, parts)
+        self._add(saved.table, entry, parts)
 
     def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
         version = self._version_for(value)
@@ -177,4 +199,4 @@ class CheckpointForm(Form):
         parts.append(sink.take() + extension)
         entry.size, entry.checksum = sum([len(part) for part in parts]), crc64(parts[-1], crc) & CHECKSUM_MASK
         entry.kind = self._kind(entry.kind, code, entry.kind.version, parts[0], len(extension) > 0)
-        self.output.add(table, cast(TableBacking, table.backing), entry, parts)
+        self._add(table, entry, parts)

@@ -9,6 +9,7 @@
     location  kind: 1 | offset: 4 | size: 5 | checksum: 4 | weight: 2
 
 A location describes the bytes of a value within its command.  The *weight* is the memory of the key when it is loaded.
+With HAS_PAGES, the key is preceded by its length (4) and followed by `Entry.pages`; all three count as the key.
 Numbers are little-endian.  native/store/key_lists.h reads entries too.
 """
 
@@ -25,6 +26,9 @@ from miniredis.formats.side_files import content_end, framed
 from miniredis.keyspace.segments.kinds import PLAIN_STRING, Kind
 
 MAGIC: Final = b"miniredis key list 1\n"
+#: For a list with retimings, and for one with heads or pages.  Release 0.5 would misread both.
+RETIMINGS_MAGIC: Final = b"miniredis key list 2\n"
+PAGES_MAGIC: Final = b"miniredis key list 3\n"
 
 # The flags of an entry.
 HAS_EXPIRY: Final = 1
@@ -33,6 +37,8 @@ HAS_COUNTER: Final = 4  # its stamp is a counter of uses
 HAS_DUE: Final = 8  # fields or members expire, the first one at the time `due`
 IS_INDEXED: Final = 16  # the value belongs in the `key_index` of its database
 IS_DELETION: Final = 32
+HAS_PAGES: Final = 64  # a head (heads.py), or a page
+IS_RETIMING: Final = 128  # only the expiry changes (expiries.py)
 
 # The states of a record; a file has only the last two.
 DEAD: Final = 0
@@ -93,9 +99,15 @@ class Entry:
         self.size: i64 = 0
         self.checksum: i64 = 0
         self.weight: i64 = 0
+        #: The text of a head, or the summary of a page of blocks.
+        self.pages: bytes = b""
         #: Set when it is read: its location, and where the next entry begins.
         self.location: bytes = b""
         self.end: i64 = 0
+
+    def set_expiry(self, at_ms: int) -> None:
+        self.flags = self.flags & ~HAS_EXPIRY if at_ms < 0 else self.flags | HAS_EXPIRY
+        self.expiry_ms = at_ms or 1  # for RESTORE, 0 means never
 
 
 class Block:
@@ -124,6 +136,7 @@ class KeyListWriter:
         self._size: int = 0
         self._value_bytes: i64 = 0
         self._weight: i64 = 0
+        self._flags: i64 = 0
 
     def is_full(self) -> bool:
         return self.records >= MAX_RECORDS or len(self._kinds) >= MAX_KINDS
@@ -137,14 +150,16 @@ class KeyListWriter:
             exponent += 1
         packed = weight | exponent << _WEIGHT_BITS
         low = size & CHECKSUM_MASK
-        parts.append(_pack_entry(flags, len(entry.key), kind, entry.offset, low, size >> 32, entry.checksum, packed))
+        key = len(entry.key).to_bytes(4, "little") + entry.key + entry.pages if flags & HAS_PAGES else entry.key
+        self._flags |= flags
+        parts.append(_pack_entry(flags, len(key), kind, entry.offset, low, size >> 32, entry.checksum, packed))
         if flags & HAS_EXPIRY:
             parts.append(_pack_time(entry.expiry_ms))
         if flags & (HAS_TIME | HAS_COUNTER):
             parts.append(_pack_time(entry.stamp))
         if flags & HAS_DUE:
             parts.append(_pack_time(entry.due_ms))
-        parts.append(entry.key)
+        parts.append(key)
         self._states.append(DELETION if flags & IS_DELETION else FIRST_KIND + kind)
         self.records += 1
         self._value_bytes += size
@@ -161,7 +176,8 @@ class KeyListWriter:
         header = _HEADER.pack(
             database, self._size, self._value_bytes, self._weight, len(kinds), len(blocks), self.records
         )
-        return framed(MAGIC, b"".join([header, kinds, blocks, bytes(self._states), bytes(self._entries)]))
+        magic = PAGES_MAGIC if self._flags & HAS_PAGES else RETIMINGS_MAGIC if self._flags & IS_RETIMING else MAGIC
+        return framed(magic, b"".join([header, kinds, blocks, bytes(self._states), bytes(self._entries)]))
 
 
 class KeyList:
@@ -169,7 +185,8 @@ class KeyList:
 
     def __init__(self, data: bytes, size: int) -> None:
         self.data = data
-        self.entries_end: int = content_end(MAGIC, data)
+        self.has_pages: bool = data.startswith(PAGES_MAGIC)
+        self.entries_end: int = max([content_end(magic, data) for magic in (MAGIC, RETIMINGS_MAGIC, PAGES_MAGIC)])
         at = len(MAGIC) + _HEADER.size
         if self.entries_end < at:
             raise FormatError("it is missing, damaged or of another version")
@@ -222,7 +239,12 @@ class KeyList:
             entry.due_ms = self._time_at(at)
             at += 8
         entry.end = at + number_at(data, start + 1)
-        entry.key = data[at : entry.end]
+        key_end = entry.end
+        if flags & HAS_PAGES:
+            key_end = at + 4 + number_at(data, at)
+            entry.pages = data[key_end : entry.end]
+            at += 4
+        entry.key = data[at:key_end]
         return entry
 
     def _time_at(self, at: i64) -> int:

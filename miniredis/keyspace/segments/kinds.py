@@ -61,6 +61,9 @@ class Kind(Value):
     def encoding(self) -> bytes:
         return self._encoding
 
+    def with_encoding(self, encoding: bytes) -> Kind:
+        return Kind(b" ".join([*self.line.split(b" ")[:5], encoding]))
+
     def needed_version(self) -> int:
         """The lowest version of an RDB file that can hold such a value."""
         if self.version >= VALKEY_RDB_VERSION:

@@ -7,11 +7,11 @@ from errno import EMFILE, ENFILE, ENOMEM
 from typing import Final
 
 from miniredis.datatypes.table import Table
-from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.key_list import DEAD, DELETION, MAX_RECORDS
 from miniredis.keyspace.segments.output import MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES, Output
 from miniredis.keyspace.segments.reading import ReadBlock, read_blocks
 from miniredis.keyspace.segments.segment import Segment
+from miniredis.keyspace.segments.segment_set import SegmentSet
 
 #: Dead records and deletions may take this percentage of the others' bytes.  Under uniform overwrites a record is then
 #: copied 0.8 times; less waste would need more copies.
@@ -48,19 +48,19 @@ def _first(segments: list[Segment], size: int) -> list[Segment]:
     return segments
 
 
-def may_merge(backing: TableBacking) -> bool:
+def may_merge(backing: SegmentSet) -> bool:
     """A start still needs the records that a segment has replaced, until a manifest lists that segment."""
     return all(each.is_committed for each in backing.segments)
 
 
-def choose(backing: TableBacking, size: int, is_short: bool, compacts_up_to: int) -> list[Segment]:
+def choose(backing: SegmentSet, size: int, is_short: bool, compacts_up_to: int) -> list[Segment]:
     """The segments to merge next, if any.  Segments up to the number `compacts_up_to` must lose all their waste."""
     if not may_merge(backing):
         return []
     return _most_useful(backing, size, is_short, compacts_up_to)
 
 
-def _most_useful(backing: TableBacking, size: int, is_short: bool, compacts_up_to: int) -> list[Segment]:
+def _most_useful(backing: SegmentSet, size: int, is_short: bool, compacts_up_to: int) -> list[Segment]:
     """This only weighs costs: any choice keeps the data."""
     readable: list[Segment] = []
     oldest: list[Segment] = []  # merged in this order, they need none of their deletions
@@ -78,7 +78,7 @@ def _most_useful(backing: TableBacking, size: int, is_short: bool, compacts_up_t
     empty = [each for each in readable if needed_bytes(each) == 0]
     if empty:
         return empty
-    needed = int(backing.live_bytes + backing.changed_bytes)
+    needed = sum([needed_bytes(each) - int(each.deletion_bytes) for each in backing.segments])
     percent = SHORT_WASTE_PERCENT if is_short else WASTE_PERCENT
     if dead + deletions > max(needed * percent // 100, MIN_WASTE_BYTES):
         wasteful = [each for each in readable if 200 * _dead_share(each) > percent]
@@ -96,7 +96,7 @@ def _most_useful(backing: TableBacking, size: int, is_short: bool, compacts_up_t
     return []
 
 
-def copy_needed(table: Table, backing: TableBacking, merged: list[Segment], output: Output) -> Iterator[object]:
+def copy_needed(table: Table, backing: SegmentSet, merged: list[Segment], output: Output) -> Iterator[object]:
     """Yields each DiskRead, and None between steps.  Raises OSError."""
     outdated = [each.file.number for each in backing.segments if each.dead_bytes > 0 and each not in merged]
     for segment in merged:
@@ -113,7 +113,7 @@ def copy_needed(table: Table, backing: TableBacking, merged: list[Segment], outp
             raise
 
 
-def _copy_block(table: Table, backing: TableBacking, read: ReadBlock, oldest_dead: int, output: Output) -> None:
+def _copy_block(table: Table, backing: SegmentSet, read: ReadBlock, oldest_dead: int, output: Output) -> None:
     """`oldest_dead`: the number of the first segment that keeps dead records, or -1."""
     record = read.block.first
     for entry in read.keys.entries(read.block):
@@ -124,4 +124,5 @@ def _copy_block(table: Table, backing: TableBacking, read: ReadBlock, oldest_dea
             if 0 <= oldest_dead <= entry.offset and not backing.address_of(table, entry.key):
                 output.add(table, backing, entry, [])
         elif state != DEAD:
+            backing.before_copy(entry)
             output.add(table, backing, entry, [read.value(entry, backing)])

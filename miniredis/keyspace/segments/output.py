@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.datatypes.table import Table
-from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.key_list import Entry
+from miniredis.keyspace.segments.segment_set import SegmentSet
 from miniredis.keyspace.segments.text import SegmentText
 
 #: A segment is complete at this share of the data, within these bounds.
@@ -20,7 +20,7 @@ def segment_bytes(data_bytes: int) -> int:
 
 
 class NewSegment:
-    def __init__(self, table: Table, backing: TableBacking) -> None:
+    def __init__(self, table: Table, backing: SegmentSet) -> None:
         self.table = table
         self.backing = backing
         self.text = SegmentText(backing.database)
@@ -33,13 +33,13 @@ class Output:
 
     def __init__(self, size: int) -> None:
         self._size = size
-        self._open: dict[TableBacking, NewSegment] = {}
+        self._open: dict[SegmentSet, NewSegment] = {}
         #: The segments whose text is not all taken, oldest first.
         self._unwritten: list[NewSegment] = []
         #: The bytes that were added since the last `take`.
         self.waiting: int = 0
 
-    def add(self, table: Table, backing: TableBacking, entry: Entry, value: list[bytes]) -> None:
+    def add(self, table: Table, backing: SegmentSet, entry: Entry, value: list[bytes]) -> None:
         """A value that fills a segment gets its own, so that no merge has to move it."""
         if entry.size >= self._size and backing in self._open:
             self._complete(backing)
@@ -54,7 +54,7 @@ class Output:
         if text.size >= self._size or text.keys.is_full():
             self._complete(backing)
 
-    def _complete(self, backing: TableBacking) -> None:
+    def _complete(self, backing: SegmentSet) -> None:
         segment = self._open.pop(backing)
         segment.key_list = segment.text.finish()
 

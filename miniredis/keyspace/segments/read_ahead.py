@@ -34,5 +34,7 @@ def read_ahead(table: Table, keys: list[bytes]) -> ReadAhead | None:
     for key in keys:
         address = table.address(key)
         if address is not None and isinstance(backing, TableBacking):
-            places.append((backing.segment_of(address), address))
+            head, addresses = backing.paged.recorded(key), backing.shared.cache.addresses
+            found = [address] if head is None else [addresses.get(page.number, b"") for page in head.first_pages()]
+            places += [(backing.segment_of(each), each) for each in found if each]
     return ReadAhead(places) if places else None

@@ -7,6 +7,7 @@ from errno import EIO
 from typing import Final
 
 from miniredis.datatypes.records import StampRules
+from miniredis.datatypes.table import Table
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import TYPE_STRING, write_key
@@ -14,9 +15,20 @@ from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.rdb_versions import RDB_VERSION
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.segments.backing import TableBacking, stamp_flag
-from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, FIRST_KIND, Block, Entry, KeyList
+from miniredis.keyspace.segments.heads import Head
+from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, FIRST_KIND, IS_RETIMING, Block, Entry, KeyList
 from miniredis.keyspace.segments.kinds import PLAIN
-from miniredis.keyspace.segments.segment import WRONG_CHECKSUM, DiskRead, Segment, key_list_of
+from miniredis.keyspace.segments.page_format import NO_DATABASE
+from miniredis.keyspace.segments.segment import (
+    WHOLE_VALUE,
+    WRONG_CHECKSUM,
+    DiskRead,
+    Segment,
+    failure_text,
+    key_list_of,
+    record_of,
+)
+from miniredis.keyspace.segments.segment_set import SegmentSet
 from miniredis.keyspace.segments.store import backing_of
 from miniredis.keyspace.segments.text import checksum_of
 from miniredis.native import from_native
@@ -43,24 +55,26 @@ class ReadBlock:
         self.base = base
         self.is_whole: bool = crc64(memoryview(data)[block.start - base : block.end - base]) == block.crc
 
-    def value(self, entry: Entry, backing: TableBacking) -> bytes:
+    def value(self, entry: Entry, backing: SegmentSet) -> bytes:
         """The bytes of a value.  Raises OSError if they are damaged; a warm key is then saved again."""
-        start = entry.offset - self.base
+        start = max(entry.offset - self.base, 0)
         data = self.data[start : start + entry.size]
         if not self.is_whole and (len(data) != entry.size or checksum_of([data]) != entry.checksum):
-            backing.note_change(entry.key)
-            raise OSError(EIO, self.segment.failure(entry.key, WRONG_CHECKSUM))
+            if backing.database == NO_DATABASE:
+                raise OSError(EIO, f"a page cannot be read from {self.segment.file.path}: {WRONG_CHECKSUM}")
+            backing.write_again(entry.key)
+            raise OSError(EIO, failure_text(entry.key, WHOLE_VALUE, self.segment.file.path, WRONG_CHECKSUM))
         return data
 
 
-def read_blocks(backing: TableBacking, segment: Segment, states: bytes, unwanted: bytes) -> Iterator[object]:
+def read_blocks(backing: SegmentSet, segment: Segment, states: bytes, unwanted: bytes) -> Iterator[object]:
     """Yield a ReadBlock for each block with other states than these, and a DiskRead before each wait."""
     if not states.strip(unwanted):
         return
     read = DiskRead(segment.file)
     yield read
     try:
-        keys = key_list_of(segment.file, read.result(), backing.shared.keyspace.values)
+        keys = key_list_of(segment.file, read.result(), backing.registry)
     except FormatError as problem:
         raise OSError(EIO, f"{segment.file.path}: {problem}") from None
     blocks = [block for block in keys.blocks() if states[block.first : block.after].strip(unwanted)]
@@ -105,13 +119,36 @@ class StoredKeys:
         self.backing = backing
         self._rules = None if database.access is None else database.access.rules()
         self._stamp_flag = stamp_flag(database)
-        self._left: list[tuple[Segment, bytes]] = [(each, bytes(each.states)) for each in reversed(backing.segments)]
+        self._expiries = backing.expiries.copy()
+        #: The keys with heads: the cold ones, and the warm ones, which are quicker to write from memory.
+        self._heads: list[tuple[Entry, Head]] = []
+        self._warm: list[bytes] = []
+        states = {each: bytearray(each.states) for each in reversed(backing.segments)}
+        for key, paged in backing.paged.by_key.items():
+            if paged.recorded is not None and not backing.changed.contains(key):
+                address = backing.address_of(database.table, key)
+                states[backing.segment_of(address)][record_of(address)] = DEAD
+                if backing.warm.contains(key):
+                    self._warm.append(key)
+                else:
+                    entry = Entry(key, self._stamp_flag if database.table.stamp(key) >= 0 else 0)
+                    entry.kind, entry.stamp = paged.recorded.kind, database.table.stamp(key)
+                    entry.set_expiry(database.expiry(key))
+                    self._heads.append((entry, paged.recorded))
+        self._left: list[tuple[Segment, bytes]] = [(each, bytes(masked)) for each, masked in states.items()]
         for segment in backing.segments:
             segment.readers += 1
         #: The number of keys in the last bytes that `pieces` has yielded.
         self.keys: int = 0
 
+    def keys_in_memory(self) -> Table:
+        """The keys that `pieces` leaves out."""
+        keys = self.backing.changed.copy()
+        keys.set_all(self._warm, [b""] * len(self._warm))
+        return keys
+
     def close(self) -> None:
+        self._heads = []
         while self._left:
             self._left.pop()[0].readers -= 1
 
@@ -125,12 +162,27 @@ class StoredKeys:
                 else:
                     yield item
             self._left.pop()[0].readers -= 1
+        while self._heads:
+            entry, head = self._heads.pop()
+            for page in head.first_pages():
+                read = self.backing.shared.cache.prepare_read(page)
+                if read is not None:
+                    yield read
+            yield self._paged_piece(entry, head, version)
+
+    def _paged_piece(self, entry: Entry, head: Head, version: int) -> object:
+        shared = self.backing.shared
+        if head.is_queue() or head.patches or not head.kind.is_valid_in(self.backing.registry, version):
+            return StoredValue(entry, shared.load_head(entry.key, head))
+        sink, self.keys = RdbSink(compress=False), 1
+        self._copy(entry, head.base_data(entry.key, shared.cache), sink)
+        return sink.take()
 
     def _convert(self, read: ReadBlock, states: bytes, version: int) -> list[object]:
-        keys, block, registry = read.keys, read.block, self.backing.shared.keyspace.values
+        keys, block, registry = read.keys, read.block, self.backing.registry
         copied = [kind for kind in keys.kinds if kind.is_valid_in(registry, version)]
         self.keys = len(states.translate(None, _NOT_LIVE))
-        if copy_records is not None and read.is_whole and len(copied) == len(keys.kinds):
+        if copy_records is not None and read.is_whole and len(copied) == len(keys.kinds) and self._expiries.is_empty():
             entries, codes = (
                 keys.data[block.entries_start : block.entries_end],
                 bytes([each.code for each in keys.kinds]),
@@ -139,7 +191,10 @@ class StoredKeys:
         sink = RdbSink(compress=False)
         found: list[object] = []
         for at, entry in enumerate(keys.entries(block)):
-            if states[at] >= FIRST_KIND:
+            if states[at] >= FIRST_KIND and entry.flags & IS_RETIMING:
+                self.keys -= 1
+            elif states[at] >= FIRST_KIND:
+                self._expiries.update(entry)
                 data = read.value(entry, self.backing)
                 if entry.kind in copied:
                     self._copy(entry, data, sink)

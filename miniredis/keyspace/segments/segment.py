@@ -12,16 +12,20 @@ from typing import Final
 from mypy_extensions import i64, mypyc_attr
 
 from miniredis.datatypes.records import COLD_FORM
+from miniredis.datatypes.table import UnavailableValue, UnreadableValue
+from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import shown_key
 from miniredis.formats.registry import ValueRegistry
-from miniredis.keyspace.segments.key_list import DELETION, KeyList, number_at, size_at
+from miniredis.keyspace.segments.key_list import CHECKSUM_MASK, DEAD, DELETION, KeyList, checksum_at, number_at, size_at
 from miniredis.keyspace.segments.kinds import Kind
 from miniredis.keyspace.segments.text import list_keys
 
 #: Where the location begins in an address.
 LOCATION: Final = 6
 WRONG_CHECKSUM: Final = "its checksum is wrong"
+NO_MEMORY: Final = "the process has no memory left for it; hot-memory limits the values in memory"
+WHOLE_VALUE: Final = "the value"
 _BYTES: Final = [bytes([byte]) for byte in range(256)]
 
 
@@ -31,6 +35,39 @@ def slot_of(address: bytes) -> i64:
 
 def record_of(address: bytes) -> i64:
     return i64(address[4]) | i64(address[5]) << 8
+
+
+def is_intact(data: bytes, address: bytes) -> bool:
+    return len(data) == size_at(address, LOCATION) and crc64(data) & CHECKSUM_MASK == checksum_at(address, LOCATION)
+
+
+def failure_text(key: bytes, part: str, path: str, reason: str) -> str:
+    return f"{part} of the key {shown_key(key)} cannot be read from {path}: {reason}"
+
+
+class ReadFailures:
+    """Those of one server.  The reader notes the cause, and the code that knows the key then asks for the error."""
+
+    def __init__(self) -> None:
+        self.count: int = 0
+        self.last: str = ""
+        self._path: str = ""
+        self._reason: str = ""
+        self._may_pass = False
+
+    def note(self, path: str, reason: str, may_pass: bool) -> None:
+        self._path, self._reason, self._may_pass = path, reason, may_pass
+
+    def note_problem(self, path: str, problem: Exception) -> None:
+        reason = (problem.strerror if isinstance(problem, OSError) else None) or str(problem)
+        self.note(path, NO_MEMORY if isinstance(problem, MemoryError) else reason, not isinstance(problem, FormatError))
+
+    def error(self, key: bytes, part: str) -> UnreadableValue:
+        self.count += 1
+        self.last = failure_text(key, part, self._path, self._reason)
+        code = b"OOM " if self._reason == NO_MEMORY else b"ERR "
+        message = code + " ".join(self.last.splitlines()).encode("utf-8", "backslashreplace")
+        return UnavailableValue(message) if self._may_pass else UnreadableValue(message)
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -65,7 +102,7 @@ class DiskRead:
         """Without a size it reads the key list."""
         self._file = file
         self._offset = offset
-        self._size = size
+        self.size = size
         self._data: bytes | None = None
         self.is_done = False
 
@@ -77,14 +114,15 @@ class DiskRead:
         self.is_done = True
 
     def run_if_cached(self) -> bool:
-        self._data = self._file.read_cached(self._offset, self._size)
-        return self._data is not None
+        self._data = self._file.read_cached(self._offset, self.size)
+        self.is_done = self._data is not None
+        return self.is_done
 
     def result(self) -> bytes:
         data, self._data = self._data, None
         if data is not None:
             return data
-        return self._file.read_key_list() if self._size < 0 else self._file.read(self._offset, self._size)
+        return self._file.read_key_list() if self.size < 0 else self._file.read(self._offset, self.size)
 
 
 def key_list_of(file: SegmentFile, data: bytes, registry: ValueRegistry) -> KeyList:
@@ -106,6 +144,7 @@ class Segment:
         #: How its addresses begin.
         self.prefix: bytes = (slot << 8 | COLD_FORM).to_bytes(4, "little")
         self.kinds: list[Kind] = keys.kinds
+        self.has_pages: bool = keys.has_pages
         self.states = bytearray(len(keys.states))
         #: The mean bytes of a record beside its value.
         self.overhead: i64 = (file.size + len(keys.data) - keys.value_bytes) // max(len(keys.states), 1)
@@ -127,5 +166,7 @@ class Segment:
     def bytes_of(self, address: bytes) -> i64:
         return size_at(address, LOCATION) + self.overhead
 
-    def failure(self, key: bytes, reason: str) -> str:
-        return f"the value of the key {shown_key(key)} cannot be read from {self.file.path}: {reason}"
+    def bury(self, address: bytes) -> None:
+        """The record at this address is no longer needed."""
+        self.states[record_of(address)] = DEAD
+        self.dead_bytes += self.bytes_of(address)

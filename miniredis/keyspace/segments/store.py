@@ -6,12 +6,18 @@ from collections import deque
 from random import Random
 from typing import Final, cast
 
+from miniredis.datatypes.paging.queues import Queue
 from miniredis.datatypes.table import Table
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.backing import Backings, TableBacking
 from miniredis.keyspace.segments.key_list import KeyList
+from miniredis.keyspace.segments.page_segments import PageSegments
+from miniredis.keyspace.segments.paged_keys import PagedKeys
+from miniredis.keyspace.segments.pinned import PinnedValues
+from miniredis.keyspace.segments.sealing import seal
 from miniredis.keyspace.segments.segment import Segment, SegmentFile
+from miniredis.keyspace.segments.segment_set import SegmentSet
 
 #: Cooling draws SAMPLE random warm keys; the CHOSEN least used of them are the next to leave memory.
 SAMPLE: Final = 48
@@ -20,10 +26,15 @@ CHOSEN: Final = 8
 MAX_PASSING: Final = 1024
 #: The maximum number of changed keys that are measured one by one.
 MEASURED_KEYS: Final = 256
-#: One value of at least this size, and a quarter of the limit, does not count while it is in use: it would be written
-#: and read again for each command.
-OVERSIZED_BYTES: Final = 1 << 20
-IN_USE_MS: Final = 5000
+#: The size from which a value that changes is stored as pages.
+PAGED_BYTES: Final = 1 << 17
+#: A page of blocks has from half of that size to MAX_PAGE_BYTES, and where that allows at most this part of the limit.
+PAGE_PART: Final = 64
+MAX_PAGE_BYTES: Final = 1 << 19
+#: The cache of pages pushes values out only until it has this part of the limit.
+CACHE_PART: Final = 4
+#: Its size without hot-memory.
+UNLIMITED_CACHE_BYTES: Final = 16 << 20
 #: Writers do not wait for less.
 MIN_UNSAVED_BYTES: Final = 1 << 20
 
@@ -56,14 +67,18 @@ class SegmentStore(Backings):
         #: The keys that leave next unless their stamp changes: those that a pass has loaded, then those of a sample.
         self._passing: deque[tuple[TableBacking, bytes, int]] = deque(maxlen=MAX_PASSING)
         self._chosen: list[tuple[TableBacking, bytes, int]] = []
-        #: As of `measure`: the memory of the changed keys, of the lists of them, and what the warm ones take beyond
-        #: their weights.
+        #: As of `measure`: the memory of the changed keys; that of their lists, patches and unwritten pages; and what
+        #: the warm keys take beyond their weights.
         self.unsaved: int = 0
         self.lists: int = 0
         self._drift: int = 0
-        self._oversized: int = 0
-        self._oversized_key: bytes = b""
-        self._oversized_ms: int = 0
+        #: The part of `unsaved` that pages already hold, and the bytes of it that make no checkpoint urgent.
+        self._clean: int = 0
+        self._credit: int = 0
+        self.pinned = PinnedValues()
+        self.pages = PageSegments(self.segments, keyspace.values, self.cache)
+        self.paged_bytes: int = PAGED_BYTES
+        self._reports_pages = False
         self.cooled: int = 0
 
     # -- backings and segments
@@ -91,6 +106,30 @@ class SegmentStore(Backings):
                 found.append((database, backing))
         return found
 
+    def sets(self) -> list[tuple[Table, SegmentSet]]:
+        """All segments that the present data needs."""
+        found: list[tuple[Table, SegmentSet]] = [(database.table, backing) for database, backing in self.current()]
+        return [*found, (self.pages.no_table, self.pages)] if self.pages.segments else found
+
+    def is_used(self) -> bool:
+        return len(self.backings) > 0 or len(self.pages.segments) > 0
+
+    def is_committed(self) -> bool:
+        """Whether the manifest lists the last record of each key."""
+        return all(each.is_committed for backing in self.backings for each in backing.segments)
+
+    def seal(self, value: Queue, key: bytes) -> None:
+        seal(value, key, self.cache, self.paged_bytes // 2, min(self.limit // PAGE_PART, MAX_PAGE_BYTES))
+        self.keyspace.has_pages = True
+
+    def thaw_all(self) -> None:
+        """Load the blocks of all lists and streams, none of which may be cold.  Raises UnreadableValue."""
+        for database in self.keyspace.databases if self.keyspace.has_pages else []:
+            for key, value in database.table.items():
+                if isinstance(value, Queue) and value.paged_bytes() > 0:
+                    value.thaw_all()
+                    database.table.measure_again(key)
+
     def add_segment(self, file: SegmentFile, keys: KeyList) -> Segment:
         slot = self._free_slots.pop() if self._free_slots else len(self.segments)
         segment = self.segments[slot] = Segment(file, keys, slot)
@@ -107,6 +146,7 @@ class SegmentStore(Backings):
             self.keyspace.effects.set_storage(None)
         for segment in backing.segments:
             segment.is_replaced = True
+        backing.paged = PagedKeys()
         self._passing.clear()
         self._chosen = []
 
@@ -124,23 +164,61 @@ class SegmentStore(Backings):
         rest = resident_bytes(self.keyspace) - self._warm_weight()
         self._drift = min(self._drift, rest)
         self.unsaved = rest - self._drift
-        self.lists = 0
+        self.lists = self._clean = self._credit = 0
         for backing in self.backings:
             if not backing.is_abandoned:
-                self.lists += 2 * backing.changed.contents_memory()
-        if self._oversized > 0:
-            left = 0
+                self.lists += 2 * backing.changed.contents_memory() + backing.amendments_memory()
+        if self.keyspace.has_pages:
+            self._measure_pages()
+        if self.pinned.pins or self._clean > 0:
+            self._measure_pinned()
+
+    def _measure_pages(self) -> None:
+        if self.cache.dropped:
+            self.pages.collect(is_all_committed=False)
+        self.lists += self.cache.unwritten_bytes
+        for index in range(self.keyspace.statistics.used_databases):
+            table = self.keyspace.databases[index].table
+            if isinstance(table.backing, TableBacking):
+                table.backing.paged.measure(table, table.backing.changed)
+                self._clean += table.backing.paged.clean_bytes
+
+    def _measure_pinned(self) -> None:
+        """A value that a checkpoint would write whole lets other changes of half its size collect first."""
+        room = self.unsaved_limit // 2
+        for pin in self.pinned.pins:
+            weight = 0
             for index in range(self.keyspace.statistics.used_databases):
-                left = max(left, self.keyspace.databases[index].table.memory_of(self._oversized_key))
-            if left < self._oversized // 2:  # it was deleted or has shrunk, and other values must not get its room
-                self._oversized = left if left >= OVERSIZED_BYTES else 0
+                if self.keyspace.databases[index].table.backing is pin.backing:
+                    weight = self.keyspace.databases[index].table.last_memory_of(pin.key)
+            self.pinned.resize(pin, weight)
+            paged = pin.backing.paged.by_key.get(pin.key)
+            if paged is None or paged.recorded is None:
+                self._credit += 3 * pin.weight // 2
+            else:
+                room += paged.clean_bytes
+                self._credit += paged.clean_bytes // 2 if paged.commands is None else 0
+        self._credit += min(self._clean, room)
+
+    def reported_page_bytes(self) -> int:
+        """The part of used_memory for pages that can leave memory."""
+        return self.cache.cached_bytes + self.cache.unwritten_bytes if self._reports_pages else 0
+
+    def _review_pages(self) -> None:
+        cache, limit = self.cache, self.limit - self.shortfall
+        if self.keyspace.has_pages and not self._reports_pages:
+            self._reports_pages = True
+            self.keyspace.memory.reporters.append(cache.memory)
+        free = limit - self.hot_bytes() + cache.cached_bytes
+        cache.capacity = max(free, limit // CACHE_PART) if self.limit > 0 else UNLIMITED_CACHE_BYTES
+        cache.limit_reads()
 
     def review(self) -> None:
         """As `measure`, but exactly if few keys have changed.  Call it periodically."""
         self.settle(is_between_commands=True)
+        self.pinned.release_idle(self.keyspace.now_ms)
         self.measure()
-        if self._oversized > 0 and self.keyspace.now_ms - self._oversized_ms > IN_USE_MS and not self._is_in_use():
-            self._oversized = 0
+        self._review_pages()
         unsaved = 0
         for database in self.keyspace.databases:
             backing = backing_of(database)
@@ -153,21 +231,28 @@ class SegmentStore(Backings):
         self._drift += self.unsaved - unsaved
         self.unsaved = unsaved
 
-    def _is_in_use(self) -> bool:
-        key = self._oversized_key
-        for database in self.keyspace.databases:
-            access = database.access
-            if access is not None and database.table.contains(key):
-                return access.idle_ms(key) <= IN_USE_MS + (60_000 if access.counts else 0)
-        return False
+    def note_size(self, backing: TableBacking, key: bytes, weight: int, is_load: bool) -> None:
+        limit = min(self.limit, self.unsaved_limit)
+        self.pinned.note(backing, key, weight, is_load, limit, self.keyspace.now_ms)
 
-    def note_size(self, key: bytes, weight: int) -> None:
-        if weight >= OVERSIZED_BYTES and weight > max(min(self.limit, self.unsaved_limit) // 4, self._oversized):
-            self._oversized, self._oversized_key, self._oversized_ms = weight, key, self.keyspace.now_ms
+    def note_uses(self) -> None:
+        for pin in self.pinned.pins:
+            if pin.backing.is_lent(pin.key):
+                pin.used_ms = self.keyspace.now_ms
+
+    def is_pinned(self, backing: TableBacking, key: bytes) -> bool:
+        return self.pinned.find(backing, key) is not None
+
+    def allowed_bytes(self) -> int:
+        """The limit for `hot_bytes`.  Pinned values raise it, so that the others keep half of hot-memory."""
+        limit = self.limit - self.shortfall
+        if not self.pinned.pins:
+            return limit
+        return limit + self.pinned.weight(of_guest=True) + max(self.pinned.weight(of_guest=False) - limit // 2, 0)
 
     def hot_bytes(self) -> int:
-        """The bytes that hot-memory limits: the changed and the warm keys, and the lists of both."""
-        total = self.unsaved + self.lists + self._drift
+        """The bytes that hot-memory limits: the changed and the warm keys, the lists of both, and pages."""
+        total = self.unsaved + self.lists + self._drift + self.cache.cached_bytes
         for backing in self.backings:
             if not backing.is_abandoned:
                 total += int(backing.warm_weight) + backing.warm.contents_memory()
@@ -175,11 +260,26 @@ class SegmentStore(Backings):
 
     def data_bytes(self) -> int:
         """The live records, and the changed keys by their memory."""
-        total = self.unsaved
+        total = self._new_bytes()
         for backing in self.backings:
             if not backing.is_abandoned:
-                total += int(backing.live_bytes)
+                total += int(backing.live_bytes) + backing.paged.stored_bytes
         return total
+
+    def _new_bytes(self) -> int:
+        return max(self.unsaved - self._clean, 0) + self.cache.unwritten_bytes
+
+    def freed_page_bytes(self) -> int:
+        """The bytes of pages that the next checkpoint sets free."""
+        total = 0
+        for backing in self.backings:
+            total += backing.paged.recorded_bytes - (0 if backing.is_abandoned else backing.paged.stored_bytes)
+        return total
+
+    def rewritten_page_bytes(self) -> int:
+        """The memory of the pinned values that the next checkpoint cannot write as patches."""
+        found = [pin.backing.paged.by_key.get(pin.key) for pin in self.pinned.pins]
+        return sum([paged.clean_bytes for paged in found if paged is not None and paged.commands is None])
 
     def _outdated_bytes(self) -> int:
         """The last records of the changed keys that still exist, unless these have become smaller."""
@@ -187,24 +287,24 @@ class SegmentStore(Backings):
         for backing in self.backings:
             if not backing.is_abandoned:
                 total += int(backing.changed_bytes) - backing.deleted_bytes
-        return min(total, self.unsaved)
+        return min(total, self._new_bytes())
 
     def recorded_bytes(self) -> int:
         """The size of the data on disk, as far as its records tell."""
-        return self.data_bytes() - self.unsaved + self._outdated_bytes()
+        return self.data_bytes() - self._new_bytes() + self._outdated_bytes()
 
     def unrecorded_bytes(self) -> int:
         """An estimate of what the next checkpoint adds to that.  Values may compress, so it has a bound."""
-        growth = self.unsaved - max(self._outdated_bytes(), self._oversized)
+        growth = self._new_bytes() - max(self._outdated_bytes(), self.pinned.weight(of_guest=True) - self._clean)
         return min(max(growth, 0), max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES))
 
     def pressure(self) -> int:
         """How many quarters of `unsaved_limit` the changed keys take."""
-        unsaved = self.unsaved + self.lists - 3 * self._oversized // 2
+        unsaved = self.unsaved + self.lists - self._credit
         return max(unsaved, 0) // max(self.unsaved_limit // 4, MIN_UNSAVED_BYTES // 2) if self.unsaved_limit else 0
 
     def is_over_limit(self, more: int = 0) -> bool:
-        return self.limit > 0 and self.hot_bytes() + more > self.limit - self.shortfall + self._oversized
+        return self.limit > 0 and self.hot_bytes() + more > self.allowed_bytes()
 
     # -- cooling
 
@@ -225,16 +325,18 @@ class SegmentStore(Backings):
         return False
 
     def cool_one(self) -> bool:
-        """Drop a little used value from memory; False if there is none."""
+        """Drop a little used value or page from memory; False if there is none."""
+        if self.cache.cached_bytes > (self.limit - self.shortfall) // CACHE_PART:
+            return self.cache.evict()
         if self._cool_next():
             return True
         self._choose()
-        return self._cool_next()
+        return self._cool_next() or self.cache.evict()
 
     def _cool_next(self) -> bool:
         while self._passing or self._chosen:
             backing, key, stamp = self._passing.popleft() if self._passing else self._chosen.pop()
-            for database in self.keyspace.databases:
+            for database in [] if self.is_pinned(backing, key) else self.keyspace.databases:
                 table = database.table
                 if table.backing is backing and table.stamp(key) == stamp and backing.cool(table, key):
                     self.cooled += 1
@@ -249,7 +351,7 @@ class SegmentStore(Backings):
         for database, backing in current if total > 0 else []:
             count = -(-SAMPLE * backing.warm.size() // total)
             for key in cast("list[bytes]", backing.warm.sample(self._random, count, is_unique=False, has_values=False)):
-                if self._oversized == 0 or key != self._oversized_key:
+                if not self.is_pinned(backing, key):
                     stamp = database.table.stamp(key)
                     drawn.append((backing, key, stamp))
                     ranks.append(0 if database.access is None else database.access.coldness_of(stamp))

@@ -2,12 +2,15 @@
 
 SELECT database
 SET key string [PXAT time]  |  RESTORE key time payload REPLACE ABSTTL  |  DEL key       each is a *record*
+PEXPIREAT key time  |  PERSIST key                                                       so is a retiming,
+HSET heads key head, then SET key marker [PXAT time]  |  HSET pages name page            a head and a page
 PING #CRC64:...                                                                          ends a *block*
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from hashlib import sha1
 from typing import Final
 
 from mypy_extensions import i64
@@ -24,13 +27,15 @@ from miniredis.keyspace.database import value_memory
 from miniredis.keyspace.segments.key_list import (
     CHECKSUM_MASK,
     HAS_DUE,
-    HAS_EXPIRY,
+    HAS_PAGES,
     IS_DELETION,
     IS_INDEXED,
+    IS_RETIMING,
     Entry,
     KeyListWriter,
 )
 from miniredis.keyspace.segments.kinds import PLAIN, Kind, kind_line
+from miniredis.keyspace.segments.page_format import BLOCKS, HEADS_KEY, NO_DATABASE, PAGES_KEY, decode_blocks, summary_of
 
 #: A block is the work of one step, for all that reads a whole segment.
 BLOCK_BYTES: Final = 1 << 17
@@ -49,9 +54,7 @@ def checksum_of(parts: list[bytes]) -> int:
 def entry_for(key: bytes, value: object, expiry_ms: int) -> Entry:
     """An entry with what a database must know of a value that it has not loaded."""
     entry = Entry(key, 0)
-    if expiry_ms >= 0:
-        entry.flags = HAS_EXPIRY
-        entry.expiry_ms = max(expiry_ms, 1)  # for RESTORE, 0 means never
+    entry.set_expiry(expiry_ms)
     if not isinstance(value, bytes) and isinstance(value, Value):
         if value.has_expiries():
             has_hidden = isinstance(value, Collection) and value.size() < value.stored_size()
@@ -60,6 +63,28 @@ def entry_for(key: bytes, value: object, expiry_ms: int) -> Entry:
         if value.new_key_index() is not None:
             entry.flags |= IS_INDEXED
     return entry
+
+
+def marker_of(head: bytes) -> bytes:
+    """The string that a key has as long as this head is its last record."""
+    return b"miniredis:pages:" + sha1(head, usedforsecurity=False).hexdigest().encode()
+
+
+def head_entry(key: bytes, head: bytes) -> Entry:
+    """The first line of a head has what a key list would otherwise learn from the value."""
+    line, _, pages = head.partition(b"\n")
+    flags, due_ms, weight, kind = line.split(b" ", 3)
+    entry = Entry(key, HAS_PAGES | int(flags))
+    entry.due_ms, entry.weight, entry.kind, entry.pages = int(due_ms), int(weight), Kind(kind), pages
+    return entry
+
+
+def _head_record(entry: Entry) -> bytes:
+    flags = int(entry.flags & (HAS_DUE | IS_INDEXED))
+    head = b"%d %d %d %b\n%b" % (flags, entry.due_ms, int(entry.weight), entry.kind.line, entry.pages)
+    expiry = [] if entry.expiry_ms < 0 else [b"PXAT", b"%d" % entry.expiry_ms]
+    marking = encode_command([b"SET", entry.key, marker_of(head), *expiry])
+    return encode_command([b"HSET", HEADS_KEY, entry.key, head]) + marking
 
 
 def _set_end(expiry_ms: int) -> bytes:
@@ -76,7 +101,7 @@ class SegmentText:
         self._database = database
         self.keys = KeyListWriter()
         self.output: list[bytes] = []
-        self._parts: list[bytes] = [encode_command([b"SELECT", b"%d" % database])]
+        self._parts: list[bytes] = [encode_command([b"SELECT", b"%d" % (0 if database == NO_DATABASE else database)])]
         self.size: i64 = len(self._parts[0])
         self._block_start: i64 = 0
 
@@ -85,6 +110,15 @@ class SegmentText:
         key = entry.key
         if entry.flags & IS_DELETION:
             self._put(b"*2\r\n$3\r\nDEL\r\n$%d\r\n%b\r\n" % (len(key), key))
+        elif entry.flags & IS_RETIMING:
+            time = b"%d" % entry.expiry_ms
+            self._put(encode_command([b"PERSIST", key] if entry.expiry_ms < 0 else [b"PEXPIREAT", key, time]))
+        elif self._database == NO_DATABASE:
+            self._put(b"*4\r\n$4\r\nHSET\r\n$%d\r\n%b\r\n" % (len(PAGES_KEY), PAGES_KEY))
+            self._put(b"$%d\r\n%b\r\n$%d\r\n" % (len(key), key, int(entry.size)))
+            self._put_value(entry, value, b"\r\n")
+        elif entry.flags & HAS_PAGES:
+            self._put(_head_record(entry))
         elif entry.kind.code == PLAIN:
             words = 3 if entry.expiry_ms < 0 else 5
             self._put(b"*%d\r\n$3\r\nSET\r\n$%d\r\n%b\r\n$%d\r\n" % (words, len(key), key, int(entry.size)))
@@ -142,6 +176,7 @@ def list_keys(read: Callable[[int, int], bytes], size: int, number: int, registr
     reader, keys = AofReader(0, size), KeyListWriter()
     database = fed = block_start = 0
     event = aof.NEED_INPUT
+    head: Entry | None = None
     while event != aof.END:
         event = reader.next_event()
         end = reader.offset()
@@ -159,10 +194,21 @@ def list_keys(read: Callable[[int, int], bytes], size: int, number: int, registr
             raise FormatError(f"unexpected end of file at offset {end}")
         elif event == aof.COMMAND and keys.records == 0 and reader.argv[0] == b"SELECT" and reader.argv[-1].isdigit():
             database = int(reader.argv[-1])
+        elif event == aof.COMMAND and reader.argv[:2] == [b"HSET", HEADS_KEY] and len(reader.argv) == 4:
+            try:
+                head = head_entry(reader.argv[2], reader.argv[3])
+            except ValueError:
+                raise FormatError(f"the head before offset {end} is damaged") from None
         elif event == aof.COMMAND:
             if keys.is_full():
                 raise FormatError("too many records for a segment")
-            keys.add(_entry_of(reader.argv, end, number, registry))
+            entry = _entry_of(reader.argv, end, number, registry)
+            if entry.flags & HAS_PAGES:
+                database = NO_DATABASE
+            if head is not None:
+                head.set_expiry(entry.expiry_ms)
+            keys.add(head or entry)
+            head = None
     return keys.finish(database)
 
 
@@ -172,6 +218,12 @@ def _entry_of(argv: list[bytes], end: int, number: int, registry: ValueRegistry)
         entry = Entry(argv[1], IS_DELETION)
         entry.offset = number
         return entry
+    if (argv[0] == b"PERSIST" and len(argv) == 2) or (argv[0] == b"PEXPIREAT" and len(argv) == 3 and argv[2].isdigit()):
+        entry = Entry(argv[1], IS_RETIMING)
+        entry.set_expiry(int(argv[2]) if len(argv) == 3 else -1)
+        return entry
+    if argv[:2] == [b"HSET", PAGES_KEY] and len(argv) == 4:
+        return _page_entry(argv[2], argv[3], end, registry)
     value: object
     if argv[0] == b"SET" and (len(argv) == 3 or (len(argv) == 5 and argv[3] == b"PXAT" and argv[4].isdigit())):
         data = argv[2]
@@ -188,4 +240,14 @@ def _entry_of(argv: list[bytes], end: int, number: int, registry: ValueRegistry)
         raise FormatError(f"the command before offset {end} does not belong in a segment")
     entry.offset, entry.size, entry.checksum = end - len(data), len(data), checksum_of([data])
     entry.weight = KEY_OVERHEAD + len(entry.key) + value_memory(value)
+    return entry
+
+
+def _page_entry(name: bytes, data: bytes, end: int, registry: ValueRegistry) -> Entry:
+    entry = Entry(name, HAS_PAGES)
+    entry.offset, entry.size, entry.checksum = end - 2 - len(data), len(data), checksum_of([data])
+    if name.startswith(BLOCKS):
+        if payload_version(data, registry) < 0:
+            raise FormatError(f"the page before offset {end} is damaged")
+        entry.pages = summary_of(decode_blocks(data, registry.limits))
     return entry

@@ -3,9 +3,11 @@
 The files.  The manifest of the append-only file lists, and any Redis loads:
 
     base        an RDB file without keys: functions, definitions of indexes, marks of BLESS; see other_readers.py
-    segments    immutable files of SET, RESTORE and DEL, one *record* for each key (keyspace/segments/text.py).  Each is
+    segments    immutable files of commands, with one *record* for each key (keyspace/segments/text.py).  Each is
                 of one database, and has a disposable key list beside it, from which a start learns its keys.
-    swaps       only after SWAPDB: brings the databases of the segments to their present numbers
+                With hot-memory, the record of a large value is a *head*, and other segments have its *pages*.
+    swaps       only with pages or after SWAPDB: lets other servers make values of the pages, and brings the databases
+                of the segments to their present numbers
     tail        the commands since the last checkpoint
 
 So the record that makes a value durable is also the place from which it is read, and the bytes that SAVE copies.
@@ -32,7 +34,7 @@ Invariants:
 
  1. The files of the manifest on disk are always a prefix of the history of writes.  Replacing it is the only commit.
  2. A file and its name are synced before a manifest lists it.  A segment never changes after that.
- 3. A key is cold or warm only if its record is synced, and equals its value and expiry.  So cooling writes nothing.
+ 3. A key is cold or warm only if its record is synced, and equals its value.  So cooling writes nothing.
  4. A key becomes CHANGED when the table stores or removes it.  A change in place is reported by the effects
     (keyspace/effects.py), and a value that was looked up stays in memory until its command has ended.
  5. Of the records of a key, the last one in the order of the segments counts.  A merge puts its copies last, so it
@@ -43,6 +45,8 @@ Invariants:
  8. A file is deleted only after a manifest without it is surely on disk, and no snapshot has yet to read it.
  9. Each value is checked when it is read or copied.  A damaged one is an error for its key, and is never copied.
 10. Key lists, uses and the reserve may be missing or damaged at any time.
+11. A page never changes, and stays in memory until its segment is synced.  A manifest lists the pages of all its heads.
+12. A page is DEAD only when no value, snapshot or head refers to it, and all heads that replaced others are committed.
 
 After a crash, files that the manifest does not list are deleted; there is no other recovery.
 
@@ -58,6 +62,8 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis.data_folder import names
+from miniredis.datatypes.paging.queues import Queue
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import forkless_snapshots
@@ -65,11 +71,12 @@ from miniredis.formats.manifest import SWAPS_SUFFIX, ManifestEntry
 from miniredis.formats.rdb_versions import FORMS, VALKEY_RDB_VERSION
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments import merging, uses
-from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
 from miniredis.keyspace.segments.output import Output, segment_bytes
+from miniredis.keyspace.segments.paged_form import PagedForm
 from miniredis.keyspace.segments.segment import Segment
-from miniredis.keyspace.segments.store import SegmentStore, resident_bytes
+from miniredis.keyspace.segments.segment_set import SegmentSet
+from miniredis.keyspace.segments.store import PAGED_BYTES, SegmentStore, resident_bytes
 from miniredis.keyspace.view import KeyspaceView
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.checkpoints.reserve import Reserve
@@ -97,6 +104,11 @@ HOLD_OVERRIDDEN: Final = (
 Merge = Generator[object, None, list[ManifestEntry]]
 
 
+def _may_get_blocks(partial: Queue) -> bool:
+    """The groups of a stream follow its blocks, and cannot leave memory."""
+    return not partial.groups if isinstance(partial, StreamValue) else partial.encoding() != b"listpack"
+
+
 class Checkpoints:
     """Decides when one server writes segments.  rewriting.py runs the operations."""
 
@@ -110,6 +122,7 @@ class Checkpoints:
         #: Blocks until no operation is writing segments.
         self.finish_writing: Callable[[], None] = lambda: None
         self.store = SegmentStore(engine.keyspace)
+        self.store.paged_bytes = PAGED_BYTES
         self.store.monotonic_ns = engine.time.monotonic_ns
         reserve = Reserve(engine, files, lambda work, done: snapshots.writers.in_thread(work, done))
         self.room = Room(engine, self.store, reserve, self.wake, lambda: self.spill(engine.keyspace))
@@ -161,7 +174,7 @@ class Checkpoints:
 
     def is_on(self) -> bool:
         """Whether the next rewrite is a checkpoint."""
-        if self.store.backings:
+        if self.store.is_used():
             return True
         if not self.is_wanted() or self.small_keys.are_below():
             return False
@@ -180,9 +193,9 @@ class Checkpoints:
         """Measure, cool, delete what is unused, and let writers go on.  `is_busy`: a rewrite or a merge is running."""
         store = self.store
         store.review()
-        if store.last_failure != self._logged_failure:
-            self._logged_failure = store.last_failure
-            self._engine.log("warning", f"Error: {store.last_failure}")
+        if store.failures.last != self._logged_failure:
+            self._logged_failure = store.failures.last
+            self._engine.log("warning", f"Error: {store.failures.last}")
         self._delete_unused(is_busy)
         self._move_values(is_busy)
         if self.is_closing:
@@ -210,6 +223,7 @@ class Checkpoints:
                 self.store.drop(backing)
             for segment in backing.segments:  # on a full disk, the next manifest may need their room
                 segment.is_replaced = segment.is_replaced or not self.segments.is_listed(segment)
+        self.store.pages.collect(not is_busy and self.store.is_committed())
         for file in self.segments.take_unused():
             self._snapshots.writers.in_thread(file.delete, lambda problem: None)
 
@@ -270,6 +284,8 @@ class Checkpoints:
             return True
         if self.lacks_files or any(backing.segments and not backing.segments[-1].is_committed for backing in backings):
             return True
+        if any(each.dead_bytes > 0 and not each.is_committed for each in store.pages.segments):
+            return True  # only a merge deletes it
         if config.int("auto-aof-rewrite-percentage") == 0 and not self.room.has_limits():
             return False
         if now_ms - self._tail_ms >= IDLE_MS and store.lists > 0 and self.room.excess_of_lists() > 0:
@@ -282,8 +298,9 @@ class Checkpoints:
             for segment in backing.segments
             if segment.is_committed
         )
-        # The bytes that a checkpoint frees, and those that it writes again: all of a large list for one new item.
+        # The bytes that a checkpoint frees, and those that it writes again: without pages, all of a changed value.
         gain, cost = tail + flushed + max(replaced - store.unsaved, 0), min(replaced, store.unsaved)
+        gain, cost = gain + store.freed_page_bytes(), cost + store.rewritten_page_bytes()
         data = store.data_bytes()
         if self.is_closing or self.room.reserve.is_spent:
             return gain >= max(CLOSING_TAIL_BYTES, cost // 2) or (not store.backings and data > MIN_DATA_BYTES)
@@ -295,7 +312,7 @@ class Checkpoints:
     def _form(self, keyspace: Keyspace) -> CheckpointForm:
         self.room.begin()
         output = Output(segment_bytes(self.store.data_bytes()))
-        form = CheckpointForm(self.store, keyspace, output, self._engine.config.flag("rdbcompression"))
+        form = PagedForm(self.store, keyspace, output, self._engine.config.flag("rdbcompression"))
         form.is_for_valkey = FORMS[self._engine.config.text("rdb-format")] >= VALKEY_RDB_VERSION
         return form
 
@@ -311,9 +328,12 @@ class Checkpoints:
 
     # -- spills
 
-    def _while_loading(self, keyspace: Keyspace) -> None:
+    def _while_loading(self, keyspace: Keyspace, key: bytes, partial: object) -> None:
         """A keyspace that will replace the server's is in memory beside it, and gets half of the limit."""
-        if resident_bytes(keyspace) > max(self.store.limit // 2, MIN_DATA_BYTES):
+        size = partial.memory() if isinstance(partial, Queue) and _may_get_blocks(partial) else 0
+        if resident_bytes(keyspace) + size > max(self.store.limit // 2, MIN_DATA_BYTES):
+            if isinstance(partial, Queue) and size >= self.store.paged_bytes:
+                self.store.seal(partial, key)
             self.spill(keyspace)
 
     def spill(self, keyspace: Keyspace) -> None:
@@ -364,16 +384,16 @@ class Checkpoints:
                     segment.unreadable_at = -1
             is_short = self.room.wants_no_waste(self.is_closing)
             size = 0 if self.room.reserve.is_spent else segment_bytes(self.store.data_bytes())
-            for database, backing in self.store.current():
+            for table, backing in self.store.sets():
                 if merged := merging.choose(backing, size, is_short, self.compacts_up_to):
-                    return self._merge_steps(database.table, backing, merged)
+                    return self._merge_steps(table, backing, merged)
             self.room.needs_reserve = False
             if all(each.is_committed or each.is_replaced for each in self.store.segments.values()):
                 self._overrides_hold = self._overrides_hold and self.room.reserve.is_spent
         self.compacts_up_to = -1
         return None
 
-    def _merge_steps(self, table: Table, backing: TableBacking, merged: list[Segment]) -> Merge:
+    def _merge_steps(self, table: Table, backing: SegmentSet, merged: list[Segment]) -> Merge:
         output, before = Output(2 * segment_bytes(self.store.data_bytes())), len(backing.segments)
         yield from self.segments.write(
             merging.copy_needed(table, backing, merged, output), output, is_merge=True, cools=False
@@ -418,15 +438,16 @@ class Checkpoints:
     def load_all(self) -> str:
         """Bring all values into memory and stop using segments; return the reason if that is not possible."""
         store, self.failure = self.store, ""
-        if not store.backings:
+        if not store.is_used():
             return ""
         if store.limit:
             return "hot-memory keeps values only in the append only files"
         try:
             for database, backing in store.current():
                 backing.warm_all(database.table)
+            store.thaw_all()
         except UnreadableValue:
-            return store.last_failure
+            return store.failures.last
         for snapshot in list(forkless_snapshots(self._engine).running):
             snapshot.fail("the append only file was turned off")
         for database, _ in store.current():
@@ -434,6 +455,8 @@ class Checkpoints:
             database.table.backing = None
         for backing in list(store.backings):
             store.drop(backing)
+        store.pages.leave()
+        store.keyspace.has_pages = False
         self.segments.leave()
         self.room.drop_reserve()
         return ""
@@ -451,10 +474,11 @@ class Checkpoints:
                 assert segment.is_committed == (name in listed), f"is_committed is wrong for {name!r}"
                 assert name not in listed or self.segments.is_listed(segment), f"{name!r} could be deleted too early"
         for _, backing in self.store.current():
-            numbers = [segment.file.number for segment in backing.segments]
-            assert numbers == sorted(set(numbers)), "an older record would win at the next start"
             assert min(backing.live_bytes, backing.changed_bytes, backing.cold_weight, backing.warm_weight) >= 0
-            for segment in backing.segments:
+        for _, each in self.store.sets():
+            numbers = [segment.file.number for segment in each.segments]
+            assert numbers == sorted(set(numbers)), "an older record would win at the next start"
+            for segment in each.segments:
                 assert self.store.segments.get(segment.slot) is segment, "keys refer to a forgotten segment"
                 assert not segment.is_replaced, "keys refer to a replaced segment"
 

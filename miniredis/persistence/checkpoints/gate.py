@@ -11,6 +11,7 @@ from functools import partial
 from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, WRITE, Command
+from miniredis.datatypes.paging.stubs import Page
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
@@ -23,6 +24,8 @@ from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.key_list import offset_at, size_at
 from miniredis.keyspace.segments.segment import LOCATION, DiskRead
 from miniredis.keyspace.segments.store import SegmentStore
+from miniredis.persistence.checkpoints.first_page import first_extent
+from miniredis.persistence.checkpoints.patches import Patches
 from miniredis.resp.errors import ReplyError
 
 #: In quarters of their limit that changed keys take: a checkpoint begins; writers wait; those that cannot wait write
@@ -42,7 +45,8 @@ FUTILE_LOOKS: Final = 16
 #: These commands name keys whose values they do not read; so does SET with at most an expiry.
 WITHOUT_VALUES: Final = frozenset({
     b"del", b"unlink", b"exists", b"type", b"ttl", b"pttl", b"expiretime", b"pexpiretime", b"watch", b"mset", b"setex",
-    b"psetex", b"memory|usage", b"object|idletime", b"object|freq", b"object|refcount",
+    b"psetex", b"memory|usage", b"object|idletime", b"object|freq", b"object|refcount", b"expire", b"pexpire",
+    b"expireat", b"pexpireat", b"persist",
 })  # fmt: skip
 _EXPIRY_WORDS: Final = (b"EX", b"PX", b"EXAT", b"PXAT")
 
@@ -58,7 +62,8 @@ class _Fetch:
 
     def __init__(self, client_id: int) -> None:
         self.client_id = client_id
-        #: Each has a database, a key, the address of its value, and the read.
+        #: Each has a database, a key, the address of its value, and the read.  The read of a page has no address,
+        #: since the cache of pages keeps its bytes.
         self.reads: list[tuple[Database, bytes, bytes, DiskRead]] = []
 
     def run(self) -> None:
@@ -93,6 +98,13 @@ class DiskGate(Rule):
         #: By client ID.  The values enter memory only when the command runs, so that others cannot push them out.
         self._fetches: dict[int, _Fetch] = {}
         self._is_closed = False
+        patches = Patches(engine)
+        store.run_patch, engine.delivery.collect_commands = patches.run, patches.collect
+        store.cache.in_reader = self._read_ahead
+
+    def _read_ahead(self, read: DiskRead) -> None:
+        if self._engine.storage.has_readers:
+            self._engine.storage.in_reader(read.run, _ignore)
 
     @property
     def fetches(self) -> int:
@@ -116,12 +128,12 @@ class DiskGate(Rule):
             return None
         if self._dirty != engine.effects.dirty:
             self._note_changes()
-        if (
-            command.has_one_key
-            and self._pressure < WAITING_PRESSURE
-            and session.context.db.table.address(argv[1]) is None
-        ):
-            return None
+        if command.has_one_key and self._pressure < WAITING_PRESSURE:
+            table = session.context.db.table
+            if table.address(argv[1]) is None and not (
+                store.keyspace.has_pages and _first_pages(table, argv[1], command, argv)
+            ):
+                return None
         return self._wait_if_needed(session, command, argv)
 
     def _note_changes(self) -> None:
@@ -160,7 +172,7 @@ class DiskGate(Rule):
         self._engine.storage.fetching += 1
         self._failed_looks += 1
         is_hopeful = self._failed_looks < FUTILE_LOOKS or self._failed_looks % FUTILE_LOOKS == 0
-        is_small = len(fetch.reads) == 1 and size_at(fetch.reads[0][2], LOCATION) <= CACHED_BYTES
+        is_small = len(fetch.reads) == 1 and fetch.reads[0][3].size <= CACHED_BYTES
         self._read_later(fetch, LOOKS if is_hopeful and is_small else 0)
         return self._for_values
 
@@ -177,6 +189,9 @@ class DiskGate(Rule):
             if not isinstance(backing, TableBacking) or not reads_values(call.command, call.argv):
                 continue
             for key in call.named_keys():
+                if backing.paged.by_key and backing.paged.recorded(key) is not None:
+                    room -= self._fetch_pages(fetch, call, key) if room >= 0 and not call.db.is_expired(key) else 0
+                    continue
                 address = table.address(key)
                 if address is None or room < 0 or call.db.is_expired(key):
                     continue
@@ -191,6 +206,22 @@ class DiskGate(Rule):
                         continue
                 _warm_up(table, key, address, data)
         return fetch
+
+    def _fetch_pages(self, fetch: _Fetch, call: Call, key: bytes) -> int:
+        """Returns the bytes of the reads."""
+        table, size, before = call.db.table, 0, len(fetch.reads)
+        for page in _first_pages(table, key, call.command, call.argv) if self._engine.storage.has_readers else []:
+            read = self._store.cache.prepare_read(page)
+            if read is not None:
+                size += read.size
+                if size > CACHED_BYTES or not read.run_if_cached():
+                    fetch.reads.append((call.db, key, b"", read))
+        address = table.address(key)
+        if address is not None and len(fetch.reads) == before:
+            _warm_up(table, key, address, None)
+            if table.address(key) is None:
+                size += self._fetch_pages(fetch, call, key)
+        return size
 
     def _read_later(self, fetch: _Fetch, looks: int) -> None:
         if looks > 0:
@@ -228,6 +259,23 @@ class DiskGate(Rule):
     def close(self) -> None:
         """Wake no more requests, because the files are closed."""
         self._is_closed = True
+        self._store.cache.in_reader = None
+
+
+def _ignore(problem: OSError | None) -> None:
+    """The command that needs the page reports a failure."""
+
+
+def _first_pages(table: Table, key: bytes, command: Command, argv: list[bytes]) -> list[Page]:
+    """The pages that loading a cold key reads; or the page at which a command begins in a list or a stream."""
+    backing = table.backing
+    head = backing.paged.recorded(key) if isinstance(backing, TableBacking) else None
+    if head is None:
+        return []
+    if table.address(key) is not None:
+        return head.first_pages()
+    extent = first_extent(table.resident(key), command.full_name, argv)
+    return [] if extent is None else [extent.page]
 
 
 def _may_run(calls: list[Call], flag: int) -> bool:
@@ -241,4 +289,4 @@ def _warm_up(table: Table, key: bytes, address: bytes, data: bytes | None) -> No
     try:
         backing.warm_up(table, key, address, data, is_use=True)
     except UnreadableValue:
-        backing.shared.failures -= 1  # the command's own lookup reports it
+        backing.shared.failures.count -= 1  # the command's own lookup reports it

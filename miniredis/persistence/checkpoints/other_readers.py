@@ -1,4 +1,4 @@
-"""Makes Redis and Valkey refuse a checkpoint that they would load only in part.
+"""Lets Redis and Valkey load the pages of a checkpoint, and makes them refuse one that they would load only in part.
 
 They skip a RESTORE that fails.  But they refuse an RDB file of an unknown version, and an unknown command.  So the base
 has the version that the records need, and ends with a *guard* for each module: a command that reads a missing key.
@@ -10,11 +10,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from miniredis import lua
 from miniredis.formats.aof import checksum_record, encode_command
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.rdb_versions import RDB_VERSION, REDIS_7_2_RDB_VERSION, VALKEY_RDB_VERSION
 from miniredis.keyspace.segments.key_list import CHANGED, FIRST_KIND
 from miniredis.keyspace.segments.kinds import Kind
+from miniredis.keyspace.segments.page_format import HEADS_KEY, PAGES_KEY
 from miniredis.keyspace.segments.segment import Segment
 
 #: Valkey's module for filters has BF.EXISTS, but other types.
@@ -57,3 +59,10 @@ def guards(kinds: list[Kind]) -> bytes:
             commands.add(GUARDS.get(kind.type_name(), ONLY_MINIREDIS))
     text = b"".join([encode_command(command.split()) for command in sorted(commands)])
     return text + checksum_record(crc64(text), len(text)) if text else b""
+
+
+def assembly(databases: list[int]) -> bytes:
+    """The command that makes values of the pages, after the last segment."""
+    code = b"\n".join([line.partition(b"--")[0].strip() for line in lua.PAGES.splitlines()])
+    text = encode_command([b"EVAL", code, b"0", PAGES_KEY, HEADS_KEY, *[b"%d" % each for each in databases]])
+    return text + checksum_record(crc64(text), len(text))

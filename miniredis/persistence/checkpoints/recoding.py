@@ -47,6 +47,6 @@ def _mark_block(store: SegmentStore, backing: TableBacking, read: ReadBlock, out
                 try:
                     backing.warm_up(table, entry.key, address, read.value(entry, backing), is_use=False)
                 except UnreadableValue:
-                    raise OSError(errno.EIO, store.last_failure) from None
-            backing.note_change(entry.key)
+                    raise OSError(errno.EIO, store.failures.last) from None
+            backing.write_again(entry.key)
     store.measure()

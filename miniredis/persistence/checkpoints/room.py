@@ -25,6 +25,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_DISK
 from miniredis.dispatch.memory_limit import RoomPolicy
 from miniredis.formats import lzf
+from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.eviction import Candidate
 from miniredis.keyspace.segments.key_list import weight_at
@@ -51,6 +52,8 @@ PROBES: Final = 16
 PROBE_BYTES: Final = 1 << 15
 #: The commands of these groups store all their arguments in one value.
 STORING_GROUPS: Final = ("list", "hash", "stream")
+#: The least time between two warnings about pinned values.
+WARNING_MS: Final = 60_000
 FULL_DISK: Final = b"OOM command not allowed when the disk is full. Deleting keys frees room."
 
 
@@ -70,6 +73,8 @@ class Room(RoomPolicy):
         #: Whether a checkpoint or a merge may still need the room of the spent reserve.
         self.needs_reserve = False
         self._descriptors: int = 0
+        self._warned_keys: set[bytes] = set()
+        self._warned_ms: int = 0
         engine.admission.disk_rule = self.gate
         engine.storage.is_behind = self.gate.is_behind
 
@@ -116,6 +121,7 @@ class Room(RoomPolicy):
                 backing = backing_of(keyspace.databases[index])
                 if backing is not None:  # its entry in the list stands for what a warm key will take when it is cold
                     counted -= backing.lists_memory() - backing.warm.contents_memory()
+        counted -= store.reported_page_bytes()
         least = self._least_hot(maxmemory)
         self._grant(max(min(maxmemory - counted, store.limit), least))
         return counted - self._engine.clients.memory.total + least
@@ -146,10 +152,29 @@ class Room(RoomPolicy):
         """Let values leave memory in the background, if a limit asks for it."""
         maxmemory = self._engine.memory_limit.limit
         self._grant(self._store.limit)
+        self._store.pinned.max_bytes = maxmemory // 2
+        self._warn_of_pinned()
         if maxmemory > 0:
             self.lasting_memory(self._engine.memory.counted(), maxmemory)
         if self._store.is_over_limit() or self.excess_of_lists() > 0:
             self._cooling.start(self._cool_slice)
+
+    def excess_of_pinned(self) -> int:
+        """The bytes by which large values in use make the server pass hot-memory."""
+        store = self._store
+        return max(min(store.hot_bytes(), store.allowed_bytes()) - store.limit, 0) if store.limit > 0 else 0
+
+    def _warn_of_pinned(self) -> None:
+        pinned, now_ms = self._store.pinned, self._engine.keyspace.now_ms
+        size = sum([pin.weight for pin in pinned.pins])
+        keys = {pin.key for pin in pinned.pins if 0 < self._store.limit < size} | set(pinned.refused)
+        is_early = abs(now_ms - self._warned_ms) < WARNING_MS
+        if keys - self._warned_keys and (not is_early or len(keys) > len(self._warned_keys)):
+            self._warned_keys, self._warned_ms = keys, now_ms
+            names = ", ".join([shown_key(key) for key in sorted(keys)])
+            text = f"Large values in use do not fit hot-memory, and {size} bytes of them stay in memory: {names}"
+            self._engine.log("warning", f"{text}. Raise hot-memory, or split these keys")
+        pinned.refused = []
 
     def stop_cooling(self) -> None:
         self._cooling.cancel()
@@ -168,7 +193,7 @@ class Room(RoomPolicy):
         store = self._store
         if store.pressure() >= CHECKPOINT_PRESSURE:
             return True
-        if store.unsaved + store.lists > store.limit - store.shortfall > 0 and store.is_over_limit():
+        if store.limit > 0 and store.unsaved + store.lists > store.allowed_bytes() and store.is_over_limit():
             return True
         if store.disk_limit > 0:
             unknown = store.unrecorded_bytes()
@@ -248,7 +273,7 @@ class Room(RoomPolicy):
                 size = int(backing.segment_of(address).bytes_of(address)) if address else 0
                 if backing.changed.contains(key):
                     size = min(size, database.table.memory_of(key))
-                if 0 < store.disk_limit < size:
+                if 0 < store.disk_limit < size + backing.paged.stored_bytes_of(key):
                     return Candidate(0, database.index, key)
             store.unfit_keys.pop()
         return None

@@ -15,13 +15,15 @@ from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import INCREMENT, SEGMENT_SUFFIX, Manifest, ManifestEntry
+from miniredis.keyspace.segments.heads import FoundPages
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.output import NewSegment, Output
+from miniredis.keyspace.segments.page_format import NO_DATABASE
 from miniredis.keyspace.segments.segment import Segment, SegmentFile, key_list_of
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.checkpoints.reserve import Reserve
-from miniredis.persistence.loading import LoadedFile
+from miniredis.persistence.loading import LoadedFile, warn_of_lost_pages
 from miniredis.persistence.task import in_background
 
 #: The size of the pieces of text that are passed to the writing thread.
@@ -193,6 +195,7 @@ class SegmentFiles:
         self._number = 0
         #: The names that the manifest on disk may have: a write that has failed may have replaced it all the same.
         self._listed: set[bytes] = set()
+        self._found = FoundPages(store.cache)
 
     def new_entry(self, suffix: bytes) -> ManifestEntry:
         """The random part makes the name unique among all copies of the folder, too."""
@@ -224,16 +227,28 @@ class SegmentFiles:
         keyspace = self._engine.keyspace
         file = DiskSegment(self._disk, loaded.path, loaded.sequence, loaded.size, self.time)
         keys = key_list_of(file, file.read_key_list(), keyspace.values)
-        if keys.database >= len(keyspace.databases):
+        if len(keyspace.databases) <= keys.database != NO_DATABASE:
             raise FormatError(f"the data has database {keys.database}, which this server does not have")
         for kind in keys.kinds:
             if kind.module_id and keyspace.values.module_codec(kind.module_id) is None:
                 raise FormatError(keyspace.values.why_unknown(kind.module_id))
-        segment, database = self._add(file, keys), keyspace.databases[keys.database]
+        segment = self._add(file, keys)
         segment.is_committed = True
         self._listed.add(file.name)
         self._number = max(self._number, file.number)
+        if keys.database == NO_DATABASE:
+            keyspace.has_pages = True
+            return self._store.pages.load(segment, keys, self._found)
+        database = keyspace.databases[keys.database]
         return self._store.back(keyspace, database).load(database, segment, keys)
+
+    def end_load(self) -> Iterator[object]:
+        """The steps after the last segment."""
+        for database, backing in self._store.current():
+            yield from backing.end_load(database, self._found)
+        warn_of_lost_pages(self._engine, self._found.incomplete)
+        self._found = FoundPages(self._store.cache)
+        self._store.review()
 
     def write(self, steps: Iterator[object], output: Output, is_merge: bool, cools: bool) -> Iterator[object]:
         """Write what `steps` add to `output`.  Each segment is used as soon as it is synced."""

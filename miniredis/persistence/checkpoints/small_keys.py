@@ -39,7 +39,7 @@ class SmallKeys:
     def are_below(self, mean_bytes: int = BEGINNING_BYTES) -> bool:
         keyspace = self._engine.keyspace
         keys = keyspace.total_keys()
-        if keys < MANY_KEYS or self._room.has_limits():
+        if keys < MANY_KEYS or self._room.has_limits() or self._store.pages.segments:
             return False
         return self._room.data_memory() - sum(each.side_memory() for each in keyspace.databases) < keys * mean_bytes
 

@@ -62,6 +62,7 @@ class CheckpointWriter:
         """Returns the segments of this moment, for the manifest."""
         backings = self._form.backings
         segments = [segment for backing in backings.values() for segment in backing.segments]
+        segments += self._form.store.pages.segments
         entries = [entry_of(segment) for segment in segments]
         entries.sort(key=lambda entry: entry.sequence)
         base, sink = self._base, RdbSink(self._form.compress)
@@ -70,7 +71,10 @@ class CheckpointWriter:
         yield from base.head(sink)
         yield from base.tail(sink)
         texts = {path: base.frame(sink.take()) + base.finish() + other_readers.guards(kinds)}
-        if text := swaps({index: backing.database for index, backing in backings.items()}):
+        text = swaps({index: backing.database for index, backing in backings.items()})
+        if any(segment.has_pages for segment in segments):
+            text = other_readers.assembly([backing.database for backing in backings.values()]) + text
+        if text:
             entry = self._segments.new_entry(SWAPS_SUFFIX)
             entry.size = len(text)
             entries.append(entry)

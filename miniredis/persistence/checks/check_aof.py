@@ -30,6 +30,7 @@ from miniredis.formats.manifest import (
     parse_manifest,
 )
 from miniredis.keyspace.segments.key_list import KeyList
+from miniredis.keyspace.segments.page_format import NO_DATABASE
 from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, run_program
 from miniredis.persistence.checks.segment_repair import Repair, without_damaged_blocks, without_damaged_values
 from miniredis.persistence.history.archive import Archive
@@ -301,6 +302,9 @@ class LogCheck:
         self._forget_key_list(old)
         with suppress(FileNotFoundError):
             disk.unlink(old)
+        if database == NO_DATABASE:
+            self._say(f"{old}: {len(lost)} pages of large values are dropped. The next start names their keys")
+            return
         for key in lost:
             self._say(f"{old}: its value of the key {quote(key).decode()} in database {database} is dropped")
 

@@ -9,6 +9,7 @@ from miniredis.formats.aof import checksum_record, encode_command
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.keyspace.segments.key_list import IS_DELETION, Entry, KeyList
+from miniredis.keyspace.segments.page_format import NO_DATABASE, PAGES_KEY
 from miniredis.keyspace.segments.text import SegmentText, checksum_of
 
 _SELECT: Final = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n(\d{1,9})\r\n")
@@ -27,6 +28,8 @@ def without_damaged_values(data: bytes, keys: KeyList, number: int) -> Repair:
             value = [data[entry.offset : entry.offset + entry.size]]
             if not entry.flags & IS_DELETION and (len(value[0]), checksum_of(value)) != (entry.size, entry.checksum):
                 lost.append(entry.key)
+                if keys.database == NO_DATABASE:
+                    continue  # a page has no older version
                 entry = Entry(entry.key, IS_DELETION)
                 entry.offset = number
             text.add(entry, value)
@@ -51,6 +54,8 @@ def without_damaged_blocks(data: bytes) -> Repair:
     while starts.get(last, -1) >= first:
         last = starts[last]
     lost = list({data[each.end() : each.end() + int(each[1])]: None for each in _RECORD.finditer(data, first, last)})
+    if PAGES_KEY in data:
+        lost = []  # the next start names the keys that lack pages
     block = (b"" if first else select[0]) + b"".join(encode_command([b"DEL", key]) for key in lost)
     block += checksum_record(crc64(block), len(block)) if block else b""
     return data[:first] + block + data[last:], b"", int(select[1]), lost

@@ -84,3 +84,58 @@ def test_a_real_server_loads_all_keys_or_refuses_the_folder(tmp_path, request, l
         else:
             server.wait_ready()
             assert server.connect()(b"DBSIZE") == ours.client().run("DBSIZE"), name
+
+
+MANY = " ".join(map(str, range(1000)))
+PAGED_ROUNDS = [
+    [f"RPUSH list {MANY} {'x' * 9000}", f"HSET hash {MANY}", f"ZADD scores {MANY}", f"SET text {'x' * 9000} EX 999"],
+    [
+        *(f"XADD stream 1-{number} f{number % 7} v" for number in range(300)),
+        "XGROUP CREATE stream group 0",
+        "COPY list gone",
+    ],
+    ["XREADGROUP GROUP group worker COUNT 9 STREAMS stream >", "XDEL stream 1-5 1-150 1-299", "XTRIM stream MINID 1-3"],
+    [
+        "LPUSH list first",
+        "LSET list 500 middle",
+        "HINCRBY hash 0 5",
+        "ZPOPMIN scores",
+        "APPEND text y",
+        "SET gone small",
+    ],
+    ["LTRIM list 77 -1", "COPY list twin DB 3", "PERSIST text", "PEXPIREAT hash 9000000000000", "SWAPDB 3 5"],
+    [f"HSET wide a {'x' * 999_999}"],
+    [f"HSET wide {' '.join(map(str, range(9000)))}"],
+]
+
+
+@pytest.mark.parametrize("start", [redis8_server, valkey_server])
+def test_a_real_server_makes_values_of_pages(tmp_path, request, monkeypatch, start):
+    monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 400)
+    blocks = {"list_max_listpack_size": "8", "stream_node_max_entries": "4"}
+    ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb", rdbcompression="no", **blocks).load()
+    request.addfinalizer(ours.persistence.close)
+    client = ours.client()
+    for lines in PAGED_ROUNDS:
+        assert not any(client.run(line).startswith(b"-") for line in lines)
+        ours.checkpoint()
+    heads = [paged.recorded.text() for paged in ours.engine.keyspace.databases[0].table.backing.paged.by_key.values()]
+    assert {word[0] for head in heads for word in head.split()} == set(b"vsqpxc")
+    client.run("LPOP list")
+
+    server = start("--appendonly", "yes", "--enable-debug-command", "yes", "--busy-reply-threshold", "1")
+    request.addfinalizer(server.remove)
+    server.stop()
+    shutil.rmtree(server.folder / "appendonlydir")
+    shutil.copytree(tmp_path, server.folder, dirs_exist_ok=True)
+    server.start_again()
+    server.wait_ready()
+    theirs = server.connect()
+    for line in (
+        "DEBUG DIGEST",
+        "PEXPIRETIME hash",
+        "XPENDING stream group",
+        "XINFO GROUPS stream",
+        "XADD stream 1-* f v",
+    ):
+        assert theirs(*line.encode().split()) == client.run(line), line

@@ -19,6 +19,20 @@ COMMANDS = [
     "BLESS GET s{0}", "JSON.SET j{0} $ [1]", "JSON.ARRAPPEND j{0} $ {1}", "SET " + "k" * 1100 + " {1}",
     "MULTI; LPOP l{0}; HINCRBY h{1} n 1; GET s{1}; EXEC",
 ]  # fmt: skip
+#: With tiny blocks and pages, these work on both sides of their borders.
+PAGED_COMMANDS = [
+    "RPUSH l{0} {5}", "LPUSH l{0} {5}", "LPOP l{0}", "RPOP l{0}", "LPOP l{0} {6}", "RPOP l{0} {1}",
+    "LTRIM l{0} {1} -{6}", "LSET l{0} {6} {2}", "LREM l{0} -{1}{1} {6}", "LREM l{0} {1} {6}",
+    "LINSERT l{0} AFTER {6} {1}", "LRANGE l{0} {1} -{6}", "LINDEX l{0} -{6}", "LPOS l{0} {6} RANK -2 COUNT {1}",
+    "COPY l{0} l{1} DB 1 REPLACE", "LLEN l{0}", "; ".join(["XADD x{0} 1-* f {2}"] * 12),
+    "XADD x{0} MAXLEN ~ {6} 1-* g {1}", "XDEL x{0} 1-{6} 1-{1}", "XTRIM x{0} MINID 1-{1}",
+    "XTRIM x{0} MAXLEN {6} ACKED", "XTRIM x{0} MINID ~ 1-{6} LIMIT 5", "XRANGE x{0} 1-{1} 1-{6}",
+    "XREVRANGE x{0} 1-{6} - COUNT 7", "XGROUP CREATE x{0} g 0; XREADGROUP GROUP g c COUNT 9 STREAMS x{0} >",
+    "XACK x{0} g 1-{1} 1-{6}", "XPENDING x{0} g", "XINFO STREAM x{0}", "XINFO GROUPS x{0}", "RENAME x{0} x{1}",
+    "EXPIREAT s{0} 19000000{6}", "EXPIREAT l{0} 19000000{6}", "PERSIST l{0}", "EXPIRETIME s{0}", "EXPIRETIME l{0}",
+    "SADD t{0} {4}", "SMOVE t{0} t{1} {6}", "ZINCRBY z{0} 1 {6}", "ZPOPMIN z{0}", "ZRANGE z{0} 0 3",
+    "SETBIT s{0} {6} 1",
+]  # fmt: skip
 RARE = ["FLUSHDB", "SWAPDB 0 1", "SWAPDB 1 2", "SWAPDB 0 3"]
 
 
@@ -34,7 +48,9 @@ def check_counts(server):
         assert backing.live_bytes == sum(backing.segment_of(each).bytes_of(each) for each in cold + warm)
         assert backing.changed_bytes == sum(backing.segment_of(each).bytes_of(each) for each in changed)
         assert all(backing.segment_of(each).states[record_of(each)] == CHANGED for each in changed)
-        assert sum(state >= FIRST_KIND for each in backing.segments for state in each.states) == len(cold + warm)
+        assert sum(state >= FIRST_KIND for each in backing.segments for state in each.states) == len(cold + warm) + len(
+            backing.expiries.recorded
+        )
 
 
 def seeds():
@@ -43,8 +59,9 @@ def seeds():
     yield from (pytest.param(seed, 3000, marks=pytest.mark.nightly) for seed in range(5, 60))
 
 
+@pytest.mark.parametrize("has_pages", [False, True])
 @pytest.mark.parametrize(("seed", "steps"), list(seeds()))
-def test_replies_and_files_are_those_of_a_server_in_memory(begin, monkeypatch, seed, steps):
+def test_replies_and_files_are_those_of_a_server_in_memory(begin, monkeypatch, seed, steps, has_pages):
     random = Random(seed)
 
     def choose(backing, *_):
@@ -60,7 +77,17 @@ def test_replies_and_files_are_those_of_a_server_in_memory(begin, monkeypatch, s
     monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.merging.choose", choose)
     monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.segment_bytes", lambda size: 3000)
     options = {"hot_memory": "0" if seed % 2 else "20000"}
-    model = MemoryServer()
+    model, commands, keys = MemoryServer(), COMMANDS, 6
+    if has_pages:
+        monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 100)
+        blocks = {"list-max-listpack-size": "3", "stream-node-max-entries": "2"}
+        options, commands, keys = (
+            {"hot_memory": "20000" if seed % 2 else "1mb", **blocks},
+            COMMANDS + 2 * PAGED_COMMANDS,
+            2,
+        )
+        for name, size in blocks.items():
+            model.connect().call(b"CONFIG", b"SET", name.encode(), size.encode())
     model.engine.config.assign("enable-debug-command", b"yes")
     model.set_wall_ms(1_800_000_000_000)
     server = saved = None
@@ -71,8 +98,9 @@ def test_replies_and_files_are_those_of_a_server_in_memory(begin, monkeypatch, s
         draw = random.random()
         if draw < 0.5:
             numbers = " ".join(map(str, range(random.choice([2, 2, 2, 700]))))
-            words = random.randrange(6), random.randrange(6), random.randbytes(40).hex(), "ab" * 400, numbers
-            for line in random.choice(RARE if draw < 0.01 else COMMANDS).format(*words).split("; "):
+            words = random.randrange(keys), random.randrange(6), random.randbytes(40).hex(), "ab" * 400, numbers
+            words += " ".join(map(str, range(60))), random.randrange(10, 50)
+            for line in random.choice(RARE if draw < 0.01 else commands).format(*words).split("; "):
                 expected, found = [client.call(*line.encode().split()) for client in clients]
                 while not found:
                     server.step(random)

@@ -1,0 +1,175 @@
+"""A *head* is the record of a key whose value is in pages (page_format.py).  Its text is a row of words:
+
+    v12 or s12          the page with the value, or with a stream's groups
+    q20-35              whole pages of blocks
+    p36,...             some blocks of a page; the numbers are those of `extent_text`
+    x5-0,77,0-0         a stream's last ID, the number of entries ever added, and the highest deleted ID
+    c40                 a patch
+
+A head does not change once it is complete, and it keeps its pages alive.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final, cast
+
+from miniredis.datatypes.lists.lists import ListValue
+from miniredis.datatypes.paging.stubs import Extent, Page, QueueBlock
+from miniredis.datatypes.streams.stream_ids import format_id, parse_id
+from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.formats.dump import FOOTER_SIZE
+from miniredis.formats.registry import ValueRegistry
+from miniredis.keyspace.segments.kinds import PLAIN, Kind
+from miniredis.keyspace.segments.page_cache import PageCache
+from miniredis.keyspace.segments.page_format import (
+    BLOCKS,
+    PATCH,
+    PAYLOAD,
+    STRING,
+    commands_in,
+    extent_text,
+    number_of,
+    parse_stub,
+)
+from miniredis.keyspace.segments.segment import WHOLE_VALUE
+
+#: (key, value, commands) -> the value after these commands.
+RunPatch = Callable[[bytes, object, list[list[bytes]]], object]
+SOME_BLOCKS: Final = b"p"
+STREAM_IDS: Final = b"x"
+
+
+def stream_ids(stream: StreamValue) -> bytes:
+    return b"x%b,%d,%b" % (format_id(stream.last_id), stream.entries_added, format_id(stream.max_deleted_id))
+
+
+class Head:
+    def __init__(self, kind: Kind, weight: int) -> None:
+        self.kind = kind
+        #: The memory of the key when it is loaded, without the blocks behind stubs.
+        self.weight = weight
+        self.base: Page | None = None
+        self.stubs: list[QueueBlock] = []
+        self.ids: bytes = b""
+        self.patches: list[Page] = []
+        #: Set by `measure`: the bytes behind the stubs; and on disk those of the base, of the patches, and of all.
+        self.paged_bytes: int = 0
+        self.base_bytes: int = 0
+        self.patch_bytes: int = 0
+        self.disk_bytes: int = 0
+
+    def is_queue(self) -> bool:
+        return len(self.stubs) > 0 or len(self.ids) > 0
+
+    def measure(self, cache: PageCache) -> None:
+        self.base_bytes = 0 if self.base is None else cache.disk_bytes(self.base)
+        self.patch_bytes = sum([cache.disk_bytes(page) for page in self.patches])
+        self.disk_bytes = self.base_bytes + self.patch_bytes
+        for stub in self.stubs:
+            extent = cast(Extent, stub.extent())
+            self.paged_bytes += extent.size
+            self.disk_bytes += min(cache.disk_bytes(extent.page), extent.size)
+
+    def text(self) -> bytes:
+        words: list[bytes] = []
+        if self.base is not None:
+            words.append(b"%b%d" % (STRING if self.kind.code == PLAIN else PAYLOAD, self.base.number))
+        at = 0
+        while at < len(self.stubs):
+            extent = cast(Extent, self.stubs[at].extent())
+            first = last = extent.page.number
+            at += 1
+            while extent.is_whole and at < len(self.stubs) and _is_whole_page(self.stubs[at], last + 1):
+                at, last = at + 1, last + 1
+            words.append(b"q%d-%d" % (first, last) if extent.is_whole else b"p%d,%b" % (first, extent_text(extent)))
+        if self.ids:
+            words.append(self.ids)
+        return b" ".join(words + [b"c%d" % page.number for page in self.patches])
+
+    def first_pages(self) -> list[Page]:
+        """The pages that `load` reads."""
+        return [] if self.base is None else [self.base, *self.patches]
+
+    def base_data(self, key: bytes, cache: PageCache) -> bytes:
+        """The bytes that an ordinary record of the value would have.  Raises UnreadableValue."""
+        data = _read(cast(Page, self.base), key, cache)
+        return data if self.kind.code == PLAIN else data[1:-FOOTER_SIZE]
+
+    def load(self, key: bytes, cache: PageCache, registry: ValueRegistry, run_patch: RunPatch) -> object:
+        """Raises UnreadableValue and FormatError."""
+        if self.base is None:
+            queue = ListValue(registry.limits)
+            queue.set_parts(self.stubs, key)
+            return queue
+        value = self.kind.decode(registry, self.base_data(key, cache))
+        if isinstance(value, StreamValue):
+            value.set_parts(self.stubs, key)
+            value.find_first()
+            last_id, _, max_deleted_id = self.ids[1:].split(b",")
+            value.last_id, value.max_deleted_id = parse_id(last_id, 0), parse_id(max_deleted_id, 0)
+        for page in self.patches:
+            value = run_patch(key, value, commands_in(_read(page, key, cache)))
+        return value
+
+
+def _is_whole_page(stub: QueueBlock, number: int) -> bool:
+    extent = cast(Extent, stub.extent())
+    return extent.is_whole and extent.page.number == number
+
+
+def _read(page: Page, key: bytes, cache: PageCache) -> bytes:
+    data = cache.bytes_of(page)
+    if data is None:
+        raise cache.error(key, WHOLE_VALUE)
+    return data
+
+
+class FoundPages:
+    """The pages that a start has found, until all heads are read.  `miniredis-check-aof --fix` drops damaged pages."""
+
+    def __init__(self, cache: PageCache) -> None:
+        self._cache = cache
+        self._pages: dict[int, Page] = {}
+        self._stubs: dict[int, QueueBlock] = {}
+        #: The keys that lack pages.
+        self.incomplete: list[bytes] = []
+
+    def add(self, number: int, summary: bytes) -> None:
+        self._cache.last_number = max(self._cache.last_number, number)
+        if number not in self._pages:
+            self._pages[number] = Page(self._cache, number)
+            if summary:
+                self._stubs[number] = parse_stub(self._pages[number], summary, is_whole=True)
+
+    def _find(self, number: int, key: bytes) -> Page | None:
+        page = self._pages.get(number)
+        if page is None:
+            self._cache.last_number = max(self._cache.last_number, number)  # no new page may take its place
+            if key not in self.incomplete[-1:]:
+                self.incomplete.append(key)
+        return page
+
+    def head(self, key: bytes, text: bytes, kind: Kind, weight: int) -> Head | None:
+        """A queue goes without the blocks that are missing.  None if nothing usable is left of the value."""
+        head, is_usable = Head(kind, weight), True
+        for word in text.split():
+            if word.startswith(STREAM_IDS):
+                head.ids = word
+            elif word.startswith(BLOCKS):
+                first, last = word[1:].split(b"-")
+                numbers = range(int(first), int(last) + 1)
+                head.stubs += [self._stubs[number] for number in numbers if self._find(number, key) is not None]
+            else:
+                name, _, extent = word.partition(b",")
+                page = self._find(number_of(name), key)
+                if page is None:
+                    is_usable = is_usable and word.startswith(SOME_BLOCKS)
+                elif word.startswith(SOME_BLOCKS):
+                    head.stubs.append(parse_stub(page, extent, is_whole=False))
+                elif word.startswith(PATCH):
+                    head.patches.append(page)
+                else:
+                    head.base = page
+        head.measure(self._cache)
+        return head if is_usable and (head.base is not None or head.stubs) else None

@@ -1,0 +1,204 @@
+"""Where each page of a server is: not yet written, in a segment, or also in the cache."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final
+
+from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.paging.stubs import Page, PageSource, QueueBlock
+from miniredis.datatypes.table import UnreadableValue
+from miniredis.keyspace.segments.key_list import offset_at, size_at
+from miniredis.keyspace.segments.page_format import BLOCKS, decode_blocks
+from miniredis.keyspace.segments.segment import (
+    LOCATION,
+    WRONG_CHECKSUM,
+    DiskRead,
+    ReadFailures,
+    Segment,
+    is_intact,
+    slot_of,
+)
+
+#: The memory of a page on disk: its stub, its extent and its address.
+PAGE_BYTES: Final = 500
+#: The memory of a decoded block beside its listpack.
+BLOCK_BYTES: Final = 200
+#: The cache and the finished reads may each have so many pages, whatever their size is.
+MIN_PAGES: Final = 4
+
+
+def _memory_of(blocks: list[QueueBlock]) -> int:
+    return sum([block.listpack_bytes() + BLOCK_BYTES for block in blocks])
+
+
+class NewPage:
+    """The contents of a page that no segment has yet: blocks, or else its bytes in parts."""
+
+    def __init__(self, name: bytes, blocks: list[QueueBlock], parts: list[bytes]) -> None:
+        self.name = name
+        self.blocks = blocks
+        self.parts = parts
+        self.memory: int = _memory_of(blocks)
+        #: Exact once the blocks are encoded.
+        self.disk_bytes: int = self.memory + sum([len(part) for part in parts])
+
+
+class PageCache(PageSource):
+    """Values refer to it, so it must not refer to them: the garbage collector does not see such a cycle."""
+
+    def __init__(self, segments: dict[int, Segment], limits: EncodingLimits, failures: ReadFailures) -> None:
+        super().__init__()
+        self._segments = segments
+        self._limits = limits
+        self._failures = failures
+        self.last_number: int = 0
+        self.addresses: dict[int, bytes] = {}
+        self.unwritten: dict[int, NewPage] = {}
+        #: The memory of the blocks of these.
+        self.unwritten_bytes: int = 0
+        #: Decoded pages, the least recently used first.
+        self._cached: OrderedDict[int, list[QueueBlock]] = OrderedDict()
+        self.cached_bytes: int = 0
+        self.capacity: int = 0
+        #: Reads by threads, the oldest first.
+        self._reads: dict[int, DiskRead] = {}
+        #: Lets a thread run a read; None without threads.
+        self.in_reader: Callable[[DiskRead], None] | None = None
+        self.misses: int = 0
+
+    def memory(self) -> int:
+        return self.cached_bytes + self.unwritten_bytes + PAGE_BYTES * len(self.addresses)
+
+    # -- new and dropped pages
+
+    def add_bytes(self, letter: bytes, parts: list[bytes]) -> Page:
+        return self._add(letter, [], parts)
+
+    def add_blocks(self, blocks: list[QueueBlock]) -> Page:
+        """Nothing may change these blocks afterwards."""
+        return self._add(BLOCKS, blocks, [])
+
+    def _add(self, letter: bytes, blocks: list[QueueBlock], parts: list[bytes]) -> Page:
+        self.last_number += 1
+        new = self.unwritten[self.last_number] = NewPage(b"%b%d" % (letter, self.last_number), blocks, parts)
+        self.unwritten_bytes += new.memory
+        return Page(self, self.last_number)
+
+    def forget_unwritten(self, number: int) -> bool:
+        new = self.unwritten.pop(number, None)
+        if new is not None:
+            self.unwritten_bytes -= new.memory
+        return new is not None
+
+    def take_dropped(self) -> list[int]:
+        """Free the memory of the pages that nothing refers to, and return those of them that are in segments."""
+        stored: list[int] = []
+        while self.dropped:
+            number = self.dropped.pop()
+            self._reads.pop(number, None)
+            self.cached_bytes -= _memory_of(self._cached.pop(number, []))
+            if not self.forget_unwritten(number) and number in self.addresses:
+                stored.append(number)
+        return stored
+
+    def disk_bytes(self, page: Page) -> int:
+        if page.disk_bytes < 0:
+            new, address = self.unwritten.get(page.number), self.addresses.get(page.number)
+            if address is None:
+                return 0 if new is None else new.disk_bytes
+            page.disk_bytes = int(size_at(address, LOCATION))
+        return page.disk_bytes
+
+    # -- reading
+
+    def _new_read(self, address: bytes) -> DiskRead:
+        return DiskRead(self._segments[slot_of(address)].file, offset_at(address, LOCATION), size_at(address, LOCATION))
+
+    def prepare_read(self, page: Page) -> DiskRead | None:
+        """As `begin_read`."""
+        address, begun = self.addresses.get(page.number), self._reads.get(page.number)
+        if address is None or page.number in self._cached or (begun is not None and begun.is_done):
+            return None
+        read = self._reads[page.number] = self._new_read(address)
+        return read
+
+    def begin_read(self, page: Page) -> object:
+        return self.prepare_read(page)
+
+    def is_at_hand(self, page: Page) -> bool:
+        """Whether the page can be read without waiting for the disk."""
+        read = self.prepare_read(page)
+        return read is None or read.run_if_cached()
+
+    def read_ahead(self, page: Page) -> None:
+        if self.in_reader is not None and page.number not in self._reads:
+            read = self.prepare_read(page)
+            if read is not None:
+                page.is_read_ahead = True
+                self.limit_reads()
+                self.in_reader(read)
+
+    def limit_reads(self) -> None:
+        """Forget the oldest reads whose pages nobody has asked for."""
+        size = sum([read.size for read in self._reads.values()])
+        while size > self.capacity // 2 and (len(self._reads) > MIN_PAGES or size > 2 * self.capacity):
+            size -= self._reads.pop(next(iter(self._reads))).size
+
+    def bytes_of(self, page: Page) -> bytes | None:
+        """None if the page cannot be read."""
+        new, address = self.unwritten.get(page.number), self.addresses.get(page.number)
+        if new is not None:
+            return b"".join(new.parts)
+        if address is None:
+            self._failures.note("the append only files", "its page is missing", may_pass=False)
+            return None
+        begun = self._reads.pop(page.number, None)
+        if begun is not None and begun.is_done:
+            with suppress(OSError, MemoryError):  # a merge may have deleted that file since
+                data = begun.result()
+                if is_intact(data, address):
+                    return data
+        path = self._segments[slot_of(address)].file.path
+        try:
+            data = self._new_read(address).result()
+        except (OSError, MemoryError) as problem:
+            self._failures.note_problem(path, problem)
+            return None
+        if is_intact(data, address):
+            return data
+        self._failures.note(path, WRONG_CHECKSUM, may_pass=False)
+        return None
+
+    def blocks_of(self, page: Page, keeps: bool) -> list[QueueBlock] | None:
+        blocks = self._cached.get(page.number)
+        if blocks is not None:
+            self._cached.move_to_end(page.number)
+            return blocks
+        new = self.unwritten.get(page.number)
+        if new is not None and new.blocks:
+            return new.blocks
+        page.is_read_ahead = False
+        data = self.bytes_of(page)
+        if data is None:
+            return None
+        blocks = decode_blocks(data, self._limits)
+        if keeps:
+            self.misses += 1
+            self._cached[page.number] = blocks
+            self.cached_bytes += _memory_of(blocks)
+            while self.cached_bytes > self.capacity and len(self._cached) > MIN_PAGES:
+                self.evict()
+        return blocks
+
+    def evict(self) -> bool:
+        """Drop the least recently used page from the cache; False if that is empty."""
+        if not self._cached:
+            return False
+        self.cached_bytes -= _memory_of(self._cached.popitem(last=False)[1])
+        return True
+
+    def error(self, key: bytes, part: str) -> UnreadableValue:
+        return self._failures.error(key, part)

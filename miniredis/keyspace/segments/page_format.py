@@ -1,0 +1,117 @@
+"""The formats of pages.  A large value is stored as pages, and its record is a *head* that lists them (heads.py).
+
+The name of a page is a letter and a number, which is unique in its folder:
+
+    v   a payload of DUMP: a whole value, or a stream without its entries
+    s   a string
+    q   blocks of a list or a stream, as the payload of a value that has only these
+    c   a *patch*: commands in RESP, which change the value
+
+Pages have segments of their own, which belong to no database.  In the text of segments, pages and heads are fields of
+two hashes.  For Redis and Valkey, lua/pages.lua makes values of them, and deletes both hashes.
+"""
+
+from __future__ import annotations
+
+from typing import Final, cast
+
+from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.lists.list_blocks import Block, ListStub
+from miniredis.datatypes.lists.list_packs import EMPTY
+from miniredis.datatypes.paging.stubs import Extent, Page, PageSource, QueueBlock, stub_for
+from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamStub
+from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.formats.codecs import list_codec, stream_codec
+from miniredis.formats.dump import seal_payload
+from miniredis.formats.rdb_primitives import RdbSink, RdbSource
+from miniredis.formats.rdb_versions import RDB_VERSION
+
+PAYLOAD: Final = b"v"
+STRING: Final = b"s"
+BLOCKS: Final = b"q"
+PATCH: Final = b"c"
+
+#: The two hashes.  Their names are no valid UTF-8, so that no application has them.
+PAGES_KEY: Final = b"miniredis:\xffpages"
+HEADS_KEY: Final = b"miniredis:\xffheads"
+#: The database in the key list of a segment of pages.
+NO_DATABASE: Final = 0xFFFFFFFF
+
+
+def number_of(name: bytes) -> int:
+    return int(name[1:])
+
+
+def encode_blocks(blocks: list[QueueBlock], limits: EncodingLimits, compress: bool) -> bytes:
+    """Compresses only as long as that has saved a tenth."""
+    sink, size = RdbSink(compress), 0
+    is_list = isinstance(blocks[0], Block)
+    sink.write_byte(list_codec.TYPE_QUICKLIST_2 if is_list else stream_codec.TYPE_LISTPACKS_2)
+    sink.write_length(len(blocks))
+    for block in blocks:
+        if is_list:
+            list_codec.save_node(cast(Block, block), limits, sink)
+        else:
+            stream_codec.save_node(cast(StreamBlock, block), sink)
+        size += block.listpack_bytes()
+        sink.compress = sink.compress and 10 * sink.size <= 9 * size
+    if not is_list:
+        stream = StreamValue(limits)
+        stream.set_parts(blocks, b"")
+        stream.find_first()
+        stream.last_id, stream.entries_added = stream.block(-1).last_id, stream.size()
+        for _ in stream_codec.save_rest(stream, sink, stream_codec.TYPE_LISTPACKS_2):
+            pass
+    return seal_payload(sink, RDB_VERSION)
+
+
+def decode_blocks(payload: bytes, limits: EncodingLimits) -> list[QueueBlock]:
+    """For a payload whose checksum is right."""
+    source = RdbSource(payload)
+    source.finish()
+    if source.read_byte() == stream_codec.TYPE_LISTPACKS_2:
+        stream = StreamValue(limits)
+        for _ in range(source.read_length()):
+            stream_codec.load_own_node(stream, source)
+        return stream.parts()
+    blocks: list[QueueBlock] = []
+    for _ in range(source.read_length()):
+        is_plain = source.read_length() == list_codec.CONTAINER_PLAIN
+        blocks.append(Block(source.read_string() if is_plain else EMPTY[:1] + source.read_string(), is_plain))
+    return blocks
+
+
+def extent_text(extent: Extent) -> bytes:
+    text = b"%d,%d,%d,%d,%d" % (extent.skipped, extent.count, int(extent.first), int(extent.end), extent.size)
+    return text if extent.last_id < 0 else text + b",%d,%d,%d" % (extent.master_id, extent.first_id, extent.last_id)
+
+
+def summary_of(blocks: list[QueueBlock]) -> bytes:
+    """The `extent_text` of a whole page, which its key list has."""
+    return extent_text(cast(Extent, stub_for(Page(PageSource(), 0), blocks, 0, len(blocks)).extent()))
+
+
+def parse_stub(page: Page, text: bytes, is_whole: bool) -> QueueBlock:
+    """The reverse of `extent_text`."""
+    numbers = [int(each) for each in text.split(b",")]
+    extent = Extent(page, numbers[2], numbers[3], is_whole)
+    extent.skipped, extent.count, extent.size = numbers[0], numbers[1], numbers[4]
+    if len(numbers) == 5:
+        return ListStub(extent)
+    extent.master_id, extent.last_id = numbers[5], numbers[7]
+    extent.first_id = extent.master_id if numbers[6] == numbers[5] else numbers[6]  # one object less
+    return StreamStub(extent)
+
+
+def commands_in(patch: bytes) -> list[list[bytes]]:
+    commands: list[list[bytes]] = []
+    at = 0
+    while at < len(patch):
+        start = patch.index(b"\n", at) + 1
+        if patch[at : at + 1] == b"*":
+            commands.append([])
+            at = start
+        else:
+            at = start + int(patch[at + 1 : start]) + 2
+            commands[-1].append(patch[start : at - 2])
+    return commands

@@ -1,0 +1,194 @@
+"""A checkpoint that stores large values as pages, so that a small change of them costs a small write.
+
+A list or a stream gets pages for the blocks that it has in memory.  Any other value gets one page, and then patches.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, cast
+
+from miniredis.datatypes.frozen import HeldBytes
+from miniredis.datatypes.paging.queues import Queue
+from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.datatypes.table import Table
+from miniredis.datatypes.value import Value
+from miniredis.formats.codecs import stream_codec
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.dump import seal_payload
+from miniredis.formats.long_strings import STEP_BYTES
+from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.registry import LargeValue
+from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.segments.backing import TableBacking
+from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
+from miniredis.keyspace.segments.heads import Head, stream_ids
+from miniredis.keyspace.segments.key_list import HAS_PAGES, Entry
+from miniredis.keyspace.segments.kinds import PLAIN, Kind, kind_line
+from miniredis.keyspace.segments.output import Output
+from miniredis.keyspace.segments.page_format import PATCH, PAYLOAD, STRING, encode_blocks, summary_of
+from miniredis.keyspace.segments.store import SegmentStore
+from miniredis.keyspace.segments.text import checksum_of
+from miniredis.keyspace.snapshot_forms import SavedKey
+
+#: A new key gets pages only at this multiple of the size at which a changed one does: a head costs a kB of memory.
+NEW_KEY_FACTOR: Final = 8
+
+
+class _Steps(LargeValue):
+    def __init__(self) -> None:
+        super().__init__()
+        self.steps: Iterator[None] = iter(())
+
+    def close(self) -> None:
+        self.steps = iter(())  # they refer to this object
+
+
+class PagedForm(CheckpointForm):
+    def __init__(self, store: SegmentStore, keyspace: Keyspace, output: Output, compress: bool) -> None:
+        super().__init__(store, keyspace, output, compress)
+        self._cache = store.cache
+        for backing in store.backings if store.cache.unwritten else []:
+            backing.paged.drop_unused_heads()
+        store.pages.collect(is_all_committed=False)
+        #: The pages of a load, or of a checkpoint that has failed.
+        self._earlier: list[int] = list(store.cache.unwritten)
+        #: The heads whose values the base class is encoding.
+        self._begun: dict[tuple[TableBacking, bytes], Head] = {}
+
+    def head(self, sink: RdbSink) -> Iterator[None]:
+        return self._write_pages(self._earlier)
+
+    def _write_pages(self, numbers: list[int]) -> Iterator[None]:
+        for number in numbers:
+            yield
+            self._write_page(number)
+
+    def _write_page(self, number: int) -> None:
+        new, pages = self._cache.unwritten.get(number), self.store.pages
+        if new is not None:
+            entry, parts = Entry(new.name, HAS_PAGES), new.parts
+            if new.blocks:
+                entry.pages = summary_of(new.blocks)
+                parts = [encode_blocks(new.blocks, self.registry.limits, self.compress)]
+                new.disk_bytes = len(parts[0])
+            entry.size, entry.checksum = new.disk_bytes, checksum_of(parts)
+            self.output.add(pages.no_table, pages, entry, parts)
+
+    def _write_head(self, table: Table, entry: Entry, head: Head) -> None:
+        backing = cast(TableBacking, table.backing)
+        backing.paged.needed(entry.key).head = head
+        self.store.keyspace.has_pages = True
+        entry.flags |= HAS_PAGES
+        entry.kind, entry.pages, entry.size, entry.checksum = head.kind, head.text(), 0, 0
+        self.output.add(table, backing, entry, [])
+
+    def _needs_pages(self, backing: TableBacking, key: bytes, value: object) -> bool:
+        store = self.store
+        if isinstance(value, (bytes, bytearray)):
+            size = len(value)
+        elif isinstance(value, Queue) and value.paged_bytes() > 0:
+            return True
+        else:
+            size = cast(Value, value).memory() if store.limit > 0 else 0
+        if store.limit == 0 or size < store.paged_bytes:
+            return False
+        is_edited = not isinstance(value, bytes) and bool(backing.changed.peek(key))
+        return is_edited or size >= NEW_KEY_FACTOR * store.paged_bytes
+
+    def begin_value(self, saved: SavedKey, value: object, held: HeldBytes) -> LargeValue | None:
+        backing = cast(TableBacking, saved.table.backing)
+        if not self._needs_pages(backing, saved.key, value):
+            if backing.paged.by_key:
+                backing.paged.stop_patch(saved.key)
+            return self.large_value(value, held)
+        entry, large = self._entry(saved, value), _Steps()
+        if isinstance(value, Queue) and value.encoding() != b"listpack":
+            backing.paged.stop_patch(saved.key)
+            large.steps = self._write_queue(saved.table, entry, value, large)
+            return large
+        return large if self._write_patch(saved.table, entry, value) else self.large_value(value, held)
+
+    def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
+        return large.steps if isinstance(large, _Steps) else super().write_large(saved, value, large, sink)
+
+    # -- lists and streams
+
+    def _write_queue(self, table: Table, entry: Entry, value: Queue, large: LargeValue) -> Iterator[None]:
+        """The view takes the first step at once."""
+        cache, version = self._cache, self._version_for(value)
+        first = cache.last_number + 1
+        self.store.seal(value, entry.key)
+        numbers = list(range(first, cache.last_number + 1))
+        table.measure_again(entry.key)
+        entry.weight = len(entry.key) + value.memory()
+        code = self.registry.code_in(value, version)
+        head = Head(self._kind(value, code, version, b"", has_extension=False), entry.weight)
+        head.stubs = value.parts()
+        if isinstance(value, StreamValue):
+            head.ids, large.is_live = stream_ids(value), True
+            sink, step_end = RdbSink(compress=False), STEP_BYTES
+            sink.write_byte(code)
+            for _ in stream_codec.save_emptied(value, sink, code):
+                if sink.size >= step_end:
+                    step_end = sink.size + STEP_BYTES
+                    yield
+            head.base, large.is_live = cache.add_bytes(PAYLOAD, [seal_payload(sink, version)]), False
+            numbers.append(cache.last_number)
+        yield from self._write_pages(numbers)
+        yield
+        head.measure(cache)
+        yield
+        self._write_head(table, entry, head)
+
+    # -- other values
+
+    def _write_patch(self, table: Table, entry: Entry, value: object) -> bool:
+        """False if the whole value must be written."""
+        backing, key = cast(TableBacking, table.backing), entry.key
+        paged, version = backing.paged.needed(key), self._version_for(value)
+        last, commands = paged.head, paged.commands
+        # A key that was replaced while its old value waited for its turn has commands from after the checkpoint.
+        is_exact = not backing.recent.contains(key) and not paged.is_pending
+        backing.paged.stop_patch(key)
+        head = Head(Kind(kind_line(value, 0, version, b"", has_extension=False)), entry.weight)
+        if last is not None and commands is not None and is_exact and _may_follow(last, head):
+            head.kind, head.base = last.kind.with_encoding(head.kind.encoding()), last.base
+            head.patches = (
+                [*last.patches, self._cache.add_bytes(PATCH, [bytes(commands)])] if commands else last.patches
+            )
+            if commands:
+                self._write_page(self._cache.last_number)
+            head.measure(self._cache)
+            self._write_head(table, entry, head)
+        else:
+            paged.head = None
+            self._begun[backing, key] = head
+        if is_exact and not (isinstance(value, Value) and value.referring_keys()):
+            backing.paged.begin_patch(paged, head)
+        return paged.head is not None
+
+    def _add(self, table: Table, entry: Entry, parts: list[bytes]) -> None:
+        head = self._begun.pop((cast(TableBacking, table.backing), entry.key), None) if self._begun else None
+        if head is None:
+            super()._add(table, entry, parts)
+            return
+        kind = head.kind = entry.kind
+        if kind.code != PLAIN:
+            parts = [kind.code.to_bytes(1, "little"), *parts, kind.version.to_bytes(2, "little")]
+            crc = 0
+            for part in parts:
+                crc = crc64(part, crc)
+            parts.append(crc.to_bytes(8, "little"))
+        head.base = self._cache.add_bytes(STRING if kind.code == PLAIN else PAYLOAD, parts)
+        self._write_page(self._cache.last_number)
+        head.measure(self._cache)
+        self._write_head(table, entry, head)
+
+
+def _may_follow(last: Head, head: Head) -> bool:
+    """Whether a value is still like its base, and has not shrunk so much that most of the base is waste."""
+    old, new = last.kind, head.kind
+    is_alike = new.type_name() == b"string" or new.encoding() == old.encoding()
+    is_alike = is_alike and new.type_name() == old.type_name() and new.version <= old.version
+    return is_alike and 2 * head.weight >= last.base_bytes

@@ -1,0 +1,101 @@
+"""Large values that stay in memory while they are in use, even beyond hot-memory.
+
+Loading such a value stops the server for a noticeable time, so it must not happen for each command.
+
+- One *guest* of more than a quarter of the limit stays until it has been idle for GUEST_MS.
+- A value that is loaded again soon after it has left is pinned for longer.  A pass over many values pins none.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.keyspace.segments.backing import TableBacking
+
+#: A value is large from this size on, and from this part of the limit.
+LARGE_BYTES: Final = 1 << 20
+LARGE_PART: Final = 16
+GUEST_MS: Final = 5000
+#: A value counts as returning if it is among the last REMEMBERED large ones, and was there within MAX_IDLE_MS.
+REMEMBERED: Final = 32
+#: It may then be idle for IDLE_FACTOR times as long as it was away, within these bounds.
+IDLE_FACTOR: Final = 4
+MIN_IDLE_MS: Final = 60_000
+MAX_IDLE_MS: Final = 600_000
+#: So many values may be pinned whatever their size is, and more within twice the limit.
+MIN_PINNED: Final = 4
+
+
+class Pin:
+    def __init__(self, backing: TableBacking, key: bytes, weight: int, now_ms: int, idle_ms: int) -> None:
+        self.backing = backing
+        self.key = key
+        self.weight = weight
+        self.used_ms = now_ms
+        self.idle_ms = idle_ms
+
+    def is_guest(self) -> bool:
+        return self.idle_ms == GUEST_MS
+
+
+class PinnedValues:
+    def __init__(self) -> None:
+        self.pins: list[Pin] = []
+        #: The bound that maxmemory sets for returning values; 0 for none.
+        self.max_bytes: int = 0
+        #: The last key that has returned and was not pinned, until the log names it.
+        self.refused: list[bytes] = []
+        #: (database of the backing, key) -> when it was loaded or unpinned.
+        self._seen: dict[tuple[int, bytes], int] = {}
+
+    def find(self, backing: TableBacking, key: bytes) -> Pin | None:
+        for pin in self.pins:
+            if pin.backing is backing and pin.key == key:
+                return pin
+        return None
+
+    def weight(self, of_guest: bool) -> int:
+        total = 0
+        for pin in self.pins:
+            total += pin.weight if pin.is_guest() == of_guest else 0
+        return total
+
+    def note(self, backing: TableBacking, key: bytes, weight: int, is_load: bool, limit: int, now_ms: int) -> None:
+        """A value that can change in place was loaded or saved."""
+        if weight < max(LARGE_BYTES, limit // LARGE_PART):
+            return
+        pin = self.find(backing, key)
+        if pin is not None:
+            pin.weight = weight
+            return
+        away_ms = now_ms - self._remember(backing, key, now_ms) if is_load else MAX_IDLE_MS
+        if away_ms < MAX_IDLE_MS:
+            total = self.weight(of_guest=False) + weight
+            if (len(self.pins) < MIN_PINNED or total <= 2 * limit) and not 0 < self.max_bytes < total:
+                idle_ms = min(max(IDLE_FACTOR * away_ms, MIN_IDLE_MS), MAX_IDLE_MS)
+                self.pins.append(Pin(backing, key, weight, now_ms, idle_ms))
+                return
+            self.refused = [key]
+        if weight > max(limit // 4, self.weight(of_guest=True)):
+            self.pins = [each for each in self.pins if not each.is_guest()]
+            self.pins.append(Pin(backing, key, weight, now_ms, GUEST_MS))
+
+    def _remember(self, backing: TableBacking, key: bytes, now_ms: int) -> int:
+        """Returns the time that was remembered before."""
+        before_ms = self._seen.pop((backing.database, key), now_ms - MAX_IDLE_MS)
+        self._seen[backing.database, key] = now_ms
+        if len(self._seen) > REMEMBERED:
+            del self._seen[next(iter(self._seen))]
+        return before_ms
+
+    def resize(self, pin: Pin, weight: int) -> None:
+        """Other values must not get the room of one that was deleted or has shrunk."""
+        if weight < pin.weight // 2:
+            pin.weight = weight
+            if weight < LARGE_BYTES:
+                self.pins = [each for each in self.pins if each is not pin]
+
+    def release_idle(self, now_ms: int) -> None:
+        for pin in [each for each in self.pins if abs(now_ms - each.used_ms) > each.idle_ms]:
+            self._remember(pin.backing, pin.key, pin.used_ms)
+            self.pins.remove(pin)

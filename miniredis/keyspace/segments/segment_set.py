@@ -1,0 +1,37 @@
+"""Segments that are written and merged together: those of one table (backing.py), or those of all pages."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from miniredis.datatypes.table import Backing, Table
+from miniredis.formats.registry import ValueRegistry
+from miniredis.keyspace.segments.key_list import Entry, KeyList
+from miniredis.keyspace.segments.segment import Segment, slot_of
+
+
+class SegmentSet(Backing):
+    def __init__(self, all_segments: dict[int, Segment], registry: ValueRegistry, database: int) -> None:
+        super().__init__()
+        self._all_segments = all_segments
+        self.registry = registry
+        #: The number that its segments select.  After SWAPDB the table is in another database.
+        self.database = database
+        self.segments: list[Segment] = []
+
+    def segment_of(self, address: bytes) -> Segment:
+        return self._all_segments[slot_of(address)]
+
+    def address_of(self, table: Table, key: bytes) -> bytes:
+        """The address of the last record with a value of this key; empty if it has none."""
+        return b""
+
+    def adopt(self, table: Table, segment: Segment, keys: KeyList, is_merge: bool, cools: bool) -> Iterator[None]:
+        """Begin to use a segment that was just written.  All steps must be taken."""
+        raise NotImplementedError
+
+    def before_copy(self, entry: Entry) -> None:
+        """A merge is about to copy this record, and the entry may still be changed."""
+
+    def write_again(self, key: bytes) -> None:
+        """Let the next checkpoint write all of a key, if it is in memory."""

@@ -1,0 +1,139 @@
+"""Collects the commands that change a large value, and runs them again when the value returns from the disk.
+
+A patch has commands as the log has them, so they give the same result at any time.  Each must name only its own key.
+keyspace/segments/paged_keys.py keeps them until the next checkpoint.
+"""
+
+from __future__ import annotations
+
+from random import Random
+from typing import Final
+
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import Command
+from miniredis.datatypes.value import Value
+from miniredis.dispatch.acl.own_commands import begin_replay, find_for, look_up_for
+from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.routing import positions
+from miniredis.formats.errors import FormatError
+from miniredis.formats.rdb_file import shown_key
+from miniredis.formats.rdb_versions import REDIS_7_2_RDB_VERSION
+from miniredis.keyspace.database import EXPIRE_IGNORE
+from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.segments.paged_keys import PagedKey
+from miniredis.keyspace.segments.store import backing_of
+from miniredis.resp.encoder import encode_command
+from miniredis.resp.errors import ReplyError
+
+#: Lua cannot pass many more arguments to a command.  The number is even, so that pairs stay together.
+MAX_WORDS: Final = 7000
+#: These commands can be cut into several, if they have no options.
+DIVISIBLE: Final = frozenset({b"hset", b"hmset", b"hdel", b"sadd", b"srem", b"zadd", b"zrem"})
+#: These replace the value, or choose at random; the logs of old servers may have the latter.
+NEVER_PATCHED: Final = frozenset({b"set", b"setex", b"psetex", b"getset", b"mset", b"restore", b"spop"})
+
+
+class Patches:
+    def __init__(self, engine: Engine) -> None:
+        self._engine = engine
+        self._session: Session | None = None
+
+    def _own_session(self) -> Session:
+        """Its keyspace is another than the server's, so that its commands have no effects."""
+        if self._session is None:
+            real = self._engine.keyspace
+            keyspace = Keyspace(1, Random(0), real.values)
+            keyspace.limits = real.limits
+            keyspace.set_expire_policy(EXPIRE_IGNORE)
+            self._session = self._engine.own_session(ClientConnection())
+            self._session.context = Context(keyspace, self._session, self._engine)
+            begin_replay(self._session)
+        return self._session
+
+    # -- collecting
+
+    def collect(self, session: Session, argv: list[bytes], is_dirty: bool) -> None:
+        """Give each pending key the commands that the log gets for the effects of this request."""
+        engine = self._engine
+        effects = engine.effects
+        is_logged_form = effects.replaying or (session.is_replaying and engine.delivery.nesting == 0)
+        is_exact = is_logged_form and not effects.may_lack_keys and not session.replays_first_release
+        commands = [(each.db_index, each.argv) for each in effects.removals]
+        replay = effects.replay if effects.replay is not None else [argv] if is_dirty else []
+        commands += [(session.context.db.index, each) for each in replay]
+        for index in range(engine.keyspace.statistics.used_databases):
+            database = engine.keyspace.databases[index]
+            backing = backing_of(database)
+            if backing is not None and backing.paged.pending:
+                own = [each for db_index, each in commands if db_index == index]
+                for paged in backing.paged.pending if is_exact else []:
+                    for each in self._patch_for(paged, database.table.resident(paged.key), own):
+                        backing.paged.add_command(paged, encode_command(each))
+                backing.paged.end_command()
+
+    def _patch_for(self, paged: PagedKey, value: object, commands: list[list[bytes]]) -> list[list[bytes]]:
+        """Empty if the commands do not describe the change of this key alone."""
+        if isinstance(value, Value) and value.referring_keys():
+            return []
+        has_expiries = isinstance(value, Value) and value.has_expiries()
+        patch: list[list[bytes]] = []
+        for argv in commands:
+            command = look_up_for(self._own_session(), self._engine.commands, argv)
+            if command is None:
+                return []
+            keys = [argv[at] for at in positions(command, argv)]
+            if keys and paged.key not in keys:
+                continue
+            own = _own_part(command, argv, keys, paged.key, has_expiries)
+            if not own or not _is_known_to_readers(command, paged.version):
+                return []
+            patch += own
+        return patch
+
+    # -- running
+
+    def run(self, key: bytes, value: object, commands: list[list[bytes]]) -> object:
+        """Returns the value after the commands.  As at a start, a command that fails is only logged."""
+        session = self._own_session()
+        ctx = session.context
+        ctx.keyspace.clock.now_ms = self._engine.keyspace.now_ms
+        try:
+            ctx.db.table.set(key, value)
+            for argv in commands:
+                try:
+                    find_for(session, self._engine.commands, argv).run(ctx, argv)
+                except (ReplyError, ValueError) as problem:
+                    text = f"A stored {argv[0].decode()} for the key {shown_key(key)} failed: {problem}"
+                    self._engine.log("warning", f"== CRITICAL == {text}")
+            value = ctx.db.table.get(key)
+        finally:
+            ctx.db.clear()
+        if value is None:
+            raise FormatError("its patches delete it")
+        return value
+
+
+def _is_known_to_readers(command: Command, version: int) -> bool:
+    """Whether every server that loads a value of this RDB version has the command."""
+    return version > REDIS_7_2_RDB_VERSION or len(command.module) > 0 or command.since < "7.1"
+
+
+def _own_part(
+    command: Command, argv: list[bytes], keys: list[bytes], key: bytes, has_expiries: bool
+) -> list[list[bytes]]:
+    """Commands with the same effect on a key that name no other key; empty if there are none."""
+    name = command.container or command.name
+    if name == b"smove" and not has_expiries and keys.count(key) == 1:
+        return [[b"srem" if argv[1] == key else b"sadd", key, argv[3]]]
+    if name == b"json.mset" and keys.count(key) == 1:
+        at = 1 + 3 * keys.index(key)
+        return [[b"json.set", *argv[at : at + 3]]]
+    if len(keys) != 1 or name in NEVER_PATCHED:
+        return []
+    if len(argv) <= MAX_WORDS:
+        return [[name, *argv[1:]]]
+    if name not in DIVISIBLE or (name == b"zadd" and argv[2].isalpha()):
+        return []
+    return [[name, key, *argv[at : at + MAX_WORDS]] for at in range(2, len(argv), MAX_WORDS)]

@@ -1,0 +1,250 @@
+"""Lists and streams that are larger than hot-memory: what they read, write and hold, and what damage does to them."""
+
+import errno
+import re
+from random import Random
+
+import pytest
+
+from miniredis.keyspace.segments.key_list import offset_at
+from miniredis.keyspace.segments.segment import LOCATION
+from miniredis.keyspace.segments.store import resident_bytes
+from miniredis.persistence.checks import check_aof
+from persistence.checkpoints.test_limits import MB, OK, SmallDisk, close, figure
+
+ITEMS = 1000
+NOISE = Random(1).randbytes(2000 + ITEMS)
+LIMIT = {"hot_memory": "1mb", "rdbcompression": "no"}
+SIZE = 2000 * ITEMS
+pytestmark = pytest.mark.medium
+
+
+def item(number):
+    return b"item-%05d" % number + NOISE[number : number + 1990]
+
+
+def numbers_in(reply):
+    return [int(each) for each in re.findall(rb"item-(\d{5})", reply)]
+
+
+def fill(server, keys=("list", "stream")):
+    client = server.client()
+    for start in range(0, ITEMS, 50):
+        if "list" in keys:
+            client.call(b"RPUSH", b"list", *map(item, range(start, start + 50)))
+        for number in range(start, start + 50) if "stream" in keys else ():
+            client.call(b"XADD", b"stream", b"1-%d" % number, b"f", item(number))
+        server.poll(0.01)
+    client.run("XGROUP CREATE stream group 0")
+    server.checkpoint()
+    return server
+
+
+def damage(server, key):
+    """Changes a byte of a page in the middle."""
+    store, parts = server.persistence.checkpoints.store, server.engine.keyspace.databases[0].table.peek(key).parts()
+    address = store.cache.addresses[parts[len(parts) // 2].extent().page.number]
+    with open(store.pages.segment_of(address).file.path, "r+b") as file:
+        file.seek(offset_at(address, LOCATION) + 500)
+        file.write(b"damage")
+
+
+def test_a_backlog_is_written_twice_and_drained_in_order_after_a_kill(begin, tmp_path):
+    disk = SmallDisk(tmp_path)
+    server = fill(begin(disk=disk, **LIMIT))
+    assert disk.written < 2.3 * 2 * SIZE
+    assert figure(server, "hot_bytes") < MB < 2 * SIZE <= figure(server, "cold_bytes")
+    assert int(server.client().run("MEMORY USAGE list")[1:]) > SIZE
+    popped, read = [], []
+    for turn in range(ITEMS // 20):
+        if turn % 17 == 0:
+            client = (server := begin(disk=disk, **LIMIT)).client()
+        popped += numbers_in(client.run("LPOP list") + client.run("LPOP list 19"))
+        read += numbers_in(client.run("XREADGROUP GROUP group worker COUNT 20 NOACK STREAMS stream >"))
+        client.run(f"XTRIM stream MINID 1-{len(read)}")
+        server.poll(1)
+        assert figure(server, "hot_bytes") < MB
+    assert popped == read == list(range(ITEMS))
+    close(server)
+    assert disk.used() < SIZE // 20 and disk.written < 3 * 2 * SIZE
+
+
+def test_consumed_blocks_free_their_disk_space_while_the_server_runs(begin):
+    server = fill(begin(**LIMIT), ["list"])
+    server.client().run(f"LTRIM list {ITEMS * 9 // 10} -1")
+    for _ in range(3):
+        server.poll(3)
+    assert sum(path.stat().st_size for path in server.folder.glob("*/*.aof")) < SIZE // 4
+
+
+def test_a_small_change_reads_and_writes_little(begin):
+    close(fill(begin(**LIMIT)))
+    lines = """
+        LPUSH list x; RPUSH list x; LPOP list 9; RPOP list 9; LSET list 500 x; LTRIM list 100 -100; LRANGE list 300 310
+        LMOVE list list LEFT RIGHT; LREM list -1 y; COPY list twin; RENAME twin other; MOVE other 1; XADD stream * f v
+        XREADGROUP GROUP group worker COUNT 3 STREAMS stream >; XACK stream group 1-1; XTRIM stream MAXLEN 0 ACKED
+        XDEL stream 1-500; XTRIM stream MAXLEN 800; XRANGE stream 1-700 + COUNT 2; XINFO STREAM stream
+    """
+    for line in re.split(r";|\n", lines.strip()):
+        client = (server := begin(**LIMIT)).client()
+        client.run("RPUSH list y")
+        assert not client.run(line).startswith(b"-"), line
+        server.checkpoint()
+        if figure(server, "aof_merges") == 0:
+            assert figure(server, "disk_written_bytes") < 80_000, line
+            assert figure(server, "disk_read_bytes") < 200_000, line
+
+
+def test_lengths_and_empty_polls_read_no_block_and_write_nothing(begin, tmp_path):
+    client = (server := fill(begin(**LIMIT))).client()
+    poll = "XREADGROUP GROUP group worker STREAMS stream >"
+    assert (client.run("XGROUP SETID stream group $"), client.run(poll)) == (OK, b"*-1\r\n")
+    server.checkpoint()
+    client = (server := begin(disk=(disk := SmallDisk(tmp_path)), **LIMIT)).client()
+    assert [client.run(line) for line in ("LLEN list", "XLEN stream", poll)] == [b":1000\r\n"] * 2 + [b"*-1\r\n"]
+    assert figure(server, "disk_read_bytes") < 200
+    close(server)
+    assert disk.written == 0
+
+
+def test_slow_producers_do_not_leave_a_page_for_each_checkpoint(begin):
+    client = (server := fill(begin(**LIMIT), ["stream"])).client()
+    before = len(server.persistence.checkpoints.store.cache.addresses)
+    for number in range(60):
+        client.call(b"XADD", b"stream", b"*", b"f", item(number) * 2)
+        server.checkpoint()
+    assert len(server.persistence.checkpoints.store.cache.addresses) < before + 25
+
+
+def test_a_snapshot_is_saved_and_loaded_a_few_pages_at_a_time(begin, tmp_path, monkeypatch):
+    server = fill(begin(**LIMIT))
+    assert server.client().run("SAVE") == OK and figure(server, "hot_bytes") < MB
+    expected = server.digest()
+    monkeypatch.setattr("miniredis.persistence.loading.CHUNK", 100_000)
+    sizes, kind = [], type(server.persistence.checkpoints)
+    while_loading = kind._while_loading
+
+    def measure(self, keyspace, key, partial):
+        sizes.append(resident_bytes(keyspace) + self.store.cache.memory() + (partial.memory() if partial else 0))
+        while_loading(self, keyspace, key, partial)
+
+    monkeypatch.setattr(kind, "_while_loading", measure)
+    assert begin("copy", appenddirname="new", **LIMIT).digest() == expected
+    assert MB // 4 < max(sizes) < MB
+
+
+def test_a_snapshot_keeps_the_pages_of_a_deleted_queue(begin):
+    server, random = fill(begin(**LIMIT)), Random(0)
+    expected, client = server.digest(), server.stepwise().client()
+    client.run("BGSAVE")
+    client.run("FLUSHDB ASYNC")
+    server.checkpoint()
+    while server.persistence.snapshots.child is not None:
+        server.step(random)
+        server.persistence.snapshots.poll()
+    assert begin("copy", appendonly="no", appenddirname="none").digest() == expected
+    server.checkpoint()
+    assert figure(server, "aof_segments") == 0
+
+
+@pytest.mark.parametrize("line", ["LPOP list", "XREADGROUP GROUP group worker COUNT 1 STREAMS stream >"])
+def test_a_consumer_gets_read_ahead_and_never_blocks_the_server(begin, tmp_path, line):
+    close(fill(begin(**LIMIT)))
+    disk, found = SmallDisk(tmp_path), []
+    disk.read_cached = lambda *place: None
+    client = (server := begin(disk=disk, **LIMIT).stepwise()).client()
+    for number in range(300):
+        before, reply = figure(server, "disk_read_bytes") if number % 10 == 0 else None, client.run(line)
+        assert before in (None, server.persistence.checkpoints.segments.time.bytes)
+        while not reply:
+            server.step(Random(number * server.clock.seconds()))
+            server.run_threads()
+            reply = client.received()
+        server.run_threads()
+        found += numbers_in(reply)
+    assert found == list(range(300))
+    assert 1 <= figure(server, "disk_delayed_reads") <= 2
+
+
+def test_a_damaged_page_of_a_list_is_named_and_can_be_passed(begin):
+    damage(fill(begin(**LIMIT), ["list"]), b"list")
+    client, found = (server := begin(**LIMIT)).client(), []
+    first, last = map(
+        int, re.search(rb"elements (\d+) to (\d+) of the key 'list'", client.run("LRANGE list 0 -1")).groups()
+    )
+    assert client.call(b"LREM", b"list", b"0", item(0)).startswith(b"-ERR the elements")
+    assert client.run("SAVE").startswith(b"-") and server.said("of the key 'list' cannot be read")
+    while not (reply := client.run("LPOP list")).startswith(b"-"):
+        found += numbers_in(reply)
+    assert reply.startswith(b"-ERR the elements 0 to %d of the key 'list' cannot be read from " % (last - first))
+    assert client.run("LPUSH list new").startswith(b":") and client.run("LPOP list") == b"$3\r\nnew\r\n"
+    assert client.run(f"LTRIM list {last - first + 1} -1") == OK
+    assert begin("killed", **LIMIT).digest() == server.digest()
+    assert found + numbers_in(client.run("LPOP list 9999")) == [*range(first), *range(last + 1, ITEMS)]
+
+
+def test_a_damaged_page_of_a_stream_is_named_and_can_be_passed(begin):
+    damage(fill(begin(**LIMIT), ["stream"]), b"stream")
+    client = (server := begin(**LIMIT)).client()
+    first, last = map(
+        int, re.search(rb"entries 1-(\d+) to 1-(\d+) of the key 'stream'", client.run("XRANGE stream - +")).groups()
+    )
+    for line in ("XDEL stream", "XDELEX stream IDS 2"):
+        assert client.run(f"{line} 1-{ITEMS - 1} 1-{first}").startswith(b"-ERR the entries")
+    assert client.run(f"XADD stream MINID 1-{last} 2-0 f v") == b"$3\r\n2-0\r\n"
+    assert client.run("XTRIM stream MAXLEN 0 DELREF") == b":%d\r\n" % first
+    client.run("XADD other 1-1 f v")
+    client.run("XGROUP CREATE other group 0")
+    both = "XREADGROUP GROUP group worker NOACK STREAMS other stream > >"
+    assert b"1-1" in client.run(both) and client.run(both).startswith(b"-ERR the entries")
+    assert client.run(f"XTRIM stream MINID 1-{last + 1}") == b":%d\r\n" % (last - first + 1)
+    assert numbers_in(client.run(both)) == list(range(last + 1, ITEMS))
+    assert begin("killed", **LIMIT).digest() == server.digest()
+
+
+@pytest.mark.parametrize("options", [LIMIT, {"aof_checkpoints": "no"}])
+def test_a_repair_drops_only_the_damaged_page(begin, tmp_path, options):
+    damage(server := fill(begin(**LIMIT), ["list"]), b"list")
+    close(server)
+    server.persistence.close()
+    assert check_aof.main(["--fix", str(tmp_path / "data/appendonlydir/appendonly.aof.manifest")]) == 0
+    found = numbers_in((server := begin(**options)).client().run("LRANGE list 0 -1"))
+    assert ITEMS - 40 < len(found) < ITEMS and found == sorted(set(found))
+    assert server.said("The key 'list' has lost a part of its value")
+
+
+def test_a_failed_checkpoint_keeps_the_sealed_blocks(begin, tmp_path):
+    def fail(descriptor):
+        raise OSError(errno.EIO, "Input/output error")
+
+    client = (server := fill(begin(disk=(disk := SmallDisk(tmp_path)), **LIMIT), ["list"])).client()
+    client.call(b"RPUSH", b"list", *map(item, range(100)))
+    disk.sync = fail
+    server.persistence.checkpoints.spill(server.engine.keyspace)
+    assert server.said("Values cannot be moved to disk")
+    del disk.sync
+    assert numbers_in(client.run("RPOP list 50")) == list(range(99, 49, -1))
+    server.checkpoint()
+    assert numbers_in(begin("killed", **LIMIT).client().run("LRANGE list 0 -1")) == [*range(ITEMS), *range(50)]
+
+
+def test_the_limit_and_then_the_log_can_be_turned_off(begin):
+    client = (server := fill(begin(**LIMIT))).client()
+    assert client.run("CONFIG SET hot-memory 0") == OK
+    client.run("LPOP list")
+    server.checkpoint()
+    client.run("MOVE list 3")
+    expected = server.digest()
+    assert client.run("CONFIG SET appendonly no") == OK
+    assert server.digest() == expected and resident_bytes(server.engine.keyspace) > 1.9 * SIZE
+    assert client.run("CONFIG SET appendonly yes hot-memory 1mb") == OK
+    server.checkpoint()
+    assert begin("killed", **LIMIT).digest() == expected
+
+
+def test_maxdisk_counts_pages_and_sees_their_consumption_at_once(begin):
+    client = fill(begin(**LIMIT)).client()
+    client.run("CONFIG SET maxdisk 3mb")
+    assert b"maxdisk" in client.run("RPUSH list x")
+    client.run("LTRIM list 700 -1")
+    assert client.run("RPUSH list x") == b":301\r\n"
