@@ -284,6 +284,20 @@ def hot_memory(run: Run) -> None:
     run.write("APPEND large y")
 
 
+def pages(run: Run) -> None:
+    """The second checkpoint has a patch, a retiming and new pages, and the merge after it frees consumed ones."""
+    items = " ".join(map(str, range(80)))
+    run.start(records=False, hot_memory="1mb", list_max_listpack_size="4")
+    run.persistence.checkpoints.store.paged_bytes = 30
+    run.write(f"RPUSH queue {items}", f"HSET hash {items}", f"SET text {'x' * 200}")
+    run.server.checkpoint()
+    run.start()
+    run.persistence.checkpoints.store.paged_bytes = 30
+    run.write("LPOP queue 50", "HINCRBY hash 0 1", "EXPIRE text 99999")
+    run.wait("BGREWRITEAOF")
+    run.write("LPOP queue")
+
+
 def history(run: Run) -> None:
     with_segment(run, aof_history_seconds="1000", rdbcompression="no")
     run.promise_moment()
@@ -372,7 +386,7 @@ SCENARIOS = {
     for each in (
         *(log, stop, rewrite, late_sync, late_manifest),
         *(snapshot, unread_snapshot, snapshot_becomes_base, torn_log, kept_log),
-        *(checkpoint, merge, spill, hot_memory, history, moved_history, next_generation, old_history),
+        *(checkpoint, merge, spill, hot_memory, pages, history, moved_history, next_generation, old_history),
         *(restoring, folder_backup, backup_command, edit),
     )
 } | {"swap": partial(checkpoint, line="SWAPDB 0 1"), "flush": partial(checkpoint, line="FLUSHALL")}
