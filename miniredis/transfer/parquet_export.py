@@ -8,15 +8,17 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
 from enum import Enum, auto
 from functools import cache
+from itertools import chain
 from typing import IO, Any, Final
 
 from miniredis.transfer.files import Format, library
 from miniredis.transfer.numbers import Lookalikes
-from miniredis.transfer.parquet import DECIMALS, ENCODING, GROUP_RECORDS, INTEGER, NULLS, with_decimals
+from miniredis.transfer.parquet import DECIMALS, ENCODING, GROUP_RECORDS, INTEGER, NULLS
 from miniredis.transfer.records import AS_MEMBER, BATCH_BYTES, KEY_COLUMN, Number, Record, to_json, to_text
 from miniredis.transfer.report import shown
 
@@ -46,8 +48,10 @@ _KINDS: Final = {bool: Kind.BOOLEAN, Number: Kind.NUMBER, str: Kind.TEXT, list: 
 
 def _is_number(text: str) -> bool:
     """Whether a text of a hash is a number whose value Parquet keeps."""
+    if INTEGER.fullmatch(text):
+        return True
     if not _FRACTION.fullmatch(text):
-        return INTEGER.fullmatch(text) is not None
+        return False
     shortest = repr(float(text))
     return shortest == text or ("e" not in text and Decimal(shortest) == Decimal(text))
 
@@ -66,35 +70,35 @@ class Shape:
         #: The numbers of decimals with which `with_decimals` gives the digits of every number.
         self.decimals = set(range(21))
 
-    def add(self, value: Any, depth: int = 0) -> None:
-        if value is None or self.kind is Kind.MIXED:
+    def add(self, values: list[Any], depth: int = 0) -> None:
+        values = [each for each in values if each is not None]
+        if not values or self.kind is Kind.MIXED:
             return
-        kind = _KINDS[type(value)]
-        if self.kind is None:
-            names = [""] if kind is Kind.LIST else filter(_MEMBER.fullmatch, value) if kind is Kind.OBJECT else []
+        kind, *others = (_KINDS[each] for each in set(map(type, values)))
+        if self.kind is None and not others:
+            names = [""] if kind is Kind.LIST else filter(_MEMBER.fullmatch, values[0]) if kind is Kind.OBJECT else []
             self.kind, self.parts = kind, {name: Shape() for name in names}
-        has_other_members = kind is Kind.OBJECT and (not value or value.keys() != self.parts.keys())
-        if kind is not self.kind or has_other_members or depth > MAX_DEPTH:
+        if others or kind is not self.kind or depth > MAX_DEPTH:
             self.kind = Kind.MIXED
         elif kind is Kind.NUMBER:
-            self._add_number(value)
+            self._add_numbers(values)
         elif kind is Kind.LIST:
-            for each in value:
-                self.parts[""].add(each, depth + 1)
+            self.parts[""].add([*chain.from_iterable(values)], depth + 1)
+        elif kind is Kind.OBJECT and self.parts and all(each.keys() == self.parts.keys() for each in values):
+            for name, part in self.parts.items():
+                part.add([each[name] for each in values], depth + 1)
         elif kind is Kind.OBJECT:
-            for name, each in value.items():
-                self.parts[name].add(each, depth + 1)
+            self.kind = Kind.MIXED
 
-    def _add_number(self, number: str) -> None:
-        if number.lstrip("-").isdigit():
-            self.low, self.high = min(self.low, int(number)), max(self.high, int(number))
+    def _add_numbers(self, numbers: list[str]) -> None:
+        if integers := [int(each) for each in numbers if each.lstrip("-").isdigit()]:
+            self.low, self.high = min(self.low, *integers), max(self.high, *integers)
             self.decimals &= {0}
-        else:
-            self.has_fractions = True
-            if "e" in number:  # only the value matters: a hash has the digits of `repr`
-                return
-            double = float(number)
-            self.decimals = {each for each in self.decimals if with_decimals(double, each) == number}
+        self.has_fractions |= len(integers) < len(numbers)
+        # Only last zeros need padding.  A number with an exponent gets none.
+        fractions = (each.partition(".")[2] for each in numbers if "." in each and "e" not in each)
+        for length, is_padded in {(len(each), each[-1] == "0") for each in fractions}:
+            self.decimals &= {length} if is_padded else set(range(length + 1))
 
     def has_long_integers(self) -> bool:
         return max(-self.low, self.high) > MAX_EXACT
@@ -116,14 +120,16 @@ class Shape:
             return arrow.float64() if self.has_fractions else arrow.int64() if self.high < 2**63 else arrow.uint64()
         return arrow.bool_() if self.kind is Kind.BOOLEAN else arrow.string()
 
-    def cell(self, value: Any) -> Any:
-        if value is None or self.kind in (Kind.TEXT, Kind.BOOLEAN):
-            return value
-        if self.kind is Kind.NUMBER:
-            return float(value) if self.has_fractions else int(value)
+    def converter(self) -> Callable[[Any], Any]:
+        """Turns a value that is not null into one for pyarrow."""
+        parts = {name: each.converter() for name, each in self.parts.items()}
         if self.kind is Kind.LIST:
-            return [*map(self.parts[""].cell, value)]
-        return {name: self.parts[name].cell(each) for name, each in value.items()}
+            return lambda value: [None if each is None else parts[""](each) for each in value]
+        if self.kind is Kind.OBJECT:
+            return lambda value: {name: None if each is None else parts[name](each) for name, each in value.items()}
+        if self.kind is Kind.NUMBER:
+            return float if self.has_fractions else int
+        return bool if self.kind is Kind.BOOLEAN else str
 
 
 class Column:
@@ -140,19 +146,21 @@ class Column:
         self._decimals: int | None = 1
         self._has_gaps = False
 
-    def add(self, value: Any, in_hash: bool) -> None:
-        self._count += 1
-        if value is None:
-            self._has_nulls = True
-            return
-        self._types.add(type(value))
-        if in_hash and type(value) is list:
+    def add(self, values: list[Any], in_hash: bool) -> None:
+        self._count += len(values)
+        self._has_nulls |= None in values
+        types = set(map(type, values)) - {type(None)}
+        self._types |= types
+        may_be_numbers = in_hash and self.shape.kind in (None, Kind.NUMBER) and self.name != KEY_COLUMN
+        if in_hash and types == {list}:
             self._has_vectors = True
-            value = [Number("0.5")]  # any vector is a list of doubles, and its index restores the bytes
-        elif in_hash and self.shape.kind in (None, Kind.NUMBER) and self.name != KEY_COLUMN and _is_number(value):
-            self._lookalikes.add([0], [value], value)
-            value = Number(value)
-        self.shape.add(value)
+            values = [[Number("0.5")]]  # any vector is a list of doubles, and its index restores the bytes
+        elif may_be_numbers and types == {str} and all(map(_is_number, values)):
+            self._lookalikes.add(range(len(values)), values, "".join(values))
+            if any("0.0000" in each and "e" in repr(float(each)) for each in values):
+                self.shape.decimals.clear()  # `import` would write it with an exponent
+            values = [*map(Number, values)]
+        self.shape.add(values)
 
     def settle(self, records: int, like_0_4: bool) -> None:
         fitting = self.shape.common_decimals()
@@ -186,11 +194,11 @@ class Column:
             self.name, arrow.string() if self._is_text else self.shape.arrow_type(arrow), metadata=metadata
         )
 
-    def cell(self, record: Record) -> Any:
-        value = record.get(self.name)
-        if value is None:
-            return "null" if self._writes_null_as_json and self.name in record else None
-        return to_json(value) if self._is_json else to_text(value) if self._is_text else self.shape.cell(value)
+    def cells(self, records: Sequence[Record]) -> list[Any]:
+        if self._writes_null_as_json:
+            return [to_json(each[self.name]) if self.name in each else None for each in records]
+        convert = to_json if self._is_json else to_text if self._is_text else self.shape.converter()
+        return [None if (value := each.get(self.name)) is None else convert(value) for each in records]
 
     def would_change(self, value: Any) -> bool:
         """Whether `import` may get another value from the cell."""
@@ -206,12 +214,15 @@ def _columns(batches: Iterable[Sequence[Record]], like_0_4: bool) -> dict[str, C
     count = 0
     for records in batches:
         count += len(records)
+        members: dict[tuple[str, bool], list[Any]] = defaultdict(list)
         for record in records:
             in_hash = record.get(AS_MEMBER, "hash") == "hash"
             for name, value in record.items():
-                if name not in columns:
-                    columns[name] = Column(name)
-                columns[name].add(value, in_hash)
+                members[name, in_hash].append(value)
+        for (name, in_hash), values in members.items():
+            if name not in columns:
+                columns[name] = Column(name)
+            columns[name].add(values, in_hash)
     for column in columns.values():
         column.settle(count, like_0_4)
     return columns
@@ -259,9 +270,7 @@ def write_parquet(
         nulls = cache(arrow.nulls)  # shared by the columns that a batch lacks
         types = dict(zip(schema.names, schema.types, strict=True))
         for records in again:
-            filled = {
-                name: arrow.array([*map(columns[name].cell, records)], types[name]) for name in set().union(*records)
-            }
+            filled = {name: arrow.array(columns[name].cells(records), types[name]) for name in set().union(*records)}
             if inexact:
                 filled[extra] = arrow.array([_exact_values(each, inexact) for each in records], types[extra])
             arrays = [filled[name] if name in filled else nulls(len(records), each) for name, each in types.items()]
