@@ -33,7 +33,16 @@ SYNC_GAUGES = {
     "sync_waiting_clients": "Clients whose replies wait for replicas.",
 }
 #: Fields of INFO about values on disk.
-DISK_GAUGES = ("hot_memory", "hot_bytes", "hot_changed_bytes", "cold_bytes", "maxdisk", "disk_data_bytes", "disk_full")
+DISK_GAUGES = (
+    "hot_memory",
+    "hot_bytes",
+    "hot_changed_bytes",
+    "hot_excess_bytes",
+    "cold_bytes",
+    "maxdisk",
+    "disk_data_bytes",
+    "disk_full",
+)
 DISK_COUNTERS = ("hot_hits", "cold_hits", "cold_errors", "disk_read_bytes", "disk_written_bytes", "disk_delayed_writes")
 
 

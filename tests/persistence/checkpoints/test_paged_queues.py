@@ -9,8 +9,8 @@ import pytest
 from miniredis.keyspace.segments.key_list import offset_at
 from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.keyspace.segments.store import resident_bytes
-from miniredis.persistence.checks import check_aof
 from persistence.checkpoints.test_limits import MB, OK, SmallDisk, close, figure
+from persistence.checkpoints.test_segment_repair import check
 
 ITEMS = 1000
 NOISE = Random(1).randbytes(2000 + ITEMS)
@@ -207,7 +207,7 @@ def test_a_repair_drops_only_the_damaged_page(begin, tmp_path, options):
     damage(server := fill(begin(**LIMIT), ["list"]), b"list")
     close(server)
     server.persistence.close()
-    assert check_aof.main(["--fix", str(tmp_path / "data/appendonlydir/appendonly.aof.manifest")]) == 0
+    assert check(next(tmp_path.glob("data/*/*.seg.aof")), "--fix")[0] == 0
     found = numbers_in((server := begin(**options)).client().run("LRANGE list 0 -1"))
     assert ITEMS - 40 < len(found) < ITEMS and found == sorted(set(found))
     assert server.said("The key 'list' has lost a part of its value")
