@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterable
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from importlib.util import find_spec
 from pathlib import Path
 from random import Random
@@ -116,13 +116,12 @@ def measure(server: Server, folder: str, keys: int, writes: int) -> list[float]:
     return [*times, *sizes, *waits, process_figure(pid, "status", "VmHWM") / 1000]
 
 
-def measure_kvrocks(keys: int, writes: int, memory: int) -> list[float]:
+def kvrocks(memory: int) -> AbstractContextManager[Server]:
     program = FOLDER / "kvrocks" / "bin" / "kvrocks"
     if not program.exists():
         conda_create(FOLDER / "kvrocks", "kvrocks=2.14")
     caches = f"--rocksdb.block_cache_size {memory // 2} --rocksdb.write_buffer_size {memory // 4}"
-    with started("kvrocks", f"{program} --port {{port}} --dir {{dir}} --workers 1 {caches}") as server:
-        return measure(server, server.folder, keys, writes)
+    return started("kvrocks", f"{program} --port {{port}} --dir {{dir}} --workers 1 {caches}")
 
 
 def measure_diskcache(keys: int, writes: int) -> list[float]:
@@ -214,7 +213,8 @@ def main() -> None:
         print(columns, file=sys.stderr)
         more = measure_passes(f"{plain} {limit}", folder, keys) + measure_hot_keys(plain, limit)
     if not options.alone:
-        columns["Kvrocks 2.14"] = measure_kvrocks(keys, writes, options.cap // 3)
+        with kvrocks(options.cap // 3) as server:
+            columns["Kvrocks 2.14"] = measure(server, server.folder, keys, writes)
         if find_spec("diskcache"):
             columns["diskcache"] = measure_diskcache(keys, min(writes, 20_000))
     rows = [[name, *(f"{each[at]:.3g}" for each in columns.values() if at < len(each))] for at, name in enumerate(ROWS)]
