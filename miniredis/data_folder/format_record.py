@@ -24,7 +24,7 @@ from typing import Final, NamedTuple
 from miniredis.data_folder.disk import Disk
 
 FORMAT: Final = 6
-#: The base has no keys, and the first increments have one record for each.
+#: The base has no keys, and the first increments have one record for each, pages and retimings.
 SEGMENTS: Final = "segments"
 FEATURES: Final = frozenset({SEGMENTS})
 RECORD_LINE: Final = b"#FORMAT:"
