@@ -3,8 +3,10 @@
 import traceback
 
 from miniredis.commands.declaration import READONLY
+from miniredis.datatypes.paging.queues import Queue
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.keyspace.slots import LEAVING, OURS, SLOTS, key_slot
+from miniredis.persistence.checkpoints import checkpoints
 from simulation import directives, resharding, templates
 from simulation.contents import DEFINITIONS
 from simulation.excuses import is_of_disk
@@ -100,11 +102,15 @@ class Site:
             self.allow_loss(Loss.SINCE_AUDIT)
 
     def note_change(self, engine, place) -> None:
-        """A checkpoint writes the whole value after any change of it."""
+        """A checkpoint writes the whole value after any change of it, but only some blocks of a queue in pages."""
         self.peak_bytes = max(self.peak_bytes, engine.keyspace.keys_memory() + 2000)
         if place != DEFINITIONS and self.plan.features & {"checkpoints", "hot-memory", "maxdisk"}:
             table = engine.keyspace.databases[place[0]].table
-            self.changed_bytes += table.memory_of(place[1]) if table.contains(place[1]) else 0
+            size, value = table.memory_of(place[1]), table.peek(place[1])
+            if "hot-memory" in self.plan.features and isinstance(value, Queue) and value.block_count() > 0:
+                block = max(each.listpack_bytes() for each in value.parts())
+                size = min(size, block + checkpoints.PAGED_BYTES)
+            self.changed_bytes += size
 
     def report_defect(self, text: str, defect: BaseException) -> None:
         if not (Cause.DISK in self.world.causes and is_of_disk(f"{defect} {defect!r}".encode())):
