@@ -30,6 +30,8 @@ class Disk:
         self.cached_share = self.chance.choice([0, 0.5, 1])
         #: For a kind of call, the share that fails.
         self.failing: dict[str, float] = {}
+        #: So many of these calls still succeed first.
+        self.spared_calls = 0
         self.capacity = ROOMY_BYTES
         self.written = 0
         #: By inode: a descriptor that keeps a deleted file readable, and the synced size.
@@ -40,6 +42,12 @@ class Disk:
         self._changes = 0
         os.makedirs(folder, exist_ok=True)
         self.sync_all()
+
+    def fails(self, kind: str) -> bool:
+        if kind not in self.failing:
+            return False
+        self.spared_calls -= 1
+        return self.spared_calls < 0 and self.chance.random() < self.failing[kind]
 
     def heal(self) -> None:
         self.failing, self.capacity, self.delay_s = {}, ROOMY_BYTES, self.usual_delay_s

@@ -123,13 +123,13 @@ async def _break_disk(site, chance, failing: dict[str, float]) -> None:
         await _take_down(site, chance, [machine], End.KILL)
         if chance.random() < 0.5:
             await machine.next_start()
-        elif not machine.is_up and not machine.is_held:
-            machine.start()
     site.world.causes.add(Cause.DISK)
     site.world.tell("operator", f"the disk of {machine} {f'fails {failing}' if failing else 'fills up'}")
-    machine.disk.failing = failing
+    machine.disk.failing, machine.disk.spared_calls = failing, 0 if machine.is_up else chance.randrange(40)
     if not failing:
         machine.disk.capacity = machine.disk.used_bytes() + chance.choice([0, 2000, 20000])
+    if not machine.is_up and not machine.is_held:
+        machine.start()
     await site.world.sleep(chance.choice([0.05, 0.3, 1]))
     machine.disk.heal()
 

@@ -31,9 +31,9 @@ async def switch_log(site, chance) -> None:
             machine.promises, machine.is_behind = None, True
     limits = {name: site.settings[name] for name in ("hot-memory", "maxdisk") if name in site.settings}
     await site.configure(dict.fromkeys(limits, "0"))
-    await save(site, chance)
+    await chance.choice(site.machines).call(chance.choice(["BGSAVE", "BGREWRITEAOF", "BGREWRITEAOF"]))
     for settings in ({"appendonly": "no"}, {"appendonly": "yes"}, limits):
-        await site.world.sleep(chance.choice([0, 0.01, 0.1]))
+        await site.world.sleep(chance.choice([0, 0, 0.01, 0.1]))
         await site.configure(settings)
 
 

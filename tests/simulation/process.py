@@ -83,6 +83,7 @@ class Process:
             world.require(self.ending, f"The reactor of {self.machine} gets an exception\n{traceback.format_exc()}")
         world.process, world.is_observing = None, False
         self.busy_until = world.now + self.spent_s + TURN_S
+        world.digest.update(f"{self.host} {self.busy_until:f}".encode())
         self.cpu_s, self.spent_s = self.cpu_s + self.spent_s, 0.0
         if self.ending is not None:
             self._clean_up()

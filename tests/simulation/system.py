@@ -6,6 +6,7 @@ process of its own, which is why nothing is ever put back.
 
 import errno
 import os
+import socket
 import sys
 from collections import deque
 from random import Random, SystemRandom
@@ -61,6 +62,7 @@ def install(world) -> None:
     real_time.clock.thread_time_ns = lambda: int((world.process.cpu_s + world.process.spent_s) * 1e9)
     real_time.clock.time_ns = lambda: wall_us() * 1000
     real_time.clock.sleep = lambda seconds: world.process.spend(seconds)
+    socket.gethostname = lambda: world.process.machine.name
     os.urandom = chance.randbytes
     for name in vars(SystemCalls):
         if not name.startswith("_") and hasattr(os, name):
@@ -89,7 +91,7 @@ class SystemCalls:
         process = self._process
         if not process.world.is_observing:
             process.before_disk_call()
-            if kind in self._disk.failing and self._disk.chance.random() < self._disk.failing[kind]:
+            if self._disk.fails(kind):
                 process.world.counts[f"failed {kind}"] += 1
                 raise os_error(errno.EMFILE if kind == "open" else errno.EIO)
 

@@ -27,7 +27,7 @@ SEEDS = {
     ("handovers", True): (15, 540),
 }
 FIRST_FIXED = 1000  # the interpreted tests of the protocols have those from 0 on
-#: For each planted bug: a profile that finds it, and what it may say.
+#: For each planted bug: a profile that finds it with the features that it needs, and what it may say.
 FINDINGS = {
     "unlogged-pops": ("single", "lost data on disk|log of m1 differs|never was|not whole"),
     "no-sync": ("single", "lost data on disk|exits without a fault"),
@@ -39,6 +39,13 @@ FINDINGS = {
     "padded-log": ("single", "has written|does not load"),
     "stale-index": ("single", "Wrong reply"),
     "unlocked-searches": ("single", "Wrong reply"),
+    "waiting-times-out": ("single doc doc tiny", "Wrong reply|Timeout"),
+    "unlocked-rows": ("single doc doc tiny", "Wrong reply"),
+    "unmoved-acks": ("cluster stream stream", "never was|acknowledged write is lost"),
+    "orphaned-slots": ("cluster", "No progress"),
+    "deleted-only-copies": ("cluster log", "only copies"),
+    "forgotten-documents": ("single doc doc hot-memory tiny", "Wrong reply"),
+    "failed-by-cancel": ("single hot-memory tiny", "MISCONF"),
 }
 
 pytestmark = pytest.mark.timeout(3000)  # all other tests go first
@@ -73,18 +80,23 @@ def test_fixed_seeds_keep_the_rules(profile, is_compiled, count) -> None:
     count("seeds", seeds)
 
 
-def test_a_seed_repeats_exactly() -> None:
-    first, again, other = (run_seeds("cluster", seed, 1) for seed in (1, 1, 2))
-    assert first == again
-    assert first.split("digest")[1] != other.split("digest")[1]
+@pytest.mark.parametrize(
+    ("profile", "last"), [("cluster", 2), ("votes", 2), pytest.param("whole", 40, marks=pytest.mark.nightly)]
+)
+def test_a_seed_repeats_exactly_in_any_order(profile: str, last: int) -> None:
+    orders = f"1-{last}", ",".join(map(str, range(last, 0, -1)))
+    first, again = (re.findall("has the digest (.+)", simulate(each, profile, "--digests").stdout) for each in orders)
+    assert first == again[::-1]
+    assert len(set(first)) == last
 
 
 @pytest.mark.parametrize(
     "bug", [pytest.param(bug, marks=[pytest.mark.nightly] * (at > 0)) for at, bug in enumerate(FINDINGS)]
 )
 def test_a_planted_bug_is_found(bug: str) -> None:
-    profile, finding = FINDINGS[bug]
-    done = simulate("1-200", profile, "--plant", bug, is_compiled=False)
+    plan, finding = FINDINGS[bug]
+    profile, *features = plan.split()
+    done = simulate("1-1000", profile, "--plant", bug, "--minutes", "30", "--having", *features, is_compiled=False)
     assert done.returncode == 1
     assert re.search(rf"Seed \d+ fails.*({finding})", done.stdout), done.stdout
     assert re.search(rf"To repeat it: make simulate SEEDS=\d+ PROFILE={profile} ARGS=--plant={bug}\n", done.stdout)

@@ -9,7 +9,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from twisted.internet.protocol import Factory
+from twisted.internet.protocol import Factory, Protocol
 
 from miniredis.app.assembly import build_engine
 from miniredis.cluster.bus import binary_codec
@@ -214,6 +214,19 @@ def test_a_node_that_reads_only_lines_can_be_met(wires: Wires, tmp_path: Path) -
     # MEET was sent again, as a line, after the binary one had been refused.
     assert any(node.ip == b"127.0.0.1" for node in older.cluster.view.peers())
     assert older.edge.bus.refused == 1
+
+
+def test_a_stop_closes_the_links_in_the_order_of_their_arrival(wires: Wires, tmp_path: Path) -> None:
+    """A seed of the simulation would not repeat otherwise."""
+    server, closed = Server(wires, 7000, tmp_path).start(), []
+    for _ in range(20):
+        wires.connectTCP("127.0.0.1", 17000, Factory.forProtocol(Protocol))
+    wires.flow()
+    for end in wires.ends[::2]:
+        end.protocol.connectionLost = lambda reason, end=end: closed.append(end)
+    server.edge.bus.stop()
+    wires.flow()
+    assert closed == wires.ends[::2]
 
 
 def test_miniredis_nodes_continue_with_lines(wires: Wires, tmp_path: Path) -> None:
