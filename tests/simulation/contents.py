@@ -90,7 +90,7 @@ def _stream(value: StreamValue) -> tuple:
         )
         for name, group in sorted(value.groups.items())
     ]
-    blocks = [value.block(number) for number in range(value.block_count())]
+    blocks = value.all_blocks()
     entries = [(entry.id, *entry.items) for block in blocks for entry in block.all_entries() if not entry.is_deleted]
     return value.last_id, value.max_deleted_id, value.entries_added, *groups, *entries
 
