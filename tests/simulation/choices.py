@@ -19,6 +19,8 @@ ONLY_SUCCESS = set(
 )
 #: These count or list all keys of the server.
 OF_ALL_KEYS = {b"dbsize", b"keys", b"scan", b"randomkey", b"bless|scan"}
+#: These do only a part of their work if a page of the stream cannot be read.  Logs and replicas must get that part.
+MAY_STOP_EARLY = {b"xadd", b"xtrim", b"xreadgroup", b"xautoclaim"}
 SEEDED = {b"topk.add", b"topk.incrby"}
 
 

@@ -33,7 +33,7 @@ class Disk:
         #: So many of these calls still succeed first.
         self.spared_calls = 0
         self.capacity = ROOMY_BYTES
-        self.written = 0
+        self.written = self.failures = 0
         #: By inode: a descriptor that keeps a deleted file readable, and the synced size.
         self._held: dict[int, int] = {}
         self._synced: dict[int, int] = {}

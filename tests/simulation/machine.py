@@ -131,6 +131,7 @@ class Machine:
     def _log(self, level: str, text: str, client_id: int = 0, defect: BaseException | None = None) -> None:
         if self.is_up and level != "debug":
             self.world.tell(f"{self} log", text)
+            self.world.require("CRITICAL == A stored" not in text, f"{self} cannot repeat a patch: {text}")
             if defect is not None:
                 self.site.report_defect(f"{self}: {text}", defect)
 

@@ -16,6 +16,7 @@ from miniredis.config.reader import read_lines
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.environment import TimeSource
 from miniredis.formats.dump import dump_value, payload_version, restore_value
+from miniredis.keyspace.effects import NOTIFY_STREAM
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.resp.errors import ReplyError
 from simulation import choices
@@ -40,6 +41,8 @@ class Call:
     reply: object = UNKNOWN
     inner: deque = field(default_factory=deque)
     random_state: tuple | None = None
+    #: Its streams afterwards, if it has stopped early.
+    results: dict = field(default_factory=dict)
 
     def was_hindered(self) -> bool:
         """Whether the disk, a limit or a reshard has made it fail."""
@@ -112,7 +115,10 @@ class PlainEngine:
         try:
             if name in RUNNERS:
                 return run(ctx, argv)
-            if call.was_hindered() or not self._is_compared(command):
+            for key, value in call.results.items():
+                ctx.db.put(key, value)
+                ctx.changed(NOTIFY_STREAM, name, key)
+            if call.results or call.was_hindered() or not self._is_compared(command):
                 self.was_hindered |= not is_inner
                 return None if call.reply is UNKNOWN else call.reply
             return self._choose_alike(name, partial(run, ctx), ctx, call, is_inner)
@@ -153,6 +159,10 @@ class PlainEngine:
 
     # -- data that no command has brought
 
+    def copy_of(self, engine, value):
+        payload, values = dump_value(engine.keyspace.values, value, compress=False), self.engine.keyspace.values
+        return restore_value(values, payload, payload_version(payload, values))
+
     def copy_from(self, engine, place) -> None:
         if place == DEFINITIONS:
             self._define(state_at(engine, place))
@@ -160,10 +170,9 @@ class PlainEngine:
         index, key = place
         self.remove(place)
         source, target = engine.keyspace.databases[index], self.engine.keyspace.databases[index]
-        value, values = whole(source.table.peek(key)), self.engine.keyspace.values
+        value = whole(source.table.peek(key))
         if value is not None:
-            payload = dump_value(engine.keyspace.values, value, compress=False)
-            target.set_key(key, restore_value(values, payload, payload_version(payload, values)), source.expiry(key))
+            target.set_key(key, self.copy_of(engine, value), source.expiry(key))
             if source.kept.contains(key):
                 target.kept.set(key, source.kept.peek(key))
             self._announce(place)

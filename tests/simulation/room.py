@@ -17,6 +17,9 @@ class Room:
         self._refusals = 0
         self._client_bytes = 0
 
+    def _store(self):
+        return self.machine.service.persistence.persistence.checkpoints.store
+
     def _is_short(self, extra_bytes: int) -> bool:
         """Whether the data would pass a limit with so many more bytes, even if all values had left memory."""
         config, figures = self.engine.config, self.machine.info("persistence")
@@ -24,7 +27,7 @@ class Room:
         if config.int("hot-memory"):  # an eighth is kept for values, and clients take their room from those
             memory += config.int("maxmemory") // 8 - int(figures["hot_bytes"]) - self.engine.clients.memory.total
             # hot_bytes counts the list of changed keys twice, since a checkpoint will copy it.
-            memory += self.machine.service.persistence.persistence.rewriter.checkpoints.store.lists // 2
+            memory += self._store().lists // 2
             memory += ADDRESS_BYTES * self.plain.engine.keyspace.total_keys()
         else:
             memory += self._client_bytes + extra_bytes
@@ -76,7 +79,7 @@ class Room:
             used |= {"maxmemory": self.engine.memory.counted(), "maxdisk": int(figures.get("disk_data_bytes", 0))}
         late = LATE_BYTES if "aof_segments" in figures else 0
         slack = {"hot-memory": KEY_BYTES, "maxdisk": late, "maxmemory": KEY_BYTES + late + self._client_bytes}
-        if config.string("maxmemory-policy").endswith("lfu"):  # one large value counts as in use for a minute
-            slack["hot-memory"] += self.machine.site.plan.largest_bytes
+        for name in ("hot-memory", "maxmemory"):  # large values that have returned stay for minutes
+            slack[name] += self._store().pinned.weight(of_guest=False)
         passed = [f"{name}: {size}" for name, size in used.items() if 0 < config.int(name) < size - slack[name]]
         return f"{self.machine} stays above {passed[0]}" if passed else ""

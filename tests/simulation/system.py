@@ -92,6 +92,7 @@ class SystemCalls:
         if not process.world.is_observing:
             process.before_disk_call()
             if self._disk.fails(kind):
+                self._disk.failures += 1
                 process.world.counts[f"failed {kind}"] += 1
                 raise os_error(errno.EMFILE if kind == "open" else errno.EIO)
 

@@ -10,6 +10,7 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import NOT_READY
 from miniredis.commands.declaration import BLOCKING, DENYOOM, WRITE
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.dispatch.gates import GATE_LOADING, GATE_MULTI
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.resp.encoder import encode_reply
@@ -84,7 +85,9 @@ class Witness:
         session, calls = ctx.client, self._calls
         if session.is_replaying and (self.engine.role.is_replica or not self.machine.is_ready):
             return run(ctx, argv)
-        call, finish = Call(argv), None
+        if ctx.keyspace is not self.engine.keyspace:  # a patch of a value that returns from the disk
+            return run(ctx, argv)
+        call, finish, failures = Call(argv), None, self.machine.disk.failures
         if not calls:
             finish = self._checking(self._prepare, command, session, call)
         elif calls[-1] is not None:
@@ -102,8 +105,18 @@ class Witness:
             raise
         finally:
             calls.pop()
+            if failures != self.machine.disk.failures and command.name in choices.MAY_STOP_EARLY:
+                self._checking(self._note_early_stop, command, ctx.db, call)
             if finish is not None:
                 self._checking(finish)
+
+    def _note_early_stop(self, command, database, call: Call) -> None:
+        values = {call.argv[at]: database.table.resident(call.argv[at]) for at in command.key_positions(call.argv)}
+        streams = {key: value for key, value in values.items() if isinstance(value, StreamValue)}
+        if any(each.paged_bytes() for each in streams.values()) and not isinstance(call.reply, Deferred):
+            call.results = {key: self.plain.copy_of(self.engine, value) for key, value in streams.items()}
+            self.mirror.copies += 1
+            self.world.counts["early stops"] += 1
 
     def _checking(self, check, *arguments):
         with self.world.observing():
