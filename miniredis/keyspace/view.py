@@ -315,7 +315,7 @@ class KeyspaceView:
         size = 0
         self.wanted = None
         for _ in self._steps:
-            if self._sink.size == size or self._sink.size >= STEP_BYTES or self._framed or self.wanted is not None:
+            if self._sink.size == size or self._must_pause():
                 break
             size = self._sink.size
         self._frame()
@@ -324,6 +324,9 @@ class KeyspaceView:
         chunk = b"".join(self._framed)
         self._framed = []
         return chunk
+
+    def _must_pause(self) -> bool:
+        return self._sink.size >= STEP_BYTES or len(self._framed) > 0 or self.wanted is not None
 
     def _frame(self) -> None:
         if not self._is_inspecting:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tools.compiler.units import Declarations, arrange, missing_forms, shorten_tracebacks
+from tools.compiler.units import Declarations, arrange, attributes_taken_for_none, missing_forms, shorten_tracebacks
 
 STRUCTS = """#include <CPy.h>
 #ifndef MYPYC_DECLARED_tuple_T2IO
@@ -99,3 +99,9 @@ def test_a_traceback_keeps_its_file_function_and_line():
 def test_exceptions_of_the_named_class_get_no_traceback():
     code = shorten_tracebacks('CPy_AddTraceback("log.py", "write", 7, CPyStatic_log___globals);\n', "CPyType_Refusal")
     assert "if (PyErr_ExceptionMatches((PyObject *)CPyType_Refusal))\n        return;" in code
+
+
+def test_an_attribute_that_must_be_none_is_found():
+    check = 'if (unlikely(cpy_r_r1 != Py_None)) {\n CPy_TypeError("None", cpy_r_r1);\n'
+    assert attributes_taken_for_none(f" cpy_r_r1 = ((View *)cpy_r_self)->_wanted;\n{check}") == ["wanted"]
+    assert attributes_taken_for_none(f" cpy_r_r1 = PyIter_Next(cpy_r_r0);\n{check}") == []

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 
 from tools.compiler.selection import ROOT, compiled_modules, hot_functions, source_path
-from tools.compiler.units import Declarations, Unit, arrange, missing_forms
+from tools.compiler.units import Declarations, Unit, arrange, attributes_taken_for_none, missing_forms
 
 GROUP = "miniredis"
 #: `make types` checks the types with all libraries.  Their types would not change the generated code, only take time.
@@ -41,6 +41,9 @@ def translate(folder: Path, options: list[str]) -> None:
     shortcuts = (ROOT / "native" / "common" / "shortcuts.h").read_text("utf-8")
     if missing := missing_forms("".join(code.values()), shortcuts):
         sys.exit(f"this mypyc no longer generates what units.py and shortcuts.h expect: {', '.join(missing)}")
+    for module, text in code.items():
+        if names := attributes_taken_for_none(text):
+            sys.exit(f"{module}: mypyc takes {', '.join(names)} for None; read it in another function")
     units = arrange(
         code,
         text_of(f"__native_{GROUP}.c"),

@@ -118,6 +118,15 @@ def missing_forms(code: str, shortcuts: str) -> list[str]:
     ]
 
 
+def attributes_taken_for_none(code: str) -> list[str]:
+    """After `self.x = None`, mypy ignores calls that set `x`, and compiled code raises TypeError when it reads `x`."""
+    found = []
+    for check in re.finditer(r'CPy_TypeError\("None", (\w+)\)', code):
+        start = code.rfind(f" {check[1]} = ", 0, check.start())
+        found += re.findall(r"\)->_(\w+);", code[start : code.find("\n", start)])
+    return found
+
+
 def split_hot(code: str, hot: Collection[str]) -> tuple[str, str]:
     """The code of a module without the functions that have these qualified names, and those functions."""
     # In C, `Engine.call` is `executor___Engine___call`, and the setter of a property has a prefix of its own.
