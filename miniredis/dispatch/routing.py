@@ -217,6 +217,11 @@ def try_again() -> ReplyError:
     return ReplyError(b"TRYAGAIN Multiple keys request during rehashing of slot")
 
 
+def reads_undeclared(command: Command) -> bool:
+    """Whether a write may read more than its declared keys: other keys, or an index."""
+    return command.name in (b"sort", b"cms.merge", b"ft.add", b"ft.safeadd")
+
+
 def positions(command: Command, argv: list[bytes]) -> list[int]:
     """Positions of the arguments that determine the slot: keys, and shard channels, which are declared like keys."""
     if command.has_one_key:

@@ -151,7 +151,7 @@ class Connection(Protocol):
 
     def transaction_of(self, request: Request) -> list[Request]:
         """The requests between MULTI and this EXEC."""
-        end = start = self.requests.index(request, self._answered)
+        end = start = self.requests.index(request)
         while start > 0 and self.requests[start - 1].argv != [b"MULTI"]:
             start -= 1
         return self.requests[start:end]

@@ -26,6 +26,7 @@ from miniredis.dispatch.forkless import ForklessSnapshot, forkless_snapshots
 from miniredis.dispatch.gates import GATE_SLOT_EXPORT
 from miniredis.dispatch.postponing.footprint import calls_of
 from miniredis.dispatch.postponing.queues import WaitQueue
+from miniredis.dispatch.routing import reads_undeclared
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import LogSink, Replay
 from miniredis.formats.errors import FormatError
@@ -46,8 +47,6 @@ RESTORE_BYTES: Final = 80
 
 FLUSHED: Final = b"The database was flushed"
 FLUSHES: Final = (b"flushall", b"flushdb", b"swapdb")
-#: These read what they do not name: other keys, or an index.
-NEVER_SENT: Final = (b"sort", b"ft.add", b"ft.safeadd")
 #: Redis and Valkey have the commands before this version in common, and those for expiring fields.
 FORK_VERSION: Final = "7.4"
 FIELD_EXPIRY: Final = (b"hpexpireat", b"hpersist", b"hsetex")
@@ -201,7 +200,7 @@ class SlotStream(Batches):
 
     def _can_send(self, command: Command, argv: list[bytes], places: list[tuple[int, bytes]]) -> bool:
         receiver = self.receiver
-        if receiver.needs_whole_values or command.name in NEVER_SENT:
+        if receiver.needs_whole_values or reads_undeclared(command):
             return False
         if receiver.version > 0 and not _is_common(command, argv):
             return False

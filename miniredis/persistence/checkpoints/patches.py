@@ -16,7 +16,7 @@ from miniredis.dispatch.acl.own_commands import begin_replay, find_for, look_up_
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.routing import positions
+from miniredis.dispatch.routing import positions, reads_undeclared
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import shown_key
 from miniredis.formats.rdb_versions import REDIS_7_2_RDB_VERSION
@@ -130,7 +130,7 @@ def _own_part(
     if name == b"json.mset" and keys.count(key) == 1:
         at = 1 + 3 * keys.index(key)
         return [[b"json.set", *argv[at : at + 3]]]
-    if len(keys) != 1 or name in NEVER_PATCHED:
+    if len(keys) != 1 or name in NEVER_PATCHED or reads_undeclared(command):
         return []
     if len(argv) <= MAX_WORDS:
         return [[name, *argv[1:]]]

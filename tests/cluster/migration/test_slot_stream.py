@@ -142,6 +142,14 @@ def test_transactions_scripts_databases_and_unnamed_keys_arrive(target: type[Mem
     shards.assert_same()
 
 
+def test_a_sketch_arrives_with_the_counts_of_a_source_that_stays(shards: Shards) -> None:
+    shards.write("CMS.INITBYDIM k 8 2", "CMS.INITBYDIM {06S}stays 8 2", "CMS.INCRBY {06S}stays a 7")
+    shards.begin()
+    shards.write("CMS.MERGE k 1 {06S}stays")
+    shards.finish()
+    assert call(shards.target.client, "CMS.QUERY k a") == b"*1\r\n:7\r\n"
+
+
 @pytest.mark.parametrize("size", [1, 20_000])
 def test_a_stream_keeps_its_groups_and_their_progress(shards: Shards, size: int) -> None:
     shards.write(*[f"XADD k {number} f {'v' * size}" for number in range(1, 9)], "XGROUP CREATE k g 0")

@@ -70,6 +70,14 @@ def test_a_change_that_depends_on_another_key_writes_the_value(begin, small_page
     assert begin("copy", **LIMIT).digest() == server.digest()
 
 
+def test_a_command_that_reads_undeclared_keys_writes_the_value(begin, small_pages):
+    run(server := begin(**LIMIT), "CMS.INITBYDIM k 9999 5; CMS.INITBYDIM other 9999 5; CMS.INCRBY other a 7")
+    server.checkpoint()
+    run(server, "CMS.MERGE k 1 other")
+    server.checkpoint()
+    assert begin("copy", **LIMIT).digest() == server.digest()
+
+
 def test_a_value_is_written_again_when_its_patches_have_paid_for_that(begin, small_pages):
     run(server := begin(**LIMIT), f"HSET k {PAIRS}")
     backing, counts = None, []
