@@ -272,7 +272,7 @@ long: build/dist/installed $(TEST_VENV)/system
 BENCHED := build/system-venv/bin/miniredis-server --port {port} --dir {dir} --save "" --enable-debug-command yes
 
 ## bench: beside Redis 8 and Valkey in the same run; writes docs/benchmark.rst; ARGS=--short for fewer requests
-bench: build/dist/installed $(TEST_VENV)/complete
+bench: build/compiled/installed $(TEST_VENV)/complete
 	@$(PY) tests/requirements.py bench > build/requirements-bench.txt
 	@$(call pip,$(PY),install -r build/requirements-bench.txt)
 	@PYTHONPATH=. $(PY) bench/applications.py --server '$(BENCHED)' --write docs $(ARGS)
@@ -282,6 +282,7 @@ bench: build/dist/installed $(TEST_VENV)/complete
 	@PYTHONPATH=. $(PY) bench/shrinking.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/full_cache.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/sweep.py --server '$(BENCHED)' --write docs $(ARGS)
+	@PYTHONPATH=$(CURDIR)/build/compiled $(PY) bench/call_costs.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/paired.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/survey.py --server '$(BENCHED)' --python build/system-venv/bin/python --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/persistence.py --server '$(BENCHED)' --write docs $(ARGS)

@@ -2,6 +2,7 @@
 
 These libraries have no public way to do what the functions here do.  A new version may remove such a name without
 notice, and tests/test_private_names.py then fails.  native/common/private_names.h is the same for CPython's C API.
+The package `redis_py` and the connections of `testing` extend classes of redis-py, and so use their attributes.
 """
 
 from __future__ import annotations

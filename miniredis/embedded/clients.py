@@ -19,6 +19,8 @@ import redis.asyncio
 
 from miniredis.embedded.channel import LOOPBACK
 from miniredis.embedded.membership import Membership
+from miniredis.redis_py.connections import QuickAsyncConnection, QuickSocketConnection
+from miniredis.redis_py.pools import QuickAsyncPool, QuickPool
 
 PAUSE_S: Final = 0.01
 #: How often a connection is tried while no reason for the missing server is known: for at least half a minute.
@@ -32,28 +34,40 @@ OF_BOTH: Final = ("event_dispatcher", "credential_provider")
 OF_TCP: Final = ("socket_keepalive", "socket_keepalive_options", "socket_type")
 
 
-class UnixConnection(redis.UnixDomainSocketConnection):
+class TcpConnection(QuickSocketConnection, redis.Connection):
+    pass
+
+
+class AsyncTcpConnection(QuickAsyncConnection, redis.asyncio.Connection):
+    pass
+
+
+class AsyncUnixConnection(QuickAsyncConnection, redis.asyncio.UnixDomainSocketConnection):
+    pass
+
+
+class UnixConnection(QuickSocketConnection, redis.UnixDomainSocketConnection):
     """redis-py's cache of replies needs a host and a port of every connection."""
 
     host = "localhost"
     port = 0
 
 
-class Pool(redis.ConnectionPool):
+class Pool(QuickPool):
     membership: Membership
 
-    def get_connection(self, *args: Any, **kwargs: Any) -> Any:
+    def prepare_connection(self, *args: Any, **kwargs: Any) -> Any:
         failures = 0
         while True:
             try:
-                return super().get_connection(*args, **kwargs)
+                return super().prepare_connection(*args, **kwargs)
             except redis.ConnectionError as problem:
                 failures += 1
                 _raise_if_lasting(self.membership, problem, failures)
             time.sleep(PAUSE_S)  # under gevent this lets the thread run that restarts the server
 
 
-class AsyncPool(redis.asyncio.ConnectionPool):
+class AsyncPool(QuickAsyncPool):
     membership: Membership
 
     def make_connection(self) -> Any:
@@ -68,11 +82,11 @@ class AsyncPool(redis.asyncio.ConnectionPool):
             connection.can_read_destructive = can_read_or_is_closed
         return connection
 
-    async def get_connection(self, *args: Any, **kwargs: Any) -> Any:
+    async def prepare_connection(self, *args: Any, **kwargs: Any) -> Any:
         failures = 0
         while True:
             try:
-                return await super().get_connection(*args, **kwargs)  # type: ignore[no-untyped-call]
+                return await super().prepare_connection(*args, **kwargs)
             except redis.ConnectionError as problem:
                 failures += 1
                 _raise_if_lasting(self.membership, problem, failures)
@@ -80,18 +94,20 @@ class AsyncPool(redis.asyncio.ConnectionPool):
 
 
 def new_client(membership: Membership, options: dict[str, Any]) -> redis.Redis:
-    kind = UnixConnection if membership.socket_path else redis.Connection
+    kind = UnixConnection if membership.socket_path else TcpConnection
     pool = Pool(**_pool_options(membership, redis.ConnectionPool, kind, options))
     pool.membership = membership
+    pool.allow_shortcuts()
     client = redis.Redis(connection_pool=pool, **_client_options(options))
     client.auto_close_connection_pool = True
     return client
 
 
 def new_async_client(membership: Membership, options: dict[str, Any]) -> redis.asyncio.Redis:
-    kind = redis.asyncio.UnixDomainSocketConnection if membership.socket_path else redis.asyncio.Connection
+    kind = AsyncUnixConnection if membership.socket_path else AsyncTcpConnection
     pool = AsyncPool(**_pool_options(membership, redis.asyncio.ConnectionPool, kind, options))
     pool.membership = membership
+    pool.allow_shortcuts()
     client = redis.asyncio.Redis(connection_pool=pool, **_client_options(options))
     client.auto_close_connection_pool = True
     return client

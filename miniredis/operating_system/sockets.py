@@ -8,9 +8,10 @@ import select
 import selectors
 import socket
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import lru_cache
+from types import BuiltinFunctionType
 from typing import Final, Protocol
 
 if sys.platform == "win32":
@@ -111,3 +112,19 @@ def _keepalive_options(keepalive_s: int) -> list[tuple[int, int]]:
         "TCP_KEEPCNT": KEEPALIVE_PROBES,
     }
     return [(getattr(socket, name), value) for name, value in values.items() if hasattr(socket, name)]
+
+
+#: Takes a timeout in milliseconds, and returns something true if its socket has data or has ended.
+Poll = Callable[[int], object]
+
+
+def input_poll(descriptor: int) -> Poll | None:
+    """None on Windows, which has no poll, and if gevent or eventlet has replaced it."""
+    if sys.platform == "win32":
+        return None
+    else:
+        if not isinstance(getattr(select, "poll", None), BuiltinFunctionType):
+            return None
+        watching = select.poll()
+        watching.register(descriptor, select.POLLIN)
+        return watching.poll

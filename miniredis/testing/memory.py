@@ -88,6 +88,10 @@ class MemoryClient(ClientConnection):
             self._server.engine.client_limits.recount(self.session)
         return data
 
+    def is_idle(self) -> bool:
+        """Whether the connection is open, and `received` has nothing."""
+        return not (self._received or self.is_closed) and self.session.drawn is None
+
     def unsent_bytes(self) -> int:
         # Nothing would tell the replication that a replica has read its stream.
         return 0 if self.session.is_replica else max(self._received_bytes - SOCKET_BYTES, 0)
@@ -251,6 +255,8 @@ class MemoryServer:
 
     def end_turn(self) -> None:
         """Run the calls that were postponed to the end of the turn, and the requests that waited for them."""
+        if not (self.clock.calls or self.woken):
+            return
         self.clock.advance(0)
         self.run_woken()
         while self.clock.wait_s() == 0:  # one of those requests has postponed a call, too

@@ -1,6 +1,7 @@
 """Common code of the clients for servers in memory: redis-py's and valkey-py's, blocking and asyncio.
 
-The client, its pool and its protocol code are those of the library; only the socket is replaced.
+The client, its pool and its protocol code are those of the library; the socket is replaced.  redis-py also gets the
+shortcuts of `miniredis.redis_py`.
 """
 
 from __future__ import annotations
@@ -200,6 +201,12 @@ class FakeClient:
         is_fake = isinstance(connection_class, type) and issubclass(connection_class, ServerConnection)
         pool.connection_class = connection_class if is_fake else cls.connection_class
         pool.connection_kwargs = {**known, "server": server}
+        if not is_fake and not options.get("event_dispatcher"):
+            cls.adapt_pool(pool)
+
+    @staticmethod
+    def adapt_pool(pool: Any) -> None:
+        """The clients of redis-py add its shortcuts here."""
 
 
 @cache

@@ -11,17 +11,21 @@ import redis.connection
 from redis.client import Redis
 from redis.connection import Connection, ConnectionPool
 
+from miniredis.redis_py.connections import QuickConnection
+from miniredis.redis_py.pools import add_shortcuts
+from miniredis.redis_py.versions import SETS_ARE_LISTS
 from miniredis.testing.fakes.fake_clients import BlockingClient, BlockingConnection, quiet_options_of
 from miniredis.testing.in_memory.sockets import PlainParser
 
 
-class FakeConnection(BlockingConnection, Connection):
+class FakeConnection(BlockingConnection, QuickConnection, Connection):
     """A connection class for any pool of redis-py, for instance that of Django, django-redis or rq."""
 
     failure = redis.ConnectionError
     library = ("redis-py", redis.__version__)
     tcp_class = Connection
     plain_parser = PlainParser
+    sets_are_lists = SETS_ARE_LISTS
     default_timeout_s = getattr(redis.connection, "DEFAULT_SOCKET_TIMEOUT", None)
 
 
@@ -30,6 +34,7 @@ class FakeRedis(BlockingClient, Redis):
 
     connection_class = FakeConnection
     pool_class = ConnectionPool
+    adapt_pool = staticmethod(add_shortcuts)
     quiet_options = quiet_options_of(Redis.__init__, sys.modules.get("redis.maint_notifications"))
 
 

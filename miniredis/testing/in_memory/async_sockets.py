@@ -5,13 +5,24 @@ from __future__ import annotations
 from typing import Any
 
 from redis import ConnectionError
-from redis.asyncio import Connection, Redis
+from redis.asyncio.client import Redis
+from redis.asyncio.connection import Connection
 
+from miniredis.redis_py.connections import QuickAsyncConnection
+from miniredis.redis_py.parsers import is_drained
+from miniredis.redis_py.pools import add_shortcuts
 from miniredis.testing.in_memory.memory_stage import MemoryStage
 from miniredis.testing.in_memory.memory_streams import StreamConnection
 
 
-class MemoryAsyncConnection(StreamConnection, Connection):
+class QuickStreamConnection(QuickAsyncConnection):
+    """The shortcuts for a connection whose streams are in memory."""
+
+    def is_idle(self) -> bool:
+        return self._reader is not None and self._reader.is_idle() and is_drained(self._parser)
+
+
+class MemoryAsyncConnection(StreamConnection, QuickStreamConnection, Connection):
     """A connection of redis-py's asyncio client to a server in memory."""
 
     def __init__(self, stage: MemoryStage, **options: Any) -> None:
@@ -28,4 +39,5 @@ def memory_client(stage: MemoryStage, **options: Any) -> Redis:
     pool = client.connection_pool
     pool.connection_class = MemoryAsyncConnection
     pool.connection_kwargs = {**pool.connection_kwargs, "stage": stage}
+    add_shortcuts(pool)
     return client

@@ -36,9 +36,9 @@ class Expiry:
         if not engine.active_expiry.enabled or engine.process.periodic_work_is_paused:
             return []
         found: list[Deadline] = []
-        for database in engine.keyspace.databases:
+        for database in engine.keyspace.databases_with_expiries():
             table = database.table
-            if table.size() == 0 or database.expire_policy != EXPIRE_DELETE:
+            if database.expire_policy != EXPIRE_DELETE:
                 continue
             for key in table.due(until_ms, table.size()):
                 found.append(Deadline(table.expiry(key), database.index, key, is_field=False))
@@ -65,6 +65,8 @@ class Expiry:
 
     def delete_expired(self) -> None:
         """Delete everything that has expired."""
-        now_ms = self._engine.keyspace.clock.now_ms
-        for deadline in self.deadlines(now_ms):
-            self.delete(deadline, now_ms)
+        keyspace = self._engine.keyspace
+        if keyspace.databases_with_expiries():
+            now_ms = keyspace.clock.now_ms
+            for deadline in self.deadlines(now_ms):
+                self.delete(deadline, now_ms)

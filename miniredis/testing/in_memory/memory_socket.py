@@ -8,17 +8,13 @@ from functools import cache
 from typing import Any, ClassVar, Final
 
 from miniredis.dispatch.gates import GATE_SUBSCRIBED
+from miniredis.redis_py.plain_values import UTF_8, Parsed, parse_reply
 from miniredis.testing.in_memory.memory_stage import MemoryStage
 from miniredis.testing.memory import MemoryClient
 
 HOST: Final = "memory"
 CLOSED: Final = "the server has closed the connection"
 LINE_END: Final = b"\r\n"
-#: The first bytes of the most frequent kinds of replies.
-BULK, INTEGER, STATUS, NULL = b"$:+_"
-SIMPLE: Final = (BULK, INTEGER, STATUS, NULL)
-#: Returned by `simple_reply` if the library's parser has to read the next reply.
-UNREAD: Final = object()
 
 
 class MemorySocket:
@@ -120,6 +116,10 @@ class MemorySocket:
             self._unread.clear()
             return data
 
+    def is_idle(self) -> bool:
+        """Whether the connection works, and has nothing to read."""
+        return not (self._unread or self._stage.is_cut) and self.client.is_idle()
+
     def can_read(self, timeout_s: float | None = 0) -> bool:
         """Wait for data or for the end of the connection, for at most `timeout_s` seconds."""
         with self._stage.lock:
@@ -180,34 +180,18 @@ class MemoryBuffer:
             raise ConnectionResetError(errno.ECONNRESET, CLOSED)
         self._data += data
 
-    def simple_reply(self) -> object:
-        """The next reply if it has arrived and is simple: no aggregate, error or rare type.  Otherwise UNREAD."""
-        data = self._data
-        at = self._at
-        if at == len(data):
-            socket = self._socket
-            if socket is None:
-                return UNREAD
-            data = self._data = socket.take()
-            at = self._at = 0
-            if not data:
-                return UNREAD
-        kind = data[at]
-        if kind not in SIMPLE:
-            return UNREAD
-        end = data.find(LINE_END, at)
-        if end < 0:
-            return UNREAD
-        text = data[at + 1 : end]
-        if kind == BULK and text != b"-1":
-            begin = end + 2
-            end = begin + int(text)
-            if len(data) < end + 2:
-                return UNREAD  # a TRUNCATE fault has shortened it
-            self._at = end + 2
-            return data[begin:end]
-        self._at = end + 2
-        return int(text) if kind == INTEGER else text if kind == STATUS else None
+    def plain_reply(self, decodes: bool, sets_are_lists: bool) -> Parsed | None:
+        """The next reply if it has arrived and is a usual one.  Otherwise the library's parser has to read it."""
+        if self._at == len(self._data) and self._socket is not None:
+            self._data = self._socket.take()
+            self._at = 0
+        found = parse_reply(self._data, self._at, decodes, sets_are_lists)
+        if found is not None:
+            self._at = found[1]
+        return found
+
+    def is_idle(self) -> bool:
+        return self._at == len(self._data) and self._socket is not None and self._socket.is_idle()
 
     def get_pos(self) -> int:
         return self._at
@@ -243,6 +227,8 @@ class DirectConnection:
     failure: ClassVar[type[Exception]]
     #: The parser in pure Python; others poll a file descriptor.
     plain_parser: ClassVar[Any]
+    #: Whether the library is known to return a set of RESP3 as a list.
+    sets_are_lists: ClassVar[bool] = False
     socket_timeout: Any
     health_check_interval: Any
     encoder: Any
@@ -258,26 +244,34 @@ class DirectConnection:
             chosen = memory_parser(parser_class)
         super().set_parser(chosen)  # type: ignore[misc]
 
+    def is_idle(self) -> bool:
+        buffer = self._parser._buffer
+        return isinstance(buffer, MemoryBuffer) and buffer.is_idle()
+
     def send_command(self, *args: Any, **options: Any) -> None:
         """Pass the arguments to the server directly, unless the library has to do more."""
         socket = self._sock
         if socket is None or self.health_check_interval or not isinstance(args[0], str) or " " in args[0]:
             super().send_command(*args, **options)  # type: ignore[misc]
             return
-        encode = self.encoder.encode
+        encoder = self.encoder
         try:
             # The name of the command does not have the encoding of the client's values.
-            words = [word if type(word) is bytes else bytes(encode(word)) for word in args[1:]]
-            socket.send_words([args[0].encode(), *words])
+            words = [args[0].encode()]
+            for word in args[1:]:
+                if type(word) is str:
+                    word = word.encode(encoder.encoding, encoder.encoding_errors)
+                words.append(word if type(word) is bytes else bytes(encoder.encode(word)))
+            socket.send_words(words)
         except OSError as problem:
             self.disconnect()  # type: ignore[attr-defined]
             raise self.failure(f"Error while writing to socket. {problem}.") from problem
 
     def read_response(self, *args: Any, **options: Any) -> Any:
-        """Read simple replies directly; the library's parser reads the others."""
-        socket = self._sock
-        if socket is not None and not args and not options and not self.health_check_interval:
-            found = self._parser._buffer.simple_reply()
-            if found is not UNREAD:
-                return self.encoder.decode(found)
+        """Read usual replies directly; the library's parser reads the others."""
+        encoder = self.encoder
+        if self._sock is not None and not (args or options or self.health_check_interval) and encoder.encoding in UTF_8:
+            found = self._parser._buffer.plain_reply(bool(encoder.decode_responses), self.sets_are_lists)
+            if found is not None:
+                return found[0]
         return super().read_response(*args, **options)  # type: ignore[misc]

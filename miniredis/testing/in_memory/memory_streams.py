@@ -48,8 +48,9 @@ class MemoryStreams:
     @property
     def _buffer(self) -> bytearray:
         """The bytes that have arrived; redis-py reads this attribute of a StreamReader."""
-        with self._stage.lock:
-            self._unread += self.client.received()
+        if not self.client.is_idle():
+            with self._stage.lock:
+                self._unread += self.client.received()
         return self._unread
 
     def at_eof(self) -> bool:
@@ -63,7 +64,7 @@ class MemoryStreams:
         return not (self._buffer or self.client.is_closed or self._stage.is_cut)
 
     async def read(self, size: int) -> bytes:
-        if not self._unread:
+        if not self._unread and not self._buffer:
             await self._receive()
         return self._take(size)
 

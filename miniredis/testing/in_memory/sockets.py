@@ -12,23 +12,27 @@ try:
 except ImportError:  # redis-py before 5
     from redis.connection import PythonParser as PlainParser  # type: ignore[attr-defined, no-redef, unused-ignore]
 
+from miniredis.redis_py.connections import QuickConnection
+from miniredis.redis_py.pools import QuickPool
+from miniredis.redis_py.versions import SETS_ARE_LISTS
 from miniredis.testing.in_memory.memory_socket import HOST, DirectConnection, MemorySocket
 from miniredis.testing.in_memory.memory_stage import MemoryStage
 
 __all__ = ["MemoryConnection", "PlainParser", "memory_pool"]
 
 
-class MemoryConnection(DirectConnection, Connection):
+class MemoryConnection(DirectConnection, QuickConnection, Connection):
     """A connection of redis-py to a server in memory."""
 
     failure = ConnectionError
     plain_parser = PlainParser
+    sets_are_lists = SETS_ARE_LISTS
 
     def __init__(self, stage: MemoryStage, **options: Any) -> None:
         self._stage = stage
         # hiredis would poll a file descriptor.
         options["parser_class"] = PlainParser
-        super().__init__(**{**options, "host": HOST})  # type: ignore[no-untyped-call]
+        super().__init__(**{**options, "host": HOST})
 
     def repr_pieces(self) -> list[tuple[str, Any]]:
         return [("server", HOST), ("db", self.db)]
@@ -45,4 +49,6 @@ class MemoryConnection(DirectConnection, Connection):
 def memory_pool(stage: MemoryStage, **options: Any) -> ConnectionPool:
     """A pool of `MemoryConnection`.  By default it has no timeout, so that blocking commands can take any time."""
     options.setdefault("socket_timeout", None)
-    return ConnectionPool(connection_class=MemoryConnection, stage=stage, **options)
+    pool = QuickPool(connection_class=MemoryConnection, stage=stage, **options)
+    pool.allow_shortcuts()
+    return pool

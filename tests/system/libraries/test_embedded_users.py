@@ -11,6 +11,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import hiredis
 import pytest
 
 from budget import nightly_except
@@ -46,7 +47,7 @@ def run(environment: str, command: str, folder: Path) -> None:
     run_with(next(python_environment(environment).parent.glob("lib/python*/site-packages")), command, folder)
 
 
-def run_with(packages: Path, command: str, folder: Path) -> None:
+def run_with(packages: Path | str, command: str, folder: Path) -> None:
     name, *words = command.split()
     done = subprocess.run(
         [program("python"), str(PROGRAMS / name), *words],
@@ -83,6 +84,17 @@ def test_clients_work_with_older_major_versions_of_redis_py(environment: str, tm
 @pytest.mark.parametrize("version", nightly_except(REDIS_PY, "8.0.0"))
 def test_clients_take_the_usual_options_in_each_minor_version_of_redis_py(version: str, tmp_path: Path) -> None:
     run_with(redis_py(version), "client_options.py", tmp_path)
+
+
+@pytest.mark.parametrize("parser", ["hiredis", "without-hiredis"])
+@pytest.mark.parametrize("version", nightly_except(REDIS_PY, REDIS_PY[0], REDIS_PY[-1]))
+def test_clients_behave_as_those_of_each_minor_version_of_redis_py(version: str, parser: str, tmp_path: Path) -> None:
+    (tmp_path / "hiredis").symlink_to(Path(hiredis.__file__).parent)
+    run_with(f"{redis_py(version)}:{tmp_path}", f"client_shortcuts.py {parser}", tmp_path)
+
+
+def test_an_unknown_version_of_redis_py_gets_no_shortcuts(tmp_path: Path) -> None:
+    run_with(redis_py(REDIS_PY[-1]), "client_shortcuts.py without-hiredis unknown", tmp_path)
 
 
 def test_the_list_of_versions_ends_with_the_pinned_redis_py() -> None:

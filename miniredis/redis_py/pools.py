@@ -1,0 +1,131 @@
+"""Pools that lend an idle connection, and take it back, without redis-py's events, metrics and retries.
+
+These take a third of a short call.  In every other case redis-py's own method runs: after a fork, without an idle
+connection, with listeners or metrics, and while a tracer or a mock has replaced a method that the shortcut leaves out.
+A pool sends nothing, so it cannot repeat a command.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import Any, ClassVar, cast
+
+# From their modules: a test may have patched `redis.ConnectionPool`.
+from redis.asyncio.connection import ConnectionPool as AsyncConnectionPool
+from redis.connection import ConnectionPool
+
+from miniredis.redis_py.connections import QuickConnection
+from miniredis.redis_py.versions import IS_KNOWN, POOL_TAKES_ARGUMENTS, metrics, original
+
+
+class Shortcuts:
+    """What the blocking pool and that of asyncio share."""
+
+    library_pool: ClassVar[Any]
+    connection_class: Any
+    connection_kwargs: Any
+    _in_use_connections: Any
+    #: The methods that the shortcuts leave out, as the library defines them.
+    _get_connection: object = None
+    _release: object = None
+    _connect: object = None
+    #: Only newer versions set it.
+    _retired = False
+
+    def allow_shortcuts(self) -> None:
+        """Call this when the pool has its options."""
+        has_listeners = any(self.connection_kwargs.get(name) for name in ("event_dispatcher", "credential_provider"))
+        if IS_KNOWN and not has_listeners and QuickConnection in getattr(self.connection_class, "__mro__", ()):
+            self._get_connection = original(self.library_pool.get_connection)
+            self._release = original(self.library_pool.release)
+            self._connect = original(self.connection_class.connect)
+
+    def _may_lend(self) -> bool:
+        return (
+            self.library_pool.get_connection is self._get_connection
+            and getattr(self.connection_class, "connect", self) is self._connect
+            and metrics() is None
+        )
+
+    def _may_take_back(self, connection: object) -> bool:
+        return (
+            self.library_pool.release is self._release
+            and isinstance(connection, QuickConnection)
+            and not (connection._should_reconnect or connection._re_auth_token or self._retired)
+            and connection in self._in_use_connections
+            and metrics() is None
+        )
+
+
+class QuickPool(Shortcuts, ConnectionPool):
+    library_pool = ConnectionPool
+
+    def get_connection(self, *args: Any, **options: Any) -> Any:
+        if (POOL_TAKES_ARGUMENTS or not (args or options)) and self._may_lend() and self.pid == os.getpid():
+            connection: Any = None
+            with self._lock:
+                if self._available_connections and isinstance(self._available_connections[-1], QuickConnection):
+                    connection = self._available_connections.pop()
+                    self._in_use_connections.add(connection)
+            if connection is not None:
+                is_idle = False
+                try:
+                    is_idle = connection.is_idle()
+                finally:
+                    if not is_idle:
+                        self.release(connection)
+                if is_idle:
+                    return connection
+        return self.prepare_connection(*args, **options)
+
+    def prepare_connection(self, *args: Any, **options: Any) -> Any:
+        """Get a connection in redis-py's way."""
+        return super().get_connection(*args, **options)
+
+    def release(self, connection: Any) -> None:
+        if self._may_take_back(connection) and self.pid == os.getpid():
+            with self._lock:
+                if connection in self._in_use_connections:  # another thread may have reset the pool
+                    self._in_use_connections.remove(connection)
+                    self._available_connections.append(connection)
+        else:
+            super().release(connection)
+
+
+class QuickAsyncPool(Shortcuts, AsyncConnectionPool):
+    """The shortcuts never suspend their task, so they need no lock and cannot be cancelled."""
+
+    library_pool = AsyncConnectionPool
+    #: Not all versions set these.
+    _lock: Any = None
+    pid: int | None = None
+
+    def _is_free(self) -> bool:
+        return (self._lock is None or not self._lock.locked()) and (self.pid is None or self.pid == os.getpid())
+
+    async def get_connection(self, *args: Any, **options: Any) -> Any:
+        if (POOL_TAKES_ARGUMENTS or not (args or options)) and self._may_lend() and self._is_free():
+            available: list[Any] = self._available_connections
+            if available and isinstance(available[-1], QuickConnection) and available[-1].is_idle():
+                self._in_use_connections.add(available[-1])
+                return available.pop()
+        return await self.prepare_connection(*args, **options)
+
+    async def prepare_connection(self, *args: Any, **options: Any) -> Any:
+        """Get a connection in redis-py's way."""
+        return await super().get_connection(*args, **options)  # type: ignore[no-untyped-call]
+
+    async def release(self, connection: Any) -> None:
+        if self._may_take_back(connection) and self._is_free():
+            self._in_use_connections.remove(connection)
+            self._available_connections.append(connection)
+        else:
+            await super().release(connection)
+
+
+def add_shortcuts(pool: Any) -> None:
+    """Give the shortcuts to a pool that redis-py has made.  Other classes of pools stay as they are."""
+    for quick in (QuickPool, QuickAsyncPool):
+        if IS_KNOWN and type(pool) is quick.library_pool:
+            pool.__class__ = quick
+            cast(Shortcuts, pool).allow_shortcuts()

@@ -1,0 +1,38 @@
+"""When the shortcuts may be taken.  They read private attributes of redis-py, so only tested versions get them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from importlib import import_module
+from types import FunctionType
+from typing import Final
+
+import redis
+
+VERSION: Final = tuple(part for part in redis.VERSION[:2] if isinstance(part, int))
+#: Raise it after tests/system/embedded/client_shortcuts.py has passed with a new version.
+NEWEST: Final = (8, 2)
+IS_KNOWN: Final = (4, 6) <= VERSION <= NEWEST
+#: Older versions return a set of RESP3 as a set.
+SETS_ARE_LISTS: Final = IS_KNOWN and VERSION >= (5, 2)
+#: Later versions warn of any argument of `get_connection`.
+POOL_TAKES_ARGUMENTS: Final = VERSION < (5, 3)
+
+
+def _find_metrics() -> Callable[[], object]:
+    try:
+        instance = import_module("redis.observability.providers").get_observability_instance
+    except (ImportError, AttributeError):
+        return lambda: None
+    return lambda: instance().get_provider_manager()
+
+
+#: Returns None unless redis-py reports to OpenTelemetry.
+metrics: Final = _find_metrics()
+
+
+def original(method: object) -> object:
+    """The method, or None if a tracer or a mock has replaced it."""
+    if type(method) is FunctionType and method.__globals__.get("__name__", "").startswith(("redis.", "miniredis.")):
+        return method
+    return None
