@@ -19,6 +19,7 @@ import redis.asyncio
 
 from miniredis.embedded.channel import LOOPBACK
 from miniredis.embedded.membership import Membership
+from miniredis.redis_py.client import QuickRedis
 from miniredis.redis_py.connections import QuickAsyncConnection, QuickSocketConnection
 from miniredis.redis_py.pools import QuickAsyncPool, QuickPool
 
@@ -98,7 +99,8 @@ def new_client(membership: Membership, options: dict[str, Any]) -> redis.Redis:
     pool = Pool(**_pool_options(membership, redis.ConnectionPool, kind, options))
     pool.membership = membership
     pool.allow_shortcuts()
-    client = redis.Redis(connection_pool=pool, **_client_options(options))
+    client_class = QuickRedis if redis.Redis in QuickRedis.__bases__ else redis.Redis  # a test may have patched it
+    client = client_class(connection_pool=pool, **_client_options(options))
     client.auto_close_connection_pool = True
     return client
 

@@ -1,6 +1,6 @@
 """Pools that lend an idle connection, and take it back, without redis-py's events, metrics and retries.
 
-These take a third of a short call.  In every other case redis-py's own method runs: after a fork, without an idle
+In every other case redis-py's own method runs: after a fork, without an idle
 connection, with listeners or metrics, and while a tracer or a mock has replaced a method that the shortcut leaves out.
 A pool sends nothing, so it cannot repeat a command.
 """
@@ -19,7 +19,7 @@ from miniredis.redis_py.versions import IS_KNOWN, POOL_TAKES_ARGUMENTS, metrics,
 
 
 class Shortcuts:
-    """What the blocking pool and that of asyncio share."""
+    """What the blocking pool and that of asyncio share.  It is the last base, or `__class__` could not be set."""
 
     library_pool: ClassVar[Any]
     connection_class: Any
@@ -57,8 +57,13 @@ class Shortcuts:
         )
 
 
-class QuickPool(Shortcuts, ConnectionPool):
+class QuickPool(ConnectionPool, Shortcuts):
     library_pool = ConnectionPool
+
+    def may_retry(self) -> object:
+        """Something true if the application has asked for retries."""
+        options = self.connection_kwargs
+        return options.get("retry") or options.get("retry_on_error") or options.get("retry_on_timeout")
 
     def get_connection(self, *args: Any, **options: Any) -> Any:
         if (POOL_TAKES_ARGUMENTS or not (args or options)) and self._may_lend() and self.pid == os.getpid():
@@ -92,7 +97,7 @@ class QuickPool(Shortcuts, ConnectionPool):
             super().release(connection)
 
 
-class QuickAsyncPool(Shortcuts, AsyncConnectionPool):
+class QuickAsyncPool(AsyncConnectionPool, Shortcuts):
     """The shortcuts never suspend their task, so they need no lock and cannot be cancelled."""
 
     library_pool = AsyncConnectionPool

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from importlib import import_module
+import sys
 from types import FunctionType
-from typing import Final
+from typing import Any, Final
 
 import redis
 
@@ -19,16 +18,13 @@ SETS_ARE_LISTS: Final = IS_KNOWN and VERSION >= (5, 2)
 POOL_TAKES_ARGUMENTS: Final = VERSION < (5, 3)
 
 
-def _find_metrics() -> Callable[[], object]:
-    try:
-        instance = import_module("redis.observability.providers").get_observability_instance
-    except (ImportError, AttributeError):
-        return lambda: None
-    return lambda: instance().get_provider_manager()
+_providers: Final[Any] = sys.modules.get("redis.observability.providers")
 
 
-#: Returns None unless redis-py reports to OpenTelemetry.
-metrics: Final = _find_metrics()
+def metrics() -> object:
+    """None unless redis-py reports to OpenTelemetry."""
+    instance = _providers and _providers._observability_instance
+    return instance and instance._provider_manager
 
 
 def original(method: object) -> object:

@@ -24,6 +24,14 @@ extern PyObject *CPyDef_table___Table___get(PyObject *cpy_r_self);
 extern char CPyDef_table___forget(void);
 extern char CPyDef_log___write(void);
 """
+#: The lines of an import that the build reads, with as many others between them as mypyc writes.
+IMPORT = (
+    "r0 = (void *)&CPyModule_log;\nr1 = (void *)&CPyImportState_log;\nr2 = CPyModuleLockAPI_all;\n"
+    + ";\n" * 12
+    + "r3 = CPyInitOnly_log;\n;\n;\n;\nr4 = CPyStatics[1];\n"
+    + ";\n" * 12
+    + "r5 = CPyStatics[2];\nr6 = CPyStatics[3];\nr7 = CPyImport_ImportNative(r6, 0);\n CPy_DECREF(r4);\n"
+)
 TABLE = """#include "__native_miniredis.h"
 PyObject *CPyDef_table___Table___get(PyObject *cpy_r_self) {
     if (((miniredis___store___table___TableObject *)cpy_r_self)->_pair.f0) {
@@ -80,7 +88,7 @@ def test_a_literal_that_is_shifted_has_64_bits():
 def test_forms_and_calls_that_mypyc_no_longer_generates_are_named():
     code = TABLE % (1, 1) + 'CPy_AddTraceback("log.py", "write", 7, globals); CPyType_errors___ReplyError; Kept(1);'
     code += "CPyArg_ParseStackAndKeywordsSimple(args, nargs, kwnames, &parser, &obj_ctx, &obj_argv)"
-    code += "cpy_r_r0 = 1 << cpy_r_bits;"
+    code += "cpy_r_r0 = 1 << cpy_r_bits;" + IMPORT
     shortcuts = "#define Kept faster\n#define Renamed quicker\n"
     assert missing_forms(code, shortcuts) == ["Renamed"]
     assert len(missing_forms(code.replace("1 << ", "(1) << "), "")) == 1

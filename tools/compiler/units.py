@@ -66,7 +66,9 @@ _IMPORT_CALL = r"""= NULL;
 #: Faster versions of mypyc's most frequent calls, from native/common.
 _SHORTCUTS = '#include "shortcuts.h"\n'
 #: What the rewriting looks for in mypyc's code.  If one is not found, the build would be slower or wrong, unnoticed.
-_EXPECTED = (_OWN_INCLUDE, _FUNCTION, _LITERAL, _LABEL, _TRACEBACK, _REPLY_ERROR, _TWO_ARGUMENTS, _SHIFTED_LITERAL)
+_EXPECTED = (
+    _OWN_INCLUDE, _IMPORT, _FUNCTION, _LITERAL, _LABEL, _TRACEBACK, _REPLY_ERROR, _TWO_ARGUMENTS, _SHIFTED_LITERAL,
+)  # fmt: skip
 
 
 @dataclass(frozen=True)

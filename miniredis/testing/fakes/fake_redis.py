@@ -11,6 +11,7 @@ import redis.connection
 from redis.client import Redis
 from redis.connection import Connection, ConnectionPool
 
+from miniredis.redis_py.client import QuickRedis
 from miniredis.redis_py.connections import QuickConnection
 from miniredis.redis_py.pools import add_shortcuts
 from miniredis.redis_py.versions import SETS_ARE_LISTS
@@ -29,7 +30,7 @@ class FakeConnection(BlockingConnection, QuickConnection, Connection):
     default_timeout_s = getattr(redis.connection, "DEFAULT_SOCKET_TIMEOUT", None)
 
 
-class FakeRedis(BlockingClient, Redis):
+class FakeRedis(BlockingClient, QuickRedis):
     """`redis.Redis` without a network."""
 
     connection_class = FakeConnection

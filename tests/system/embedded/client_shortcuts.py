@@ -135,7 +135,7 @@ async def check_tracers_and_mocks(client, library):
         await result(client.get("key"))
     if providers := sys.modules.get("redis.observability.providers"):
         with (
-            mock.patch.object(providers.ObservabilityInstance, "get_provider_manager"),
+            mock.patch.object(providers.get_observability_instance(), "_provider_manager"),
             mock.patch.object(pool, "prepare_connection", side_effect=KeyError, create=True),
         ):
             if IS_KNOWN:
@@ -151,6 +151,18 @@ async def check_unread_reply_is_noticed(client):
     await result(pool.release(connection))
     assert not connection.is_idle()
     await result(pool.disconnect())
+
+
+def check_retries_on_request(client):
+    for retries in (0, 1):
+        if retries:
+            client.set_retry(redis.retry.Retry(redis.backoff.NoBackoff(), retries))
+        reading = mock.Mock(side_effect=redis.ConnectionError)
+        with mock.patch.object(client, "parse_response", reading), raises(redis.ConnectionError):
+            client.echo("lost")
+        # Before version 6 a retry needs retry_on_error too.
+        assert reading.call_count == 1 + retries * (redis.VERSION >= (6,))
+        assert client.echo("next") == b"next"
 
 
 def count_up(client, name):
@@ -232,5 +244,7 @@ async def main(db):
 with miniredis.open(":memory:") as database:
     asyncio.run(main(database))
     check_fork(database.client())
+    check_retries_on_request(database.client())
+    check_retries_on_request(FakeRedis())
     check_close_ends_a_wait(database)
 print("all well")
