@@ -60,6 +60,10 @@ class PinnedValues:
             total += pin.weight if pin.is_guest() == of_guest else 0
         return total
 
+    def warm_weight(self) -> int:
+        """The weight of the pinned values that are unchanged."""
+        return sum([pin.weight for pin in self.pins if pin.backing.warm.contains(pin.key)])
+
     def note(self, backing: TableBacking, key: bytes, weight: int, is_load: bool, limit: int, now_ms: int) -> None:
         """A value that can change in place was loaded or saved."""
         if weight < max(LARGE_BYTES, limit // LARGE_PART):

@@ -193,7 +193,7 @@ class Room(RoomPolicy):
         store = self._store
         if store.pressure() >= CHECKPOINT_PRESSURE:
             return True
-        if store.limit > 0 and store.unsaved + store.lists > store.allowed_bytes() and store.is_over_limit():
+        if store.is_over_limit() and store.unsaved + store.lists > store.allowed_bytes() - store.pinned.warm_weight():
             return True
         if store.disk_limit > 0:
             unknown = store.unrecorded_bytes()

@@ -138,6 +138,18 @@ def test_large_values_in_use_stay_and_are_named(begin, in_transaction):
     assert client.run("HGET h2 count") == b"$2\r\n15\r\n"
 
 
+def test_changed_values_do_not_take_the_room_of_unchanged_pinned_ones(begin):
+    server = large_hashes(begin, 2)
+    for number in range(6):
+        run(server, f"HLEN h{number % 2}")
+        server.poll(7)
+    run(server, "CONFIG SET hot-memory 100kb")
+    store(server, range(20))
+    for _ in range(3):
+        server.poll()
+    assert figure(server, "hot_bytes") <= figure(server, "hot_memory") + figure(server, "hot_excess_bytes") > 2 * MB
+
+
 @pytest.mark.medium
 def test_passes_over_many_large_values_pin_only_a_few(begin):
     client = (server := large_hashes(begin, 9)).client()
