@@ -4,6 +4,7 @@ import os
 import shutil
 from contextlib import suppress
 
+from miniredis.persistence.checkpoints.checkpoints import HOLD_OVERRIDDEN
 from simulation.excuses import OUTAGES
 from simulation.mirror import stored_in
 from simulation.process import End
@@ -100,6 +101,7 @@ async def _log_files(machine, spare) -> bool:
     """The recipe of Redis: turn automatic rewrites off, wait for a running one, and copy one file after the other."""
     site, world, name = machine.site, machine.world, machine.engine.config.string("appenddirname")
     before = site.settings.get("auto-aof-rewrite-percentage", "100")
+    first_line = 0 if before == "0" else len(world.story)
     await site.configure({"auto-aof-rewrite-percentage": "0"})
     try:
         if not await _has_finished(machine, "aof_rewrite_in_progress", "aof_rewrite_scheduled"):
@@ -111,6 +113,7 @@ async def _log_files(machine, spare) -> bool:
             with suppress(FileNotFoundError):
                 shutil.copy2(os.path.join(source, file), target)
             await world.sleep(0.2 / len(names))
-        return not world.causes & {*OUTAGES, Cause.STORAGE}
+        is_warned = any(line[1:] == (f"{machine} log", HOLD_OVERRIDDEN) for line in world.story[first_line:])
+        return not is_warned and not world.causes & {*OUTAGES, Cause.STORAGE}
     finally:
         await site.configure({"auto-aof-rewrite-percentage": before})
