@@ -112,8 +112,9 @@ class QuickAsyncPool(AsyncConnectionPool, Shortcuts):
         if (POOL_TAKES_ARGUMENTS or not (args or options)) and self._may_lend() and self._is_free():
             available: list[Any] = self._available_connections
             if available and isinstance(available[-1], QuickConnection) and available[-1].is_idle():
-                self._in_use_connections.add(available[-1])
-                return available.pop()
+                connection = available.pop()
+                self._in_use_connections.add(connection)
+                return connection
         return await self.prepare_connection(*args, **options)
 
     async def prepare_connection(self, *args: Any, **options: Any) -> Any:
