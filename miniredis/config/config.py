@@ -68,8 +68,6 @@ class Config:
             self._defaults.update({"port": 26379, "protected-mode": False, "save": ()})
         self._values = dict(self._defaults)
         self._applies: dict[str, list[Apply]] = {}
-        #: Directives that CONFIG SET must not change in this server, each with the reason.
-        self.pinned: dict[str, bytes] = {}
         #: For each directive that collects lines, the lines that gave its value, for error messages.
         self._given: dict[str, list[Line]] = {}
         #: The names that were given a value, even if it is the default.
@@ -286,8 +284,6 @@ class Config:
                 value = directive.kind.parse(
                     directive.words_of(text), directive.kind.nothing() if directive.kind.adds_up else current
                 )
-                if directive.name in self.pinned and value != current:
-                    raise Refused(self.pinned[directive.name])
             except Refused as refused:
                 self._values = before
                 raise SetFailed.because_of(shown, refused.reason) from refused

@@ -12,6 +12,8 @@ from functools import cache
 from importlib import import_module
 from typing import Any
 
+from miniredis.embedded.launch import log_warning
+
 
 def register_scheme() -> None:
     import_module("kombu.transport").TRANSPORT_ALIASES.setdefault("unix", f"{__name__}:Transport")
@@ -25,6 +27,8 @@ class UnixTransport:
     can_parse_url = True
 
     def __init__(self, client: Any, **options: Any) -> None:
+        if (number := re.search(r"[?&]db=([1-9]\d*)", client.hostname)) and "virtual_host=" not in client.hostname:
+            _warn_once(number[1])
         client.hostname = _for_celery(client.hostname)
         options["client"] = client
         super().__init__(**options)
@@ -49,7 +53,10 @@ def __getattr__(name: str) -> type:
 
 
 def _for_celery(url: str) -> str:
-    """kombu ignores redis-py's `?db=1`, which would put the queue into database 0."""
-    if not url.startswith("unix://"):
-        return url
-    return "socket" + re.sub(r"(?<=[?&])db=", "virtual_host=", url.removeprefix("unix"))
+    return "socket" + url.removeprefix("unix") if url.startswith("unix://") else url
+
+
+@cache
+def _warn_once(number: str) -> None:
+    """kombu ignores redis-py's `?db=1`.  Translating it would strand the tasks that wait in database 0."""
+    log_warning(f"Celery's broker ignores ?db={number} and uses database 0; ?virtual_host={number} moves the queue.")

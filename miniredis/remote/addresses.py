@@ -29,3 +29,10 @@ def server_url(database: str) -> str | None:
 def may_be_host(database: str) -> bool:
     """Whether a word such as `cache.internal` can mean a server as well as a new folder."""
     return _HOST_NAME.fullmatch(database) is not None and not os.path.exists(database)
+
+
+def is_surely_address(database: str) -> bool:
+    """For a program that takes only folders, which may have names such as `2026` and `notes.local`."""
+    if re.fullmatch(r"(?!2?63[78]\d\b)[\d/]+", database):
+        return False
+    return server_url(database) is not None or (may_be_host(database) and database.count(".") > 1)

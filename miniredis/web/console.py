@@ -63,6 +63,7 @@ SECURITY_HEADERS: Final = {
 }
 NO_PASSWORD_HERE: Final = "The default user has no password: everybody on this machine can use this console. "
 SET_PASSWORD: Final = "Set a password with CONFIG SET requirepass."
+#: The server of a folder may restart at any time, and then forgets what CONFIG SET did.
 PASS_PASSWORD: Final = "Pass requirepass= to miniredis.open, and start all processes of the application again."
 NO_PASSWORD_THERE: Final = (
     "The default user has no password, so it can only be used on the machine of the server. From other machines, "
@@ -242,9 +243,7 @@ class Root(Nowhere):
         notice = ""
         if console.has_no_password():
             if console.is_here(request):
-                notice = NO_PASSWORD_HERE + (
-                    PASS_PASSWORD if "requirepass" in console.engine.config.pinned else SET_PASSWORD
-                )
+                notice = NO_PASSWORD_HERE + (PASS_PASSWORD if console.engine.acl.private_addresses else SET_PASSWORD)
                 login = login or console.begin(request, "default", None)
             else:
                 notice = NO_PASSWORD_THERE

@@ -14,6 +14,8 @@ import miniredis
 from embedded.processes import eventually, has_ended, kill_server, server_pid
 from miniredis.app.shell.main import main as shell
 
+from oracle.servers import free_port
+
 
 def test_override_replaces_the_value_of_others_also_for_the_next_server(tmp_path: Path) -> None:
     with miniredis.open(tmp_path, hz=20, timeout=500, override=True) as old:
@@ -38,10 +40,17 @@ def test_a_refused_override_changes_nothing(shared: miniredis.Database, keywords
         miniredis.open(shared.path, hz=20).close()
 
 
-def test_config_set_cannot_make_the_url_invalid(shared: miniredis.Database) -> None:
-    with pytest.raises(redis.ResponseError, match=r"requirepass= to miniredis\.open"):
-        shared.client().config_set("requirepass", "secret")
-    assert shared.client().ping()
+def test_a_first_password_locks_out_others_but_not_the_application(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path, port=(port := free_port())) as db:
+        url = db.url
+        assert db.client().config_set("requirepass", "secret")
+        with miniredis.open(tmp_path, hz=20) as later, redis.from_url(url) as by_url:
+            assert later.url == url and by_url.ping() and db.client().ping() and db.client(password="secret").ping()
+        with redis.from_url(f"redis://127.0.0.1:{port}") as other, pytest.raises(redis.AuthenticationError):
+            other.ping()
+        db.client().execute_command("ACL SETUSER default resetpass >other")
+        with pytest.raises(redis.AuthenticationError):
+            db.client().ping()
 
 
 def test_a_temporary_database_ends_with_its_last_client() -> None:
@@ -87,3 +96,11 @@ def test_the_shell_makes_no_folder_of_an_address(address, tmp_path, monkeypatch,
     told = capfd.readouterr().err
     assert "redis-cli" in told and "secret" not in told
     assert not os.listdir()
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("name", ["2026", "notes.local"])
+def test_the_shell_makes_a_folder_whose_name_only_may_be_an_address(name, tmp_path, monkeypatch, capfd) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert shell([name, "ping"]) == 0
+    assert os.listdir() == [name]

@@ -100,7 +100,7 @@ class Members:
                 return
             if not refusal:
                 self._installs[connection] = greeting.install
-            password = self._settings.config.string("requirepass")
+            password = self._settings.config.string("requirepass") if self._settings.has_password() else ""
             welcome = Welcome(refusal, password, self._port, self._settings.secrets(), warning=self._warning)
             channel.send(connection, welcome)
             connection.recv(1)

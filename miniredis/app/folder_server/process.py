@@ -169,6 +169,8 @@ class EmbeddedProcess(ServerProcess):
         self.reactor.callLater(RELEASE_PAGES_AFTER_S, super()._release_code_pages)
 
     def _accept_clients(self, listening: socket.socket) -> None:
+        if not self._settings.has_password():  # CONFIG SET requirepass must not make the URL invalid
+            self.server.engine.acl.private_addresses.add(os.fsencode(listening.getsockname()) + b":0")
         self.server.add_port(lambda sessions: UnixSessionPort(self.reactor, sessions, listening))
 
     def _watch_sockets(self) -> None:

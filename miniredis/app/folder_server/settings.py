@@ -64,7 +64,10 @@ class Settings:
             directives["requirepass"] = [[self.secret]]
         self.config = _configuration(directives)
         self.config.assign("dir", os.fsencode(folder.path))
-        self.config.pinned["requirepass"] = b"the password is part of db.url, so pass requirepass= to miniredis.open"
+
+    def has_password(self) -> bool:
+        """Whether `db.url` has a password.  One that only CONFIG SET gave is not part of it."""
+        return bool(self.secret) or self.keywords.get("requirepass", [[""]]) != [[""]]
 
     def _secret(self) -> str:
         known = self.folder.read("secret")

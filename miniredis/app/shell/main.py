@@ -17,7 +17,7 @@ from miniredis.embedded import places
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.keywords import directives_of
 from miniredis.embedded.membership import Membership
-from miniredis.remote.addresses import may_be_host, server_url
+from miniredis.remote.addresses import is_surely_address
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.quoting import split_arguments
 
@@ -68,7 +68,7 @@ def main(words: Sequence[str]) -> int:
     options = parse_options(words)
     try:
         name = places.name_of(options.path)
-        if server_url(options.path) or may_be_host(options.path):
+        if is_surely_address(options.path):
             raise OpenError(options.path.rpartition("@")[2], NO_FOLDER)
         is_new = name != places.MEMORY and not os.path.exists(name)
         membership = places.join(name, directives_of(dict(options.keywords)), options.readonly)

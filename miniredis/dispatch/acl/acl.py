@@ -92,6 +92,8 @@ class AccessControl(Rule):
         self.write_file: Callable[[bytes], None] | None = None
         #: The name of the ACL file, for error messages.
         self.file_name = b""
+        #: Local addresses whose clients need not give `requirepass`: the sockets that only a folder's owner can reach.
+        self.private_addresses: set[bytes] = set()
         self.default: User = self._new_default()
         self.users[DEFAULT] = self.default
 
@@ -114,8 +116,14 @@ class AccessControl(Rule):
         """Assign the default user to a new client, which is authenticated unless that user needs a password."""
         session.user = self.default
         session.user_name = DEFAULT
-        session.is_authenticated = not self.needs_authentication()
+        session.is_authenticated = not self.needs_authentication() or self._is_owner(session)
         self._set_gates(session)
+
+    def _is_owner(self, session: Session) -> bool:
+        """Such a client counts as having given `requirepass`, so ACL SETUSER can still shut it out."""
+        connection = session.connection
+        is_private = connection.is_unix and not connection.is_remote and connection.local in self.private_addresses
+        return is_private and self.default.accepts(self._config.text("requirepass"))
 
     def log_in(self, session: Session, user: User) -> None:
         """Make the client an authenticated session of `user`."""

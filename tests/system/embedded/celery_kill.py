@@ -8,8 +8,10 @@ from celery_tasks import add, db
 from killing import kill_server, running
 
 assert type(pickle.loads(pickle.dumps(add.backend))) is type(add.backend)
-Celery(broker=db.url + "?db=2", set_as_current=False).send_task("other")
-assert (db.client().llen("celery"), db.client(db=2).llen("celery")) == (0, 1)
+# With ?db= the queue stays in database 0, where earlier releases have left their tasks.
+for query, lengths in ("?db=2", (1, 0)), ("?virtual_host=2", (1, 1)):
+    Celery(broker=db.url + query, set_as_current=False).send_task("other", queue="other")
+    assert (db.client().llen("other"), db.client(db=2).llen("other")) == lengths
 waiting = [add.delay(number, 1) for number in range(5)]
 kill_server()
 with running(sys.executable, "-m", "celery", "-A", "celery_tasks", "worker", "-c", "2", "--without-mingle"):
