@@ -45,6 +45,7 @@ def main(words: Sequence[str]) -> int:
     databases.add_arguments(parser)
     add("--format", choices=FORMATS, help="default: by the file's name, else jsonl")
     add("--excel", action="store_true", help="begin with the mark by which Excel recognises UTF-8")
+    add("--nested", action="store_true", help="in Parquet, write lists and objects as such, and not as JSON")
     add("--force", action="store_true", help="replace the file if it exists")
     options = parser.parse_intermixed_args(words)
     return run_program(parser, lambda: _run(options))
@@ -59,12 +60,14 @@ def _format_of(options: argparse.Namespace) -> str:
     return str(options.format or (ending[1:] if ending[1:] in FORMATS else "jsonl"))
 
 
-def _writer(form: str, spool: Spool, prefix: str, like: str | None) -> Writer:
+def _writer(form: str, spool: Spool, prefix: str, options: argparse.Namespace) -> Writer:
     if form in ("csv", "tsv"):
         return TableWriter(spool, prefix, "," if form == "csv" else "\t")
     if form in ("json", "jsonl"):
         return JsonWriter(spool, prefix, is_array=form == "json")
-    return SheetWriter(spool, prefix) if form == "xlsx" else ParquetWriter(spool, prefix, like_0_4=bool(like))
+    if form == "xlsx":
+        return SheetWriter(spool, prefix)
+    return ParquetWriter(spool, prefix, like_0_4=bool(options.like), nests=options.nested)
 
 
 def _run(options: argparse.Namespace) -> int:
@@ -79,7 +82,7 @@ def _run(options: argparse.Namespace) -> int:
     if databases.is_missing_folder(options.database):
         raise TransferError(f"there is no folder {options.database}")
     with Spool() as spool:
-        writer = _writer(form, spool, prefix, options.like)
+        writer = _writer(form, spool, prefix, options)
         writer.is_plain = options.like == "0.3"
         with databases.connect(options.database) as database, progress("Reading") as bar:
             export = Export(database, prefix.encode())

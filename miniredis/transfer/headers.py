@@ -1,11 +1,13 @@
 """Finds the header among the first rows of a table, below its titles and comments.
 
-If a row may belong to the table, it is kept, and a note names `--header-line`.
+The rules are those of release 0.5, unless the row that they choose looks like a record.  If no better one is found, the
+import stops.  Every skipped line is shown, and a note names `--header-line`.
 """
 
 from __future__ import annotations
 
 import re
+from itertools import pairwise
 from statistics import median_high
 from typing import Final
 
@@ -18,6 +20,9 @@ _YEAR: Final = re.compile(r"(19|20)\d\d")
 _ID_NAME: Final = re.compile(r"#|n[or]\.?|num(ber)?|rank|key|(.*[_ ])?id", re.IGNORECASE)
 _USUAL_NAME: Final = re.compile(r"#? ?(id|key|sku|(\w+[ _]?)?name|title|city|country|e-?mail|type|text)", re.IGNORECASE)
 _FIGURE: Final = re.compile(r"\W{0,2}\d[\W\d]*")
+#: Data may begin with # too, such as colours and the numbers of orders.
+_CODE: Final = re.compile(r"#([A-Z-]*\d{2,}|([\da-fA-F]{3}){1,2})")
+_DATE: Final = re.compile(rf"([\d./-]+[./-])?{_YEAR.pattern}([./-][\d./: -]+)?")
 
 Row = tuple[int, list[str]]
 
@@ -62,33 +67,77 @@ def find_header(rows: list[Row], text: str, notes: Notes, like_0_4: bool) -> int
         at = start + _header_below_titles(rows[start:], like_0_4) if at is None else at
     else:
         at = _header_below_titles(rows, like_0_4)
-    for line, cells in rows[:at]:
-        notes.add(f"Line {line} is above the header and is skipped: {shown(' '.join(filter(None, cells)))}")
     line = rows[at][0]
     header, *data = (cells for _, cells in rows[at:])
+    width = reach(rows[at - 1][1])
+    has_remark = bool(at) and rows[at - 1][0] + 1 == line and reach(header) > width and not header[width]
+    if at and (_is_record(header, data) or (has_remark and _is_record(header[:width], data))):
+        raise _no_header(rows[at])
+    for number, cells in rows[:at]:
+        notes.add(f"Line {number} is above the header and is skipped: {shown(' '.join(filter(None, cells)))}")
     skips_cells = any(sum(map(bool, cells)) > 1 for _, cells in rows[:at])
     is_narrow = any(reach(cells) > reach(header) for cells in data)
-    is_clear = len(header) > 1 and all(header) and _has_names(header, data)
-    if skips_cells or is_narrow or ((start or at) and not is_clear):
+    is_clear = len(header) > 1 and all(header) and _names_figures(header, data)
+    is_clear = is_clear and (not at or rows[at - 1][0] + 1 < line)
+    if skips_cells or is_narrow or ((start or at) and not is_clear) or _is_record(header, data):
         notes.add(f"Line {line} is read as the header; --header-line names another line.")
     return at
 
 
-def _above_figures(cells: list[str], below: list[list[str]]) -> list[tuple[str, list[str]]]:
-    """The cells whose columns have only numbers or dates below them, each with these."""
+def _no_header(row: Row) -> TransferError:
+    return TransferError(
+        f"line {row[0]} has data, not the names of columns: {shown(', '.join(row[1]))};"
+        " name them with --columns, or the line of the header with --header-line"
+    )
+
+
+def _with_columns(cells: list[str], below: list[list[str]]) -> list[tuple[str, list[str]]]:
+    """The cells that have a value, each with the values below it if there are any."""
     found = []
     for at, cell in enumerate(cells):
         column = [row[at] for row in below if at < len(row) and row[at] and row[at].lower() not in NO_VALUE]
-        if cell and cell.lower() not in NO_VALUE and column and all(map(_FIGURE.fullmatch, column)):
+        if cell and cell.lower() not in NO_VALUE and column:
             found.append((cell, column))
     return found
 
 
+def _is_record(cells: list[str], below: list[list[str]]) -> bool:
+    """Whether most cells of a row are values of their columns: they occur there again, or are dates among dates."""
+    if (cells, cells) not in pairwise(below):
+        below = [row for row in below if row != cells]  # a report may repeat its header on each page
+    votes = [
+        cell in column or all(map(_DATE.fullmatch, [cell, *column]))
+        for cell, column in _with_columns(cells, below)
+        if set(column) != {cell}  # in a survey, the column of a tick box has only its own name
+    ]
+    return sum(votes) * 2 > len(votes)
+
+
+def _likeness(cells: list[str], below: list[list[str]]) -> set[bool]:
+    """Whether the cells of a row are written in the style of their columns."""
+
+    def look(cell: str) -> tuple[str, bool]:
+        return _style(cell), re.search(r"[\d@]", cell) is not None
+
+    return {look(cell) in map(look, column) for cell, column in _with_columns(cells, below)}
+
+
+def _style(cell: str) -> str:
+    """How a cell begins, whatever follows a #."""
+    text = cell.lstrip("# ")
+    return "0" if _FIGURE.fullmatch(text) else "AA" if text.isupper() else "A" if text[:1].isupper() else "a"
+
+
+def _above_figures(cells: list[str], below: list[list[str]]) -> list[tuple[str, list[str]]]:
+    """The cells whose columns have only numbers or dates below them, each with these."""
+    return [(cell, column) for cell, column in _with_columns(cells, below) if all(map(_FIGURE.fullmatch, column))]
+
+
 def _names_figures(cells: list[str], below: list[list[str]]) -> bool:
-    """Whether a row has a word above each column of figures.  A year is a name, unless years follow it."""
+    """Whether a row has a word above each column of figures.  A year is a name, unless only years follow it."""
     found = _above_figures(cells, below)
     return bool(found) and all(
-        not _FIGURE.fullmatch(cell) or (_YEAR.search(cell) and not any(map(_YEAR.search, column)))
+        not _FIGURE.fullmatch(cell) or (_YEAR.search(cell) and not all(map(_YEAR.search, column)))
         for cell, column in found
     )
 
@@ -103,26 +152,39 @@ def _commented_header(rows: list[Row], start: int, text: str) -> int | None:
     cells, following, *below = (cells for _, cells in rows[start - 1 :])
     if len(cells) < reach(following):
         return None
-    # Data may begin with # too, such as colours and the numbers of orders.
+    is_name = re.match(r"#(\w*$| of )", cells[0]) is not None
+    is_row = start > 1 and _CODE.fullmatch(cells[0]) and _are_alike(rows[start - 2][1], following)
+    if not (is_row or _is_header(cells, following, below, is_name) or _is_marked_header(cells, following, below, text)):
+        return None
     at = start - 1
     while at and re.match(r"#\w", rows[at][1][0]) and _are_alike(rows[at - 1][1], cells):
+        if not _CODE.fullmatch(rows[at][1][0]) and reach(rows[at - 1][1]) != reach(cells):
+            break
         if _has_names(rows[at][1], [each for _, each in rows[at + 1 :]]):
             break
         at -= 1
-    header = rows[at][1]
-    is_full = reach(header) * 2 > reach(following)
-    is_name = is_full and re.match(r"#(\w*$| of )", cells[0]) is not None
-    if _is_header(cells, following, below, if_unclear=is_name):
-        return at
-    if len(header) != len(following) or reach(header) < min(2, len(header)):
-        return None
-    if _is_data(following, below):
-        return at
-    if _has_names(following, below):
-        return None
-    is_sentence = len(header) == 1 or (f"{header[0]}, " in text and f"{following[0]}, " not in text)
-    is_remark = is_sentence or not is_full or any(map(_FIGURE.fullmatch, header[1:]))
-    return None if is_remark and not _above_figures(following, below) else at
+    return at
+
+
+def _is_marked_header(cells: list[str], following: list[str], below: list[list[str]], text: str) -> bool:
+    """Whether a line with # names the columns of the following row, and that row is like those below it."""
+    if len(cells) != len(following) or reach(cells) < min(2, reach(following)):
+        return False
+    if _is_data(following, below) or _is_record(following, below):
+        return True
+    if reach(cells) * 2 <= reach(following) or ":" in cells[0] or any(map(_FIGURE.fullmatch, cells[1:2])):
+        return False
+    if not below and any(map(_FIGURE.fullmatch, following)):
+        return True
+    if _has_names(following, below) or reach(cells) < min(reach(each) for each in [following, *below]):
+        return False
+    if figures := _above_figures(following, below):
+        return all(_FIGURE.fullmatch(cell) for cell, _ in figures)
+    is_sentence = reach(cells) == 1 or (f"{cells[0]}, " in text and f"{following[0]}, " not in text)
+    if is_sentence or reach(cells) != reach(following):
+        return False
+    styles = {_style(cell) for cell in cells if cell}
+    return all(_likeness(following, below)) and (styles <= {"a", "A"} or styles <= {"A", "AA"})
 
 
 def _are_alike(one: list[str], other: list[str]) -> bool:
@@ -145,7 +207,8 @@ def _header_below_titles(numbered: list[Row], like_0_4: bool) -> int:
     if at:
         is_short = numbered[at - 1][0] + 1 == line and _is_short_header(rows[at - 1], rows[at], below, width, like_0_4)
         begins_block = at < 2 or numbered[at - 2][0] + 2 < line
-        if is_short and (begins_block or _has_names(rows[at - 1], rows[at:])):
+        stands_out = _has_names(rows[at - 1], rows[at:]) or _likeness(rows[at - 1], rows[at:]) == {False}
+        if is_short and (begins_block or stands_out or like_0_4):
             return at - 1
         top = _header_beside_remarks(rows, at, is_short)
         if top is not None:
@@ -153,10 +216,7 @@ def _header_below_titles(numbered: list[Row], like_0_4: bool) -> int:
         if is_short:
             return at - 1
     if _is_data(rows[at], below):
-        raise TransferError(
-            f"line {line} has data, not the names of columns: {shown(', '.join(rows[at]))};"
-            " name them with --columns, or the line of the header with --header-line"
-        )
+        raise _no_header(numbered[at])
     return at
 
 
@@ -170,7 +230,8 @@ def _header_beside_remarks(rows: list[list[str]], full: int, has_short_header: b
     is_apart = reach(rows[full]) > width and not any(any(cells[width : width + 1]) for cells in rows)
     if top >= full or _has_names(table[full] if is_apart else rows[full], rows[full + 1 :]):
         return None
-    if _is_data(table[top], table[top + 1 :]):
+    names_groups = table[top].count("") > 1  # as `,Sales,,Costs` does above a header
+    if (names_groups and has_short_header) or _is_data(table[top], table[top + 1 :]):
         return None
     if width == 1:  # a title looks the same, but most rows below it are wider
         return top if is_apart and sum(reach(cells) > 1 for cells in rows) * 2 < len(rows) - 1 else None

@@ -83,6 +83,7 @@ def main(words: Sequence[str], connect: Connect = databases.connect) -> int:
     )
     add("--header-line", type=_number, default=0, metavar="N", help="the line with the names of the columns")
     add("--columns", type=lambda text: text.split(","), metavar="A,B", help="their names, if the file has no header")
+    add("--keep-rows", action="store_true", help="also store sums, notes, and rows with too few or too many cells")
     add("--sheet", metavar="NAME", help="the sheet of a workbook (default: the first with a table)")
     add("--records", metavar="NAME", help="the array with the records in a JSON object; . for the object itself")
     options = parser.parse_intermixed_args(words)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
@@ -22,7 +21,7 @@ _LAST_ZERO: Final = re.compile(r"\d+\.\d+0")
 _VERSION_NAME: Final = re.compile(r"(?<![a-z])(version|ver|release|revision|firmware|section|chapter)s?$")
 _AMOUNT_NAME: Final = re.compile(
     r"(?<![a-z])(price|preis|prix|precio|cost|fee|amount|betrag|total"
-    r"|weight|gewicht|height|length|rate|temperature)(?![a-z])"
+    r"|weight|gewicht|height|length|hours|rate|temperature)(?![a-z])"
 )
 #: A number with thousands separators or a decimal comma, within a text.
 _NUMBER_WITH_COMMA: Final = re.compile(
@@ -113,8 +112,7 @@ class Lookalikes:
         self._is_named = _VERSION_NAME.search(words) is not None
         self.is_amount = not self._is_named and _AMOUNT_NAME.search(words) is not None
         self._are_versions = True
-        #: The different cells with a point in a column without such a name: at most those that `_VERSION` matches.
-        self._dotted: set[str] = set()
+        self._has_one_decimal = False
         self._last_zero: tuple[int, str] | None = None
 
     def add(self, lines: Sequence[int], cells: Sequence[str], joined: str) -> None:
@@ -125,13 +123,9 @@ class Lookalikes:
         if self._are_versions and "." in joined:
             dotted = [each for each in zip(lines, cells, strict=True) if "." in each[1]]
             self._are_versions = self._is_named or all(_VERSION.fullmatch(cell) for _, cell in dotted)
-            if not self._is_named:
-                self._dotted.update(cell for _, cell in dotted)
+            self._has_one_decimal |= any(cell[-2:-1] == "." for _, cell in dotted)
             self._last_zero = self._last_zero or next((each for each in dotted if _LAST_ZERO.fullmatch(each[1])), None)
 
     def version(self) -> tuple[int, str] | None:
         """A cell whose last zero matters, with its line.  Programs pad all amounts with zeros, or none."""
-        majors = Counter(each.partition(".")[0] for each in self._dotted)
-        has_series = any(majors[each.partition(".")[0]] > 1 for each in filter(_LAST_ZERO.fullmatch, self._dotted))
-        is_likely = self._is_named or (has_series and any(each[-2:-1] == "." for each in self._dotted))
-        return self._last_zero if self._are_versions and is_likely else None
+        return self._last_zero if self._are_versions and (self._is_named or self._has_one_decimal) else None

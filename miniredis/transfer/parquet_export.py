@@ -145,6 +145,8 @@ class Column:
         self._is_text = self._is_json = self._writes_null_as_json = False
         self._decimals: int | None = 1
         self._has_gaps = False
+        #: Whether it has lists or objects, which are JSON without --nested.
+        self.needs_nesting = False
 
     def add(self, values: list[Any], in_hash: bool) -> None:
         self._count += len(values)
@@ -162,16 +164,16 @@ class Column:
             values = [*map(Number, values)]
         self.shape.add(values)
 
-    def settle(self, records: int, like_0_4: bool) -> None:
+    def settle(self, records: int, like_0_4: bool, nests: bool) -> None:
         fitting = self.shape.common_decimals()
         self._decimals = 1 if 1 in fitting else min(fitting, default=None)
         self._has_gaps = self._count < records
         is_version = self._lookalikes.version() is not None and not self._lookalikes.is_amount
         self._is_text = self.shape.is_mixed() or is_version
         self._is_json = self._is_text and str not in self._types
-        if like_0_4:
-            is_nested = bool(self.shape.parts) and not self._has_vectors
-            self._is_text |= self._has_nulls or is_nested or self._decimals != 1
+        self.needs_nesting = bool(self._types & {list, dict}) and not self._has_vectors and not nests
+        if like_0_4 or self.needs_nesting:
+            self._is_text |= self._has_nulls or self.needs_nesting or self._decimals != 1
             self._is_json = self._writes_null_as_json = self._is_text and (self._has_nulls or self._types != {str})
 
     def is_exact(self) -> bool:
@@ -209,7 +211,7 @@ class Column:
         return self._decimals is None and not (isinstance(value, str) and repr(float(value)) == value)
 
 
-def _columns(batches: Iterable[Sequence[Record]], like_0_4: bool) -> dict[str, Column]:
+def _columns(batches: Iterable[Sequence[Record]], like_0_4: bool, nests: bool) -> dict[str, Column]:
     columns: dict[str, Column] = {}
     count = 0
     for records in batches:
@@ -224,7 +226,7 @@ def _columns(batches: Iterable[Sequence[Record]], like_0_4: bool) -> dict[str, C
                 columns[name] = Column(name)
             columns[name].add(values, in_hash)
     for column in columns.values():
-        column.settle(count, like_0_4)
+        column.settle(count, like_0_4, nests)
     return columns
 
 
@@ -251,14 +253,16 @@ def _exact_values(record: Record, inexact: dict[str, Column]) -> str | None:
 
 
 def write_parquet(
-    file: IO[bytes], batches: Iterable[Sequence[Record]], again: Iterable[Sequence[Record]], like_0_4: bool
+    file: IO[bytes], batches: Iterable[Sequence[Record]], again: Iterable[Sequence[Record]], like_0_4: bool, nests: bool
 ) -> list[str]:
     """Returns notes for the user.  The records are needed twice, since the types of the columns come first."""
     arrow, parquet = library("pyarrow", Format.PARQUET), library("pyarrow.parquet", Format.PARQUET)
-    columns = _columns(batches, like_0_4)
+    columns = _columns(batches, like_0_4, nests)
     inexact = {name: each for name, each in columns.items() if not each.is_exact()}
     fields = [each.field(arrow) for each in columns.values()]
     extra, notes = "_exact", []
+    if nested := [name for name, each in columns.items() if each.needs_nesting and not each.shape.is_mixed()]:
+        notes.append(f"The cells of {shown(', '.join(nested))} are JSON; --nested writes lists and objects as such.")
     if inexact:
         while extra in columns:
             extra += "_"

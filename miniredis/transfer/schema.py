@@ -28,12 +28,15 @@ SAMPLE_TEXTS: Final = 1000
 MAX_EXACT_DIGITS: Final = 15
 _PROSE_NAME: Final = re.compile(r"title|name|descr|text|body|summary|content|comment|review|plot", re.IGNORECASE)
 _VECTOR_NAME: Final = re.compile(r"embed|vec", re.IGNORECASE)
-_LIST_NAME: Final = re.compile(r"tag|label|keyword|genre|categor|topic|skill|list|[^su]s$", re.IGNORECASE)
+_LIST_NAME: Final = re.compile(r"tag|label|keyword|genre|list|[^su]s$", re.IGNORECASE)
+#: Such a column has either lists, as in `Action, War`, or names with a comma, as in `Books, used` and `Art, Film & TV`.
+_CATEGORY_NAME: Final = re.compile(r"categor|topic|skill", re.IGNORECASE)
+_PHRASE: Final = re.compile(r" (&|and|or) |^[A-Z].*, [a-z]")
 _CHINESE: Final = re.compile(r"[\u4e00-\u9fff]")
 #: The length from which a Chinese text counts as a sentence; it has no blanks to count words by.
 SENTENCE_CHARACTERS: Final = 10
-#: More characters in a row than the name of a person has.
-_CHINESE_PHRASE: Final = re.compile(r"[\u4e00-\u9fff]{5}")
+#: A name as it is written in Japan.  The blank parts its words already.
+_SPACED_NAME: Final = re.compile(r"\w{1,4}\s\w{1,4}")
 _SIGNED: Final = re.compile(r"[-+]?\d+([.,]\d+)? ?%?")
 #: The words that an index leaves out by default.  Importing them from the search module would load all of it.
 STOPWORDS: Final = (
@@ -97,6 +100,10 @@ class _Values:
             return False
         if _LIST_NAME.search(name) or not any(", " in each for each in self.with_commas):
             return True
+        if _CATEGORY_NAME.search(name) and not any(map(_PHRASE.search, self.with_commas)):
+            parts = [part.strip() for each in set(self.with_commas) for part in each.split(",")]
+            if len(set(parts)) < len(parts):
+                return True
         first = {each.partition(",")[0] for each in self.texts}
         later = {part.strip() for each in self.with_commas for part in each.split(",")[1:]}
         return len(later & first) * 2 >= len(later)
@@ -284,8 +291,8 @@ def _language(prose: list[_Values], notes: Notes) -> str | None:
     if not chinese:
         return None
     if len(chinese) < len(prose):
-        if not any(_CHINESE_PHRASE.search(text) for each in chinese for text in each.texts):
-            notes.add("Short texts in Chinese characters are not split into words; --language chinese splits them.")
+        if all(_SPACED_NAME.fullmatch(text) for each in chinese for text in filter(_CHINESE.search, each.texts)):
+            notes.add("Names in Chinese characters are split only at blanks; --language chinese splits them further.")
             return None
         notes.add("The index is for Chinese; with --language english it finds the other forms of English words.")
     return "chinese"

@@ -255,6 +255,7 @@ def open_source(options: argparse.Namespace, notes: Notes, stack: ExitStack) -> 
         has_no_titles=bool(options.header_line) or rows.is_exported,
         exactly=from_cell if rows.is_exported and is_csv else _same if rows.is_exported or options.all_text else None,
         has_exact_names=rows.is_exported,
+        keeps_rows=options.keep_rows,
         like_0_4=bool(options.like),
     )
     return TableSource(table, rows.delimiter if isinstance(rows, CsvRows) else "", notes, options, spool)

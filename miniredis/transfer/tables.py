@@ -69,7 +69,8 @@ def _unique_names(cells: Iterable[str]) -> list[str]:
 class Table:
     """`batches` reads the rows from their start.  The first is the header if `has_no_titles`; with `names` none is.
 
-    `exactly` turns a cell into its text, if the cells are not to be tidied and every row is data.
+    `exactly` turns a cell into its text, if the cells are not to be tidied and every row is data.  With
+    `keeps_rows`, sums and notes are data too, and the table is as wide as its widest row.
     """
 
     def __init__(
@@ -81,11 +82,13 @@ class Table:
         has_no_titles: bool = False,
         exactly: Callable[[str], str] | None = None,
         has_exact_names: bool = False,
+        keeps_rows: bool = False,
         like_0_4: bool = False,
     ) -> None:
         self._batches = batches
         self._notes = notes
         self._exactly = exactly
+        self._keeps_rows = keeps_rows
         self.is_exact = exactly is not None
         numbered = (row for rows in batches() for row in zip(rows.lines, rows.cells, strict=True))
         given = list(islice((row for row in numbered if "".join(row[1]).strip()), SAMPLE_ROWS))
@@ -104,6 +107,9 @@ class Table:
             names = [*map(exactly, given[at][1])]
         elif names is None:
             names = [unicodedata.normalize("NFC", " ".join(cell.split())) for cell in self._header]
+        if keeps_rows:
+            width = max(reach(cells) for each in batches() for cells in each.cells)
+            names = names + [""] * (width - len(names))
         self.names = _unique_names(names)
 
     def columns(self, skipped: Findings) -> Iterator[Columns]:
@@ -111,6 +117,7 @@ class Table:
         held: list[Row] = []  # rows that are no data if they are the last ones
         after_gap = False
         width = len(self.names)
+        may_have_footer = self._exactly is None and width > 1 and not self._keeps_rows
         for rows in self._batches():
             if not held and not after_gap and (regular := self._regular(rows)):
                 yield regular
@@ -126,7 +133,7 @@ class Table:
                     self._notes.add(f"Line {line} repeats the header and is skipped.", once="header")
                 elif self._exactly is None and line == self._header_line + 1 and _RULE.fullmatch("".join(cells)):
                     self._notes.add(f"Line {line} underlines the header and is skipped.")
-                elif self._exactly is None and width > 1 and _is_footer(cells, after_gap or bool(held)):
+                elif may_have_footer and _is_footer(cells, after_gap or bool(held)):
                     held.append((line, cells))
                 else:
                     data += [*held, (line, cells)]
@@ -136,7 +143,7 @@ class Table:
                 yield Columns([line for line, _ in data], [*zip(*padded, strict=True)])
         for line, _ in held:
             skipped.add("a sum or a note below the table", f"line {line}")
-            self._notes.add("The last rows look like a sum or a note; --all-text stores every row.")
+            self._notes.add("The last rows look like a sum or a note; --keep-rows stores them.")
 
     def _regular(self, rows: Rows) -> Columns | None:
         """The columns, if a look at all cells together shows that no row needs a look of its own."""
@@ -173,13 +180,17 @@ class Table:
         if len(cells) > width and reach(cells) > width:
             if not is_delimited or not cells[width]:  # no delimiter within a text has moved the cells
                 remark = shown(cells[reach(cells) - 1])
-                self._notes.add(f"Cells beside the table are left out, the first in line {line}: {remark}", "beside")
+                self._notes.add(
+                    f"Cells beside the table are left out, such as {remark} in line {line}; --keep-rows stores them.",
+                    "beside",
+                )
                 return True
             skipped.add(f"more cells than the {width} columns", f"line {line}")
-        elif len(cells) == 1 < width:
+        elif len(cells) == 1 < width and not self._keeps_rows:
             skipped.add("a line of text without a delimiter", f"line {line}")
         else:
             return True
+        self._notes.add("Some rows do not fit the header; --keep-rows stores them.")
         return False
 
 

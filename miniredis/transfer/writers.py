@@ -161,9 +161,10 @@ class JsonWriter(Writer):
 
 
 class ParquetWriter(Writer):
-    def __init__(self, spool: Spool, prefix: str, like_0_4: bool) -> None:
+    def __init__(self, spool: Spool, prefix: str, like_0_4: bool, nests: bool) -> None:
         super().__init__(spool, prefix)
         self._like_0_4 = like_0_4
+        self._nests = nests
         library("pyarrow", Format.PARQUET)
 
     def _kept(self, page: Page) -> Any:
@@ -182,7 +183,7 @@ class ParquetWriter(Writer):
             yield records
 
     def write(self, file: IO[bytes]) -> None:
-        self.notes += write_parquet(file, self._records(), self._records(), self._like_0_4)
+        self.notes += write_parquet(file, self._records(), self._records(), self._like_0_4, self._nests)
 
 
 class TableWriter(Writer):

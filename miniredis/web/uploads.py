@@ -38,7 +38,7 @@ MAX_UPLOADS: Final = 4
 KEPT_S: Final = 15 * 60
 READ_BYTES: Final = 64 * 1024
 #: A page may set only these options, none of which names a file or a server.
-SWITCHES: Final = ("dry-run", "index", "replace", "append", "row-keys", "all-text")
+SWITCHES: Final = ("dry-run", "index", "replace", "append", "row-keys", "all-text", "keep-rows")
 OPTIONS: Final = (
     *("prefix", "as", "key", "type", "decimal", "language"),
     *("encoding", "delimiter", "quoting", "header-line", "columns", "sheet", "records"),

@@ -69,7 +69,7 @@ COLUMNS = [
     Column("share", "number", "12%=12|7.5%=7.5|100%=100"),
     Column("depth", "number", "1,5=1.5|2,5=2.5|4", is_ambiguous=True),
     Column("change", "number", "+1.5|-0.7|+2.25|+0.1|+3.3", is_ambiguous=True),
-    Column("category", "list", "Action, Thriller|Comedy, Romance"),
+    Column("category", "list", "Action, Thriller|Comedy, Romance", is_ambiguous=True),
     Column("tags", "list", "red,blue|green|blue,new,sale"),
     Column("mood", "list", "calm, warm|dark, cold", is_ambiguous=True),
     Column("description", "prose", "Manages our projects in Tokyo=project|Designs boots for the winter=boot"),

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from miniredis.testing import MiniRedis
+from released import layouts
 from released.tables import COUNT, Table, result_of
 
 RESULTS = {
@@ -44,3 +45,22 @@ def test_a_table_is_found_by_its_values_as_in_each_release_that_was_right(server
             latest = RESULTS[LATEST][seed]
             assert all(result[part] == latest[part] for part in changed if latest["rows"].startswith("right"))
             assert right.items() <= result_of(table, server, "--like", release)[0].items(), (table.title, release)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "seeds", [range(1500), pytest.param(range(1500, layouts.COUNT), marks=pytest.mark.nightly)], ids=str
+)
+def test_a_header_is_found_where_a_release_found_it_and_no_row_is_lost_silently(seeds):
+    of_0_4, of_0_5 = (
+        "".join((Path(__file__).parent / "files" / commit / "layouts.txt").read_text().split())
+        for commit in ("8f8a466b", "d5e0b395")
+    )
+    for seed in seeds:
+        verdict, told = layouts.verdict_of(seed)
+        if verdict != layouts.RIGHT:
+            assert of_0_5[seed] != layouts.RIGHT, layouts.layout(seed)
+        if verdict == layouts.TOO_LOW:
+            assert "--header-line" in told and of_0_5[seed] == layouts.TOO_LOW, layouts.layout(seed)
+        if of_0_4[seed] == layouts.RIGHT:
+            assert layouts.verdict_of(seed, like_0_4=True)[0] == layouts.RIGHT, layouts.layout(seed)

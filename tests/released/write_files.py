@@ -171,9 +171,10 @@ class Writer:
     def write_transfers(self) -> None:
         results = subprocess.check_output([self.python, "-I", HERE / "transfers.py"])
         (self.target / "transfers.json").write_bytes(results)
-        command = [self.python, "-P", "-m", "released.tables"]
-        results = subprocess.check_output(command, env={**os.environ, "PYTHONPATH": str(HERE.parent)})
-        (self.target / "tables.jsonl").write_bytes(results)
+        for module, name in ("tables", "tables.jsonl"), ("layouts", "layouts.txt"):
+            command = [self.python, "-P", "-m", f"released.{module}"]
+            results = subprocess.check_output(command, env={**os.environ, "PYTHONPATH": str(HERE.parent)})
+            (self.target / name).write_bytes(results)
 
     def write_group(self) -> None:
         """Three members that were shut down; each folder is named after its port, as the state files name ports."""

@@ -55,6 +55,13 @@ from miniredis.transfer import exporting, importing, json_records
         ("#Order No,buyer\n#1001,Ann\n#1002,Bob\nA3,Cy\n", {"#Order No": "#1001", "buyer": "Ann"}),
         ("# day, rain\n2024-01-02,1.5\n2024-01-03,2.5\n", {"# day": "2024-01-02", "rain": "1.5"}),
         ("# exported,2024-01-02\nguest,town\na,x\n", {"guest": "a", "town": "x"}),
+        ("# Source: Eurostat,table 10\nland,capital\nNorway,Oslo\n", {"land": "Norway", "capital": "Oslo"}),
+        ("# host,owner\nweb1,ann\ndb1,cy\n", {"# host": "web1", "owner": "ann"}),
+        (
+            ",Sales,,Costs,\nkind,order,,,\nvideo,#12,,,moved\nvideo,A3,,,\n",
+            {"kind": "video", "order": "#12", "column5": "moved"},
+        ),
+        ("# Source,UN\nLand,2023\nChad,1987\nPeru,15\n", {"Land": "Chad", "2023": "1987"}),
         ("# source,UN\nland,2020\na,5\nb,6\n", {"land": "a", "2020": "5"}),
         ("guest,,\nAnn,,\nBob,,moved\nCy,,\n", {"guest": "Ann"}),
         ("guest,town\nAnn,Oslo,,,moved\nBob,Rome\n", {"guest": "Ann", "town": "Oslo"}),
@@ -361,3 +368,25 @@ def test_hashes_with_fields_of_their_own_are_exported_in_little_memory(desk):
         desk.client.hset(f"shop:{number}", mapping=cart)
     assert peak_mb(lambda: desk.export("out.jsonl", "--like", "0.3")) < 6
     assert [*map(json.loads, (desk.folder / "out.jsonl").read_text().splitlines())] == carts
+
+
+@pytest.mark.parametrize(
+    ("last", "record"),
+    [
+        ("Total;26,30", {"firm": "Total", "sales": "26.30"}),
+        ("\nEni;", {"firm": "Eni"}),
+        ("Eni", {"firm": "Eni"}),
+        ("Eni;9;sold", {"firm": "Eni", "sales": "9", "column3": "sold"}),
+    ],
+)
+def test_a_row_that_is_not_stored_names_the_option_that_stores_it(desk, last, record):
+    content = f"firm;sales\nShell;38,10\nBP;24,80\n{last}\n"
+    assert desk.load(content, "--dry-run") == 1 and "--keep-rows" in desk.output
+    assert desk.load(content, "--keep-rows") == 0
+    assert desk.hashes()["shop:3"] == record
+
+
+def test_the_import_stops_before_it_takes_a_record_for_the_header(desk):
+    content = "Visits\n\ntown,,\nOslo,,rain\nRome,,sun\nOslo,,snow\n"
+    assert desk.load(content) == 2 and "--header-line" in desk.output
+    assert desk.load(content, "--header-line", "3") == 0 and len(desk.hashes()) == 3

@@ -54,7 +54,13 @@ def exported_cases(desk, seed):
     for stored, rows in ((map(json.dumps, documents), documents), (hashes, as_numbers)):
         check_round_trip(desk, "parquet", {f"r{at}": each for at, each in enumerate(stored)})
         columns = {name: [row.get(name) for row in rows] for name in set().union(*rows)}
-        yield (desk.folder / "out.parquet").read_bytes(), columns
+        flat = {name: values for name, values in columns.items() if not {list, dict} & set(map(type, values))}
+        yield (desk.folder / "out.parquet").read_bytes(), flat
+        if flat != columns:
+            before, content = desk.documents(), desk.export("out.parquet", "--nested", "--force")
+            desk.client.flushall()
+            assert desk.load(content) == 0 and desk.documents() == before
+            yield content, columns
 
 
 @pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 150), marks=pytest.mark.nightly)], ids=str)
@@ -105,6 +111,12 @@ def test_nulls_and_whole_prices_need_no_further_column(desk, words, makers, pric
     assert pq.read_table(io.BytesIO(content)).to_pydict() == {"maker": makers, "price": prices, "_as": ["json"] * 2}
     desk.client.flushall()
     assert desk.load(content) == 0 and desk.documents() == stored
+
+
+def test_lists_and_objects_are_json_as_in_each_release(desk):
+    store(desk, {"tags": ["a"], "seat": {"n": 1}, "to": "Ann"}, {"tags": None, "to": ["Bob"]})
+    read = pq.read_table(io.BytesIO(desk.export("out.parquet"))).drop_columns("_as").to_pydict()
+    assert read == {"tags": ['["a"]', "null"], "seat": ['{"n":1}', None], "to": ['"Ann"', '["Bob"]']}
 
 
 def test_a_cell_that_was_changed_after_the_export_counts(desk):

@@ -244,7 +244,8 @@ def test_a_list_in_a_cell_is_found_by_its_parts(desk, cells):
         (table("+1.5", "-0.7"), "--type x=number", "@x:[1 2]"),
         (table("[1, 2]", "[3]"), "--as json", "@x:[2 2]"),
         (f'{{"x": {2**60}}}\n{{"x": null}}\n{{"x": {2**60 + 1}}}', "--type x=tag", f"@x:{{{2**60}}}"),
-        (table("Plays all your songs", name=["无线耳机"]), "--language chinese", "耳机"),
+        (table("Plays all your songs", name=["王 大学生"]), "--language chinese", "大学生"),
+        (table("Plays all your songs", name=["无线耳机"]), "--language english", "song"),
         (table("Plays all your songs", name=["今天我们去公园"]), "--language english", "song"),
     ],
 )
@@ -259,3 +260,27 @@ def test_only_the_stop_words_that_are_a_whole_text_are_indexed(desk):
     assert set(schema.STOPWORDS.encode().split()) == STOPWORDS
     assert desk.load("name\nWill\nAnn\n", "--index") == 0
     assert (desk.found("will"), desk.found("the ann")) == (["shop:1"], ["shop:2"])
+
+
+@pytest.mark.parametrize(
+    ("name", "cells", "query", "query_of_0_4"),
+    [
+        ("category", ["Books, used", "Books, new"], '@category:{"Books, used"}', "@category:{used}"),
+        ("category", ["Home, Garden", "Toys, Games"], '@category:{"Home, Garden"}', "@category:{Home}"),
+        ("topic", ["Art, Film & TV", "Art, Food"], '@topic:{"Art, Film & TV"}', '@topic:{"Film & TV"}'),
+        ("category", ["Action, War", "Action, Comedy"], "@category:{War}", "@category:{War}"),
+        ("ruby", ["3.10", "2.7"], '@ruby:{"3.10"}', "@ruby:[3 4]"),
+    ],
+)
+def test_a_column_is_found_as_in_0_5_unless_that_was_wrong(desk, name, cells, query, query_of_0_4):
+    content = f"{name},n\n" + "".join(f'"{each}",1\n' for each in [cells[0], *cells[1:] * 4])
+    for words, asked in ([], query), (["--like", "0.4"], query_of_0_4):
+        desk.client.flushall()
+        assert desk.load(content, "--index", *words) == 0
+        assert desk.found(asked) == ["shop:1"]
+
+
+@pytest.mark.parametrize(("name", "query"), [("无线耳机", "耳机"), ("山田 太郎", "山田 song")])
+def test_an_index_is_for_chinese_unless_blanks_part_the_words(desk, name, query):
+    assert desk.load(table("Plays all your songs", name=[name]), "--index") == 0
+    assert desk.found(query) == ["shop:1"]

@@ -96,6 +96,7 @@ function showPreview(place, file) {
       setting("Array in JSON", "records", line("automatic")))),
     h("div", { className: "row" },
       check("Create a search index", "index", true), check("Replace existing keys", "replace"), check("Keep everything as text", "all-text"),
+      check("Keep all rows", "keep-rows"),
       h("div", { className: "spacer" }), button));
   let turn = 0;
 
