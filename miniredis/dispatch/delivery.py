@@ -142,7 +142,7 @@ class Delivery:
                 self._log_block()
                 return
             for removal in effects.removals:
-                self._log(removal.db_index, removal.argv, None, FOR_ALL)
+                self._log(removal.db_index, removal.argv, None, self.audience if removal.is_of_command else FOR_ALL)
         replay = effects.replay
         if replay is not None:
             if effects.replay_is_message:

@@ -166,6 +166,7 @@ def test_a_client_does_not_compact_the_filter_of_a_replica(pair: Pair) -> None:
         ("HSET k a 1; HIMPORT PREPARE row f", "HIMPORT SET k row 1"),
         ("SET k 1; SADD s a b", "SORT s BY w* ALPHA STORE k"),
         ("JSON.SET k $ [1,1e308]", "JSON.NUMMULTBY k $[*] 10"),
+        ("SET k old; SELECT 1; SET k new", "MOVE k 0 REPLACE"),
     ],
 )
 def test_a_key_that_is_replayed_as_a_new_one_stays_protected(pair: Pair, before: str, line: str) -> None:

@@ -52,7 +52,7 @@ def test_move_replace_is_replicated_in_commands_that_redis_knows() -> None:
     server.engine.delivery.log_sinks.append(log)
     server.engine.delivery.refresh_listening()
     ask(client, "MOVE k 1 REPLACE")
-    lines = ["COPY k k DB 1 REPLACE", "DEL k", "EXEC"]
+    lines = ["DEL k", "SELECT 0", "MOVE k 1", "EXEC"]
     assert log.take().endswith(b"".join(encode_command(line.encode().split()) for line in lines))
 
 

@@ -219,10 +219,8 @@ def move(ctx: Context, argv: list[bytes]) -> object:
         if target.notifies_overwriting:
             target.notify_overwriting(key, value)
         target.remove(key)
-        # Only Valkey 9.2 knows the option.
-        ctx.replay_as([b"COPY", key, key, b"DB", argv[2], b"REPLACE"])
-        ctx.replay_as([b"DEL", key])
-    elif replaces:
+        ctx.effects.replay_first(target.index, [b"DEL", key])
+    if replaces:  # only Valkey 9.2 knows the option
         ctx.replay_as(argv[:3])
     _transfer(db, key, target, key, value)
     ctx.changed(NOTIFY_GENERIC, b"move_from", key)

@@ -70,6 +70,14 @@ def test_a_change_that_depends_on_another_key_writes_the_value(begin, small_page
     assert begin("copy", **LIMIT).digest() == server.digest()
 
 
+def test_a_value_that_is_replaced_from_another_database_is_written(begin, small_pages):
+    run(server := begin(**LIMIT), f"SADD k {PAIRS}; SELECT 1; SADD k other {PAIRS}")
+    server.checkpoint()
+    run(server, "MOVE k 1 REPLACE")
+    server.checkpoint()
+    assert begin("copy", **LIMIT).digest() == server.digest()
+
+
 def test_a_command_that_reads_undeclared_keys_writes_the_value(begin, small_pages):
     run(server := begin(**LIMIT), "CMS.INITBYDIM k 9999 5; CMS.INITBYDIM other 9999 5; CMS.INCRBY other a 7")
     server.checkpoint()
