@@ -87,7 +87,7 @@ class Queues:
             self._take(reading(len(numbers), "NOACK") + trim, numbers)
         assert self.server.command("LLEN list") == self.server.command("XLEN stream") == b":0\r\n"
 
-    def cpu_times(self, length: str, sample: int) -> Rows:
+    def cpu_times(self, length: str, sample: int, cpu_seconds: Callable[[Server], float]) -> Rows:
         """Single commands in pipelines, with the work in the background that they cause."""
         steps: dict[str, tuple[Callable[[range], None], int]] = {
             "RPUSH": (self.push, self.end),
@@ -96,12 +96,12 @@ class Queues:
             "XREADGROUP": (self.read, self.first),
             "XACK": (self.acknowledge, self.first),
         }
-        rows, cpu_s = {}, idle_cpu_seconds(self.server)
+        rows, cpu_s = {}, cpu_seconds(self.server)
         for name, (step, first) in steps.items():
             drop_from_cache(self.folder)
             for start in range(first, first + sample, BATCH):
                 step(range(start, start + BATCH))
-            before_s, cpu_s = cpu_s, idle_cpu_seconds(self.server)
+            before_s, cpu_s = cpu_s, cpu_seconds(self.server)
             rows[f"CPU time of {name} at {length}, us"] = 1e6 * (cpu_s - before_s) / sample
         self.first, self.end = self.first + sample, self.end + sample
         return rows
@@ -113,9 +113,9 @@ def reading(count: int, *options: str) -> bytes:
 
 def idle_cpu_seconds(server: Server) -> float:
     before_s = -1.0
-    while (cpu_s := server.cpu_seconds()) - before_s > 0.03:
+    while (cpu_s := server.cpu_seconds()) - before_s > 0.05:
         before_s = cpu_s
-        time.sleep(0.5)
+        time.sleep(0.3)
     return cpu_s
 
 
@@ -138,11 +138,11 @@ def fill_and_measure(server: Server, folder: str, length: int, rows: Rows) -> Qu
     queues, sample = Queues(server, folder), min(SAMPLE, length // 10 // BATCH * BATCH)
     server.command("XGROUP CREATE stream group 0 MKSTREAM")
     queues.fill(length // 10)
-    rows |= queues.cpu_times("a tenth", sample)
+    rows |= queues.cpu_times("a tenth", sample, idle_cpu_seconds)
     queues.fill(length)
-    rows |= queues.cpu_times("the full length", sample)
+    rows |= queues.cpu_times("the full length", sample, idle_cpu_seconds)
     with waits_of_another_client(server, rows):
-        queues.cpu_times("", sample)
+        queues.cpu_times("", sample, Server.cpu_seconds)
     rows["bytes written for each byte pushed"] = written(server) / (2 * queues.end * ITEM_BYTES)
     rows["largest resident memory, MB"] = process_figure(server.process.pid, "status", "VmHWM") / 1000
     return queues
