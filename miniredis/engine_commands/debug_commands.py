@@ -7,6 +7,7 @@ As in Redis, the subcommands are not separate commands in the command table; oth
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import closing
 from dataclasses import dataclass
 from typing import Final
 
@@ -16,6 +17,7 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.help import help_lines
 from miniredis.commands.keys.objects import encoding_name
 from miniredis.config.values import parse_memory
+from miniredis.datatypes.frozen import HeldBytes
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
@@ -26,7 +28,9 @@ from miniredis.dispatch.clients.clients import memory_of
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.engine_commands.config_commands import write_configuration
 from miniredis.formats.digest import digest_mix_number, digest_text
+from miniredis.formats.large_values import large_value
 from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.rdb_versions import rdb_version_of
 from miniredis.resp.encoder import one_line
 from miniredis.resp.errors import ReplyError, error, must_be_positive, no_such_key, printed
 from miniredis.resp.glob import Glob
@@ -119,8 +123,14 @@ def debug_object(ctx: Context, argv: list[bytes]) -> object:
 def serialized_length(ctx: Context, value: object) -> int:
     """The size of the value in an RDB file in bytes, without its type."""
     sink = RdbSink(ctx.server.config.flag("rdbcompression"))
-    ctx.keyspace.values.codec(value).save(value, sink)
-    return len(sink.take())
+    codec, large = ctx.keyspace.values.codec(value), None
+    if isinstance(value, Value) and value.paged_bytes() > 0:  # it may not fit into memory
+        large = large_value(ctx.keyspace.values, value, rdb_version_of(codec.code_for(value)), HeldBytes())
+    if large is None:
+        codec.save(value, sink)
+        return len(sink.take())
+    with closing(large):
+        return sum(len(sink.take()) for _ in large.save(sink)) + len(sink.take())
 
 
 def debug_sdslen(ctx: Context, argv: list[bytes]) -> object:

@@ -13,11 +13,13 @@ from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
 
 from miniredis.cluster.held_messages import when_confirmed
+from miniredis.cluster.migration.long_queues import QueueTransfer, is_long_queue
 from miniredis.cluster.migration.target_format import QUESTIONS, format_of
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ, WRITE
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.waiting import Waiter
@@ -30,7 +32,7 @@ from miniredis.formats.rdb_file import shown_key
 from miniredis.formats.rdb_versions import RDB_VERSION, rdb_version_of
 from miniredis.keyspace.slots import LEAVING, key_slot
 from miniredis.resp.encoder import encode_command
-from miniredis.resp.errors import ReplyError, error, syntax_error
+from miniredis.resp.errors import ReplyError, error, internal_error, syntax_error
 from miniredis.resp.replies import OK, Status
 
 Replies = list[object]
@@ -39,6 +41,7 @@ group = CommandGroup("generic")
 
 DEFAULT_TIMEOUT_MS = 1000
 REFUSED = b"ERR Target instance replied with error: "
+NOT_ANSWERED = b"IOERR error or timeout reading to target instance"
 
 
 class NotConnected(Exception):
@@ -248,6 +251,12 @@ def _route_on_waking(routing: Routing, waiter: Waiter) -> None:
     waiter.serve = serve_or_redirect
 
 
+def _unsendable(problem: FormatError | UnreadableValue) -> ReplyError:
+    if isinstance(problem, UnreadableValue):
+        return problem
+    return ReplyError(b"ERR Target instance cannot take a key: " + str(problem).encode())
+
+
 class Move:
     """One MIGRATE in progress."""
 
@@ -261,6 +270,10 @@ class Move:
         self._prefix = 0  # the number of commands before the first RESTORE
         self._sent: list[bytes] = []
         self._marked: list[bytes] = []
+        #: The keys that go in pieces after the others; None once the target has refused the commands for that.
+        self._long: list[bytes] | None = []
+        self._moved: list[bytes] = []
+        self._refusal: ReplyError | None = None
         self._asks = False
         self._has_new_role = False
         self._first_term = self._term()
@@ -309,12 +322,15 @@ class Move:
         if request.db_index != target.db_index:
             commands.append([b"SELECT", b"%d" % request.db_index])
         self._prefix = len(commands)
-        self._asks = target.form < 0 and self._has_several_formats()
         try:
+            self._asks = target.form < 0 and self._has_several_formats()
             commands += list(QUESTIONS) if self._asks else self._restores(max(target.form, 0))
-        except FormatError as problem:
+        except (FormatError, UnreadableValue) as problem:
             self.links.give_back(target)
-            self._end(ReplyError(b"ERR Target instance cannot take a key: " + str(problem).encode()))
+            self._finish(_unsendable(problem))
+            return
+        if not commands:
+            self._answered([], target)
             return
         target.ask(commands, request.timeout_s).addCallbacks(
             self._answered, self._broken, callbackArgs=(target,), errbackArgs=(target,)
@@ -341,7 +357,10 @@ class Move:
         sent: list[bytes] = []
         for key in self.keys:
             value = db.peek(key)
-            if value is None:
+            if value is None or key in self._moved:
+                continue
+            if self._long is not None and is_long_queue(value):
+                self._long += [] if key in self._long else [key]
                 continue
             expires_ms = db.expiry(key)
             ttl_ms = max(expires_ms - now_ms, 1) if expires_ms >= 0 else 0
@@ -366,7 +385,7 @@ class Move:
             # The reused connection may have been lost before the request: retry once with a new one.
             self._connect()
             return
-        self._end(ReplyError(b"IOERR error or timeout reading to target instance"))
+        self._finish(ReplyError(NOT_ANSWERED))
 
     def _answered(self, replies: Replies, target: Target) -> None:
         for reply in replies[: self._prefix]:
@@ -396,16 +415,47 @@ class Move:
             ):
                 moved.remove(key)
                 problem = problem or reply
+        self._moved += moved
+        self._refusal = problem
+        Deferred.fromCoroutine(self._send_long(target)).addErrback(self._failed, target)
+
+    async def _send_long(self, target: Target) -> None:
+        engine, request = self.engine, self.request
+        database = engine.keyspace.databases[self.db_index]
+        failure: ReplyError | None = None
+        for key in self._long or []:
+            transfer = QueueTransfer(engine, database, key, lambda commands: target.ask(commands, request.timeout_s))
+            try:
+                self._moved += [key] if await transfer.run(max(target.form, 0), request.replaces) else []
+            except NotSent:
+                self._finish(ReplyError(NOT_ANSWERED))
+                return
+            except (FormatError, UnreadableValue) as problem:
+                failure = _unsendable(problem)
+            except ReplyError as refusal:
+                if refusal.message.startswith((b"NOPERM", b"ERR unknown command")):
+                    self._long = None
+                    self._send(target)
+                    return
+                self._refusal = self._refusal or refusal
         self.links.give_back(target)
-        if moved and not self.request.copies:
+        self._finish(failure)
+
+    def _failed(self, failure: Failure, target: Target) -> None:
+        assert failure.value is not None
+        self.engine.log.defect("MIGRATE failed", failure.value)
+        target.close()
+        if not self.reply.called:
+            self._end(internal_error())
+
+    def _finish(self, failure: ReplyError | None) -> None:
+        """Delete the keys that have arrived, and reply."""
+        if self._moved and not self.request.copies:
             if self._has_new_role or self._term() != self._first_term:
                 self._end(error(b"The primary has changed during MIGRATE: the keys are on both servers"))
                 return
-            self._remove(moved)
-        if problem is not None:
-            self._end(ReplyError(REFUSED + problem.message))
-        else:
-            self._end(OK)
+            self._remove(self._moved)
+        self._end(failure or (OK if self._refusal is None else ReplyError(REFUSED + self._refusal.message)))
 
     def _remove(self, keys: list[bytes]) -> None:
         """Delete the keys like a client's DEL, with effects for the log and the replicas."""
