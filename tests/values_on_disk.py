@@ -17,7 +17,7 @@ from miniredis.persistence.checkpoints.gate import DiskGate
 from miniredis.testing.memory import MemoryServer
 
 #: So small that most collections are stored as pages, and the others still as records.
-PAGED_BYTES = 200
+PAGED_BYTES = 150
 #: The tests with these words in their names are not about what clients get from a value on disk.
 NOT_FOR_DISK = (
     # These tests measure the memory of values, or hold an object that is replaced when its value returns.

@@ -62,7 +62,7 @@ class Kind(Value):
         return self._encoding
 
     def with_encoding(self, encoding: bytes) -> Kind:
-        return Kind(b" ".join([*self.line.split(b" ")[:5], encoding]))
+        return self if encoding == self._encoding else Kind(b" ".join([*self.line.split(b" ")[:5], encoding]))
 
     def needed_version(self) -> int:
         """The lowest version of an RDB file that can hold such a value."""

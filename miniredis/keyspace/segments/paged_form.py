@@ -32,7 +32,7 @@ from miniredis.keyspace.segments.text import checksum_of
 from miniredis.keyspace.snapshot_forms import SavedKey
 
 #: A new key gets pages only at this multiple of the size at which a changed one does: a head costs a kB of memory.
-NEW_KEY_FACTOR: Final = 8
+NEW_KEY_FACTOR: Final = 16
 
 
 class _Steps(LargeValue):

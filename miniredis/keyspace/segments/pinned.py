@@ -79,7 +79,7 @@ class PinnedValues:
                 idle_ms = min(max(IDLE_FACTOR * away_ms, MIN_IDLE_MS), MAX_IDLE_MS)
                 self.pins.append(Pin(backing, key, weight, now_ms, idle_ms))
                 return
-            self.refused = [key]
+            self.refused = [key] if limit > 0 else []
         if weight > max(limit // 4, self.weight(of_guest=True)):
             self.pins = [each for each in self.pins if not each.is_guest()]
             self.pins.append(Pin(backing, key, weight, now_ms, GUEST_MS))

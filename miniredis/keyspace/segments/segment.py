@@ -51,12 +51,15 @@ class ReadFailures:
     def __init__(self) -> None:
         self.count: int = 0
         self.last: str = ""
+        #: Set by a read that has failed for that reason, until the pinned values have been released.
+        self.lacks_memory = False
         self._path: str = ""
         self._reason: str = ""
         self._may_pass = False
 
     def note(self, path: str, reason: str, may_pass: bool) -> None:
         self._path, self._reason, self._may_pass = path, reason, may_pass
+        self.lacks_memory = self.lacks_memory or reason == NO_MEMORY
 
     def note_problem(self, path: str, problem: Exception) -> None:
         reason = (problem.strerror if isinstance(problem, OSError) else None) or str(problem)

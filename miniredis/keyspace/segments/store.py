@@ -27,8 +27,8 @@ MAX_PASSING: Final = 1024
 #: The maximum number of changed keys that are measured one by one.
 MEASURED_KEYS: Final = 256
 #: The size from which a value that changes is stored as pages.
-PAGED_BYTES: Final = 1 << 17
-#: A page of blocks has from half of that size to MAX_PAGE_BYTES, and where that allows at most this part of the limit.
+PAGED_BYTES: Final = 1 << 16
+#: A page of blocks has from that size to MAX_PAGE_BYTES, and where that allows at most this part of the limit.
 PAGE_PART: Final = 64
 MAX_PAGE_BYTES: Final = 1 << 19
 #: The cache of pages pushes values out only until it has this part of the limit.
@@ -119,7 +119,7 @@ class SegmentStore(Backings):
         return all(each.is_committed for backing in self.backings for each in backing.segments)
 
     def seal(self, value: Queue, key: bytes) -> None:
-        seal(value, key, self.cache, self.paged_bytes // 2, min(self.limit // PAGE_PART, MAX_PAGE_BYTES))
+        seal(value, key, self.cache, self.paged_bytes, min(self.limit // PAGE_PART, MAX_PAGE_BYTES))
         self.keyspace.has_pages = True
 
     def thaw_all(self) -> None:
@@ -217,6 +217,8 @@ class SegmentStore(Backings):
         """As `measure`, but exactly if few keys have changed.  Call it periodically."""
         self.settle(is_between_commands=True)
         self.pinned.release_idle(self.keyspace.now_ms)
+        if self.failures.lacks_memory:
+            self.failures.lacks_memory, self.pinned.pins = False, []
         self.measure()
         self._review_pages()
         unsaved = 0

@@ -111,7 +111,7 @@ PAGED_ROUNDS = [
 
 @pytest.mark.parametrize("start", [redis8_server, valkey_server])
 def test_a_real_server_makes_values_of_pages(tmp_path, request, monkeypatch, start):
-    monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 400)
+    monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 200)
     blocks = {"list_max_listpack_size": "8", "stream_node_max_entries": "4"}
     ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb", rdbcompression="no", **blocks).load()
     request.addfinalizer(ours.persistence.close)

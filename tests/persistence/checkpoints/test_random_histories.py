@@ -79,7 +79,7 @@ def test_replies_and_files_are_those_of_a_server_in_memory(begin, monkeypatch, s
     options = {"hot_memory": "0" if seed % 2 else "20000"}
     model, commands, keys = MemoryServer(), COMMANDS, 6
     if has_pages:
-        monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 100)
+        monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 50)
         blocks = {"list-max-listpack-size": "3", "stream-node-max-entries": "2"}
         options, commands, keys = (
             {"hot_memory": "20000" if seed % 2 else "1mb", **blocks},

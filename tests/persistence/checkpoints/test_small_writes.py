@@ -32,7 +32,7 @@ TYPES = {
 
 @pytest.fixture
 def small_pages(monkeypatch):
-    monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 2000)
+    monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 1000)
 
 
 def run(server, lines):
@@ -167,3 +167,18 @@ def test_passes_over_many_large_values_pin_only_a_few(begin):
             server.poll()
             server.poll()
             assert figure(server, "hot_bytes") < most
+
+
+@pytest.mark.medium
+def test_pinned_values_leave_when_another_finds_no_memory(begin, monkeypatch):
+    def fail(*place):
+        raise MemoryError
+
+    client = (server := large_hashes(begin, 2)).client()
+    client.run("HLEN h0")
+    with monkeypatch.context() as patch:
+        patch.setattr(server.disk, "read_at", fail)
+        assert client.run("HLEN h1").startswith(b"-OOM")
+    server.poll()
+    server.poll()
+    assert figure(server, "hot_bytes") < MB

@@ -288,11 +288,11 @@ def pages(run: Run) -> None:
     """The second checkpoint has a patch, a retiming and new pages, and the merge after it frees consumed ones."""
     items = " ".join(map(str, range(80)))
     run.start(records=False, hot_memory="1mb", list_max_listpack_size="4")
-    run.persistence.checkpoints.store.paged_bytes = 30
+    run.persistence.checkpoints.store.paged_bytes = 15
     run.write(f"RPUSH queue {items}", f"HSET hash {items}", f"SET text {'x' * 200}")
     run.server.checkpoint()
     run.start()
-    run.persistence.checkpoints.store.paged_bytes = 30
+    run.persistence.checkpoints.store.paged_bytes = 15
     run.write("LPOP queue 50", "HINCRBY hash 0 1", "EXPIRE text 99999")
     run.wait("BGREWRITEAOF")
     run.write("LPOP queue")
