@@ -29,6 +29,7 @@ class Pair:
                     self.largest, sum(len(word) for argv in self.links.asked[0].pending[0] for word in argv)
                 )
                 self.links.answer()
+        self.source.run_woken()
         return reply + self.here.received()
 
 
@@ -63,6 +64,7 @@ def test_a_transfer_that_fails_keeps_the_key_and_leaves_nothing_behind(pair, mis
         pair.links.asked.pop().fail()
     while pair.links.asked:
         pair.links.answer()
+    pair.source.run_woken()
     assert pair.here.received().startswith(b"-") and pair.here.run("RPUSH list x") == b":1001\r\n"
     pair.links.remote.advance(61)
     assert pair.there.run("KEYS *") == b"*0\r\n"
