@@ -118,6 +118,10 @@ class LogBuffer(LogSink):
         """End a turn: write the buffer, and release replies now or after the fsync."""
         raise AssertionError("only the writer of a file can settle")
 
+    def after_sync(self, done: Callable[[], None]) -> None:
+        """With `appendfsync everysec`, sync now in a thread and then call `done`; otherwise call it at once."""
+        done()
+
     def flush(self) -> bool:
         """Write and fsync the whole buffer at once; return whether that succeeded."""
         raise NotImplementedError

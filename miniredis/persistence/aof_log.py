@@ -479,6 +479,18 @@ class AofLog(LogBuffer):
             self._fail(defect)
             raise
 
+    def after_sync(self, done: Callable[[], None]) -> None:
+        if self.config.text("appendfsync") != b"everysec" or self.descriptor < 0:
+            done()
+            return
+        self.settle()
+        self._queue(partial(self.disk.sync, self.descriptor), partial(self._end_own_sync, self.path, done))
+
+    def _end_own_sync(self, path: str, done: Callable[[], None], problem: OSError | None) -> None:
+        if problem is not None:
+            self._sync_failed(problem, path)
+        done()
+
     def _sync_done(self, written: int) -> None:
         try:
             self._synced = max(self._synced, written)

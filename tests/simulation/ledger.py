@@ -67,6 +67,14 @@ class Ledger:
         nearest = min(reversed(moments), key=lambda moment: len(differences(states, moment.states, now_ms)))
         self.require_equal(states, nearest.states, complaint)
 
+    def knows_each_key(self, area: int, states: dict) -> bool:
+        """Whether each of these states is that of some moment."""
+        moments, now_ms = self.moments[area][::-1], self.world.latest_ms
+        return all(
+            any(agree(state, moment.states.get(place, ABSENT), now_ms) for moment in moments)
+            for place, state in states.items()
+        )
+
     def require_equal(self, found: dict, expected: dict, complaint: str) -> None:
         if places := differences(found, expected, self.world.latest_ms):
             both = [readable(states.get(places[0], ABSENT)) for states in (found, expected)]

@@ -72,7 +72,8 @@ class Mirror:
         """`used`: the places that are copied in any case, with what their states leave out."""
         self.set_time()
         stored, known, leads = stored_in(self.machine, area), self.states[area], self.leads(area)
-        self.ledger.require_moment(stored, self.ledger.moments[area], f"{self.machine} has data that never was")
+        if not (self._may_have_part_of_move() and self.ledger.knows_each_key(area, stored)):
+            self.ledger.require_moment(stored, self.ledger.moments[area], f"{self.machine} has data that never was")
         for place in stored | known:
             if leads or place in used or stored.get(place) != known.get(place):
                 self.plain.copy_from(self.engine, place)
@@ -83,6 +84,11 @@ class Mirror:
             self.promises.trails[area] = [self.ledger.add_moment(area, stored)]
             if self.machine.is_behind:
                 self.site.allow_loss(Loss.ANY)
+
+    def _may_have_part_of_move(self) -> bool:
+        """A shard that may lose its last writes can be left with some of the keys of a slot that has just arrived."""
+        may_have_lost = not self.site.is_synchronous and (self.machine.is_behind or self.ledger.allowed_loss)
+        return bool(may_have_lost) and Cause.RESHARD in self.world.causes
 
     def _removal_counts(self) -> tuple[int, ...]:
         statistics = self.engine.keyspace.statistics

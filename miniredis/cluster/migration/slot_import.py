@@ -111,11 +111,21 @@ class Import(Migration):
                 self._end(MigrationState.FAILED, b"The replicas have not confirmed the handover; it may still hold")
             result.callback(view.myself.config_epoch if is_committed else error(self.message))
 
+        def synced() -> None:
+            if self.is_in_term():
+                ownership.when_committed(committed)
+            else:
+                committed(is_committed=False)
+
         self._is_taken = True
         record = ownership.current().taking(self.mask)
         ownership.in_handover |= self.mask
         ownership.write(record if receipt is None else record.adding(receipt), arrived=self.mask)
-        ownership.when_committed(committed)
+        log = ownership.engine.replying.log_buffer
+        if log is None or self.cluster.world.is_synchronous():
+            synced()
+        else:
+            log.after_sync(synced)  # the keys are old, so `appendfsync everysec` does not allow their loss
         return result
 
     def fail(self, message: bytes) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from random import Random
 
 import pytest
@@ -11,7 +12,9 @@ from keyspace.test_view import LARGE, assert_no_trace, drawn
 from keyspace.views import contents, run_all
 from miniredis.cluster.migration import slot_senders
 from miniredis.cluster.migration.slot_stream import MAX_CREDIT_BYTES
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.gates import GATE_DISK
+from miniredis.persistence.aof_log import AofLog
 from miniredis.resp.errors import syntax_error
 from modules.servers import call
 from values_on_disk import Cooling
@@ -140,6 +143,23 @@ def test_transactions_scripts_databases_and_unnamed_keys_arrive(target: type[Mem
     run_all(local, ["FT.DROPINDEX i DD", "SADD {k}document x"])
     shards.write("SORT {k}jobs STORE {k}sorted", "LMOVE {k}sorted {k}taken LEFT LEFT")
     shards.assert_same()
+
+
+def test_the_target_syncs_the_keys_before_the_source_may_delete_them(shards: Shards, tmp_path: Path) -> None:
+    engine, threads = shards.target.engine, []
+    log = engine.replying.log_buffer = AofLog(engine.config, Disk(), lambda *step: threads.append(step), float)
+    log.open(str(tmp_path / "log"), 0)
+    engine.delivery.log_sinks.append(log)
+    engine.delivery.refresh_listening()
+    shards.begin()
+    shards.send_rest()
+    [job] = shards.target.cluster.migrations.imports()
+    reply, view = job.finish(), shards.target.cluster.view
+    assert view.owners[7000] is not view.myself and not reply.called
+    [(sync, done)] = threads
+    done(sync())
+    assert view.owners[7000] is view.myself and b"{k}first" in (tmp_path / "log").read_bytes()
+    log.close()
 
 
 def test_a_sketch_arrives_with_the_counts_of_a_source_that_stays(shards: Shards) -> None:
