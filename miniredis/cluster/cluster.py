@@ -85,10 +85,7 @@ class Cluster(LocalNode):
         """Start after the data is loaded: save nodes.conf and follow the same primary as before."""
         self.participant.save_now()
         self.view.routes_changed = True  # keys were loaded
-        primary = self.view.myself.primary
-        if primary is not None:
-            self.world.follow(primary)
-        self.world.has_begun = True
+        self.world.begin()
         self.ownership.begin()
         self.participant.settle()
 

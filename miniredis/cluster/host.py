@@ -198,6 +198,17 @@ class EngineEnvironment(Environment):
         return self._role_changes, self.history() if self.is_synchronous() else b""
 
     def follow(self, node: ClusterNode) -> None:
+        """While the data is loading, this is left to `begin`: a full sync would be mixed with the rest of the files."""
+        if self.has_begun:
+            self._replicate(node)
+
+    def begin(self) -> None:
+        """The data is loaded."""
+        if self.view is not None and self.view.myself.primary is not None:
+            self._replicate(self.view.myself.primary)
+        self.has_begun = True
+
+    def _replicate(self, node: ClusterNode) -> None:
         replication = self.engine.role.replication
         self._was_synced = False
         self._role_changes += 1
