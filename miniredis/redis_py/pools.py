@@ -8,6 +8,7 @@ A pool sends nothing, so it cannot repeat a command.
 from __future__ import annotations
 
 import os
+from functools import wraps
 from typing import Any, ClassVar, cast
 
 # From their modules: a test may have patched `redis.ConnectionPool`.
@@ -65,7 +66,8 @@ class QuickPool(ConnectionPool, Shortcuts):
         options = self.connection_kwargs
         return options.get("retry") or options.get("retry_on_error") or options.get("retry_on_timeout")
 
-    def get_connection(self, *args: Any, **options: Any) -> Any:
+    @wraps(ConnectionPool.get_connection, (), ())  # callers inspect the signature, which differs between versions
+    def get_connection(self, *args: Any, **options: Any) -> Any:  # type: ignore[override]
         if (POOL_TAKES_ARGUMENTS or not (args or options)) and self._may_lend() and self.pid == os.getpid():
             connection: Any = None
             with self._lock:
@@ -108,7 +110,8 @@ class QuickAsyncPool(AsyncConnectionPool, Shortcuts):
     def _is_free(self) -> bool:
         return (self._lock is None or not self._lock.locked()) and (self.pid is None or self.pid == os.getpid())
 
-    async def get_connection(self, *args: Any, **options: Any) -> Any:
+    @wraps(AsyncConnectionPool.get_connection, (), ())
+    async def get_connection(self, *args: Any, **options: Any) -> Any:  # type: ignore[override]
         if (POOL_TAKES_ARGUMENTS or not (args or options)) and self._may_lend() and self._is_free():
             available: list[Any] = self._available_connections
             if available and isinstance(available[-1], QuickConnection) and available[-1].is_idle():
