@@ -32,7 +32,7 @@ lfu-decay-time=0|1; notify-keyspace-events=|KEA|Exmn; tracking-table-max-keys=3|
 forkless-policy=prefer-fork|prefer-forkless|require-fork; rdbcompression=yes|no; stop-writes-on-bgsave-error=yes|no
 rdb-save-incremental-fsync=yes|no; aof-rewrite-incremental-fsync=yes|no; auto-aof-rewrite-percentage=0|20|100
 auto-aof-rewrite-min-size=4kb|64kb; aof-use-rdb-preamble=yes|no; aof-timestamp-enabled=yes|no; aof-checksum=yes|no
-aof-history-seconds=0|3; key-load-delay=0|200; rdb-key-save-delay=0|500; replica-serve-stale-data=yes|no
+aof-history-seconds=0|3; key-load-delay=0|200|1000; rdb-key-save-delay=0|500; replica-serve-stale-data=yes|no
 repl-diskless-sync=yes|no; repl-diskless-sync-max-replicas=0|1; repl-backlog-size=16kb|1mb; repl-backlog-ttl=1|3600
 repl-diskless-load=disabled|on-empty-db|swapdb|flush-before-load; repl-disable-tcp-nodelay=yes|no
 cluster-slot-stats-enabled=yes|no; cluster-allow-pubsubshard-when-down=yes|no; cluster-message-gossip-perc=10|100
