@@ -70,6 +70,12 @@ def test_an_application_goes_on_after_a_kill(name: str, tmp_path: Path) -> None:
     run(*APPLICATIONS[name], tmp_path)
 
 
+@pytest.mark.nightly
+@pytest.mark.timeout(400)
+def test_celery_works_off_a_backlog_that_is_larger_than_memory(tmp_path: Path) -> None:
+    run("celery", "celery_backlog.py", tmp_path)
+
+
 @pytest.mark.timeout(300)
 def test_caching_libraries_memoize_more_than_fits_in_memory(tmp_path: Path) -> None:
     """With the example memoize.py."""
