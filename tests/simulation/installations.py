@@ -221,6 +221,8 @@ class Site:
         for machine in self.machines:
             if disk_refuses_writes(machine.engine.admission) or machine.info("persistence").get("disk_full") == "1":
                 return f"{machine} refuses writes"
+            if failure := machine.service.persistence.persistence.checkpoints.failure:
+                return f"{machine} has not repeated a failed checkpoint: {failure}"
             log = machine.engine.replying.log_buffer
             if self.settings["appendonly"] == "yes" and (log is None or not log.has_base):
                 return f"{machine} has no complete log"
