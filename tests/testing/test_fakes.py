@@ -245,3 +245,16 @@ def test_fake_clients_start_no_thread_and_import_no_reactor():
         "assert not [name for name in unwanted if name in sys.modules]"
     )
     subprocess.run([sys.executable, "-c", code], check=True)
+
+
+def test_the_reply_of_an_interrupted_command_does_not_answer_the_next_one(monkeypatch) -> None:
+    def interrupted(self, words):
+        self.session.out.append(b"$3\r\nold\r\n")  # the command has run, and its turn has not ended
+        raise KeyboardInterrupt
+
+    client = FakeRedis()
+    client.ping()
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        patch.setattr("miniredis.testing.memory.MemoryClient.run_in_turn", interrupted)
+        client.echo("old")
+    assert client.echo("new") == b"new"

@@ -254,7 +254,7 @@ class DirectConnection:
         if socket is None or self.health_check_interval or not isinstance(args[0], str) or " " in args[0]:
             super().send_command(*args, **options)  # type: ignore[misc]
             return
-        encoder = self.encoder
+        encoder, is_encoded = self.encoder, False
         try:
             # The name of the command does not have the encoding of the client's values.
             words = [args[0].encode()]
@@ -262,10 +262,15 @@ class DirectConnection:
                 if type(word) is str:
                     word = word.encode(encoder.encoding, encoder.encoding_errors)
                 words.append(word if type(word) is bytes else bytes(encoder.encode(word)))
+            is_encoded = True
             socket.send_words(words)
         except OSError as problem:
             self.disconnect()  # type: ignore[attr-defined]
             raise self.failure(f"Error while writing to socket. {problem}.") from problem
+        except BaseException:
+            if is_encoded:  # a signal has interrupted the command, whose reply must not answer the next one
+                self.disconnect()  # type: ignore[attr-defined]
+            raise
 
     def read_response(self, *args: Any, **options: Any) -> Any:
         """Read usual replies directly; the library's parser reads the others."""
