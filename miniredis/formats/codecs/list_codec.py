@@ -33,11 +33,6 @@ CONTAINER_PACKED: Final = 2
 NODE_LIMIT: Final = 1 << 17  # larger than any setting of Redis allows; larger nodes are split
 
 
-def save_node(block: Block, limits: EncodingLimits, sink: RdbSink) -> None:
-    sink.write_length(CONTAINER_PLAIN if block.plain else CONTAINER_PACKED)
-    sink.write_string(block.saved(limits.list_compressor))
-
-
 class ListCodec(ValueCodec):
     def __init__(self, limits: EncodingLimits) -> None:
         self._limits: EncodingLimits = limits
@@ -57,8 +52,10 @@ class ListCodec(ValueCodec):
     def save(self, value: object, sink: RdbSink) -> None:
         assert isinstance(value, ListValue)
         sink.write_length(value.block_count())
-        for block in value.all_blocks():
-            save_node(cast(Block, block), self._limits, sink)
+        for each in value.all_blocks():
+            block = cast(Block, each)
+            sink.write_length(CONTAINER_PLAIN if block.plain else CONTAINER_PACKED)
+            sink.write_string(block.saved(self._limits.list_compressor))
 
     def flat_openers(self) -> dict[int, Opener]:
         return {LIST_LISTPACK: self._open_flat}

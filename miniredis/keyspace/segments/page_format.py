@@ -13,6 +13,7 @@ two hashes.  For Redis and Valkey, lua/pages.lua makes values of them, and delet
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final, cast
 
 from miniredis.datatypes.limits import EncodingLimits
@@ -22,9 +23,8 @@ from miniredis.datatypes.paging.stubs import Extent, Page, PageSource, QueueBloc
 from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamStub
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats.codecs import list_codec, stream_codec
-from miniredis.formats.dump import seal_payload
+from miniredis.formats.long_strings import STEP_BYTES, write_long_string
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
-from miniredis.formats.rdb_versions import RDB_VERSION
 
 PAYLOAD: Final = b"v"
 STRING: Final = b"s"
@@ -42,27 +42,29 @@ def number_of(name: bytes) -> int:
     return int(name[1:])
 
 
-def encode_blocks(blocks: list[QueueBlock], limits: EncodingLimits, compress: bool) -> bytes:
-    """Compresses only as long as that has saved a tenth."""
-    sink, size = RdbSink(compress), 0
+def save_blocks(blocks: list[QueueBlock], limits: EncodingLimits, sink: RdbSink) -> Iterator[None]:
+    """Write the payload without its footer, in steps.  Compresses only as long as that has saved a tenth."""
+    size, step_end = 0, STEP_BYTES
     is_list = isinstance(blocks[0], Block)
     sink.write_byte(list_codec.TYPE_QUICKLIST_2 if is_list else stream_codec.TYPE_LISTPACKS_2)
     sink.write_length(len(blocks))
     for block in blocks:
-        if is_list:
-            list_codec.save_node(cast(Block, block), limits, sink)
+        if isinstance(block, Block):
+            sink.write_length(list_codec.CONTAINER_PLAIN if block.plain else list_codec.CONTAINER_PACKED)
+            yield from write_long_string(block.saved(limits.list_compressor), sink)
         else:
             stream_codec.save_node(cast(StreamBlock, block), sink)
         size += block.listpack_bytes()
         sink.compress = sink.compress and 10 * sink.size <= 9 * size
+        if size >= step_end:
+            step_end = size + STEP_BYTES
+            yield
     if not is_list:
         stream = StreamValue(limits)
         stream.set_parts(blocks, b"")
         stream.find_first()
         stream.last_id, stream.entries_added = stream.block(-1).last_id, stream.size()
-        for _ in stream_codec.save_rest(stream, sink, stream_codec.TYPE_LISTPACKS_2):
-            pass
-    return seal_payload(sink, RDB_VERSION)
+        yield from stream_codec.save_rest(stream, sink, stream_codec.TYPE_LISTPACKS_2)
 
 
 def decode_blocks(payload: bytes, limits: EncodingLimits) -> list[QueueBlock]:

@@ -10,6 +10,7 @@ from typing import Final, cast
 
 from miniredis.datatypes.frozen import HeldBytes
 from miniredis.datatypes.paging.queues import Queue
+from miniredis.datatypes.paging.stubs import Page
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
@@ -18,6 +19,7 @@ from miniredis.formats.crc64 import crc64
 from miniredis.formats.dump import seal_payload
 from miniredis.formats.long_strings import STEP_BYTES
 from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.rdb_versions import RDB_VERSION
 from miniredis.formats.registry import LargeValue
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.backing import TableBacking
@@ -26,7 +28,8 @@ from miniredis.keyspace.segments.heads import Head, stream_ids
 from miniredis.keyspace.segments.key_list import HAS_PAGES, Entry
 from miniredis.keyspace.segments.kinds import PLAIN, Kind, kind_line
 from miniredis.keyspace.segments.output import Output
-from miniredis.keyspace.segments.page_format import PATCH, PAYLOAD, STRING, encode_blocks, summary_of
+from miniredis.keyspace.segments.page_cache import NewPage
+from miniredis.keyspace.segments.page_format import PATCH, PAYLOAD, STRING, save_blocks, summary_of
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.keyspace.segments.text import checksum_of
 from miniredis.keyspace.snapshot_forms import SavedKey
@@ -62,18 +65,25 @@ class PagedForm(CheckpointForm):
     def _write_pages(self, numbers: list[int]) -> Iterator[None]:
         for number in numbers:
             yield
-            self._write_page(number)
+            new = self._cache.unwritten.get(number)
+            if new is not None and new.blocks:
+                sink = RdbSink(self.compress)
+                yield from save_blocks(new.blocks, self.registry.limits, sink)
+                self._write_page(new, [seal_payload(sink, RDB_VERSION)])
+            elif new is not None:
+                self._write_page(new, new.parts)
 
-    def _write_page(self, number: int) -> None:
-        new, pages = self._cache.unwritten.get(number), self.store.pages
-        if new is not None:
-            entry, parts = Entry(new.name, HAS_PAGES), new.parts
-            if new.blocks:
-                entry.pages = summary_of(new.blocks)
-                parts = [encode_blocks(new.blocks, self.registry.limits, self.compress)]
-                new.disk_bytes = len(parts[0])
-            entry.size, entry.checksum = new.disk_bytes, checksum_of(parts)
-            self.output.add(pages.no_table, pages, entry, parts)
+    def _write_page(self, new: NewPage, parts: list[bytes]) -> None:
+        entry = Entry(new.name, HAS_PAGES)
+        entry.pages = summary_of(new.blocks) if new.blocks else b""
+        new.disk_bytes = sum([len(part) for part in parts])
+        entry.size, entry.checksum = new.disk_bytes, checksum_of(parts)
+        self.output.add(self.store.pages.no_table, self.store.pages, entry, parts)
+
+    def _write_new_page(self, letter: bytes, parts: list[bytes]) -> Page:
+        page = self._cache.add_bytes(letter, parts)
+        self._write_page(self._cache.unwritten[page.number], parts)
+        return page
 
     def _write_head(self, table: Table, entry: Entry, head: Head) -> None:
         backing = cast(TableBacking, table.backing)
@@ -83,22 +93,22 @@ class PagedForm(CheckpointForm):
         entry.kind, entry.pages, entry.size, entry.checksum = head.kind, head.text(), 0, 0
         self.output.add(table, backing, entry, [])
 
-    def _needs_pages(self, backing: TableBacking, key: bytes, value: object) -> bool:
+    def _needs_pages(self, backing: TableBacking, saved: SavedKey, value: object) -> bool:
         store = self.store
         if isinstance(value, (bytes, bytearray)):
             size = len(value)
         elif isinstance(value, Queue) and value.paged_bytes() > 0:
             return True
         else:
-            size = cast(Value, value).memory() if store.limit > 0 else 0
+            size = saved.table.last_memory_of(saved.key) if store.limit > 0 else 0
         if store.limit == 0 or size < store.paged_bytes:
             return False
-        is_edited = not isinstance(value, bytes) and bool(backing.changed.peek(key))
+        is_edited = not isinstance(value, bytes) and bool(backing.changed.peek(saved.key))
         return is_edited or size >= NEW_KEY_FACTOR * store.paged_bytes
 
     def begin_value(self, saved: SavedKey, value: object, held: HeldBytes) -> LargeValue | None:
         backing = cast(TableBacking, saved.table.backing)
-        if not self._needs_pages(backing, saved.key, value):
+        if not self._needs_pages(backing, saved, value):
             if backing.paged.by_key:
                 backing.paged.stop_patch(saved.key)
             return self.large_value(value, held)
@@ -133,8 +143,7 @@ class PagedForm(CheckpointForm):
                 if sink.size >= step_end:
                     step_end = sink.size + STEP_BYTES
                     yield
-            head.base, large.is_live = cache.add_bytes(PAYLOAD, [seal_payload(sink, version)]), False
-            numbers.append(cache.last_number)
+            head.base, large.is_live = self._write_new_page(PAYLOAD, [seal_payload(sink, version)]), False
         yield from self._write_pages(numbers)
         yield
         head.measure(cache)
@@ -154,11 +163,7 @@ class PagedForm(CheckpointForm):
         head = Head(Kind(kind_line(value, 0, version, b"", has_extension=False)), entry.weight)
         if last is not None and commands is not None and is_exact and _may_follow(last, head):
             head.kind, head.base = last.kind.with_encoding(head.kind.encoding()), last.base
-            head.patches = (
-                [*last.patches, self._cache.add_bytes(PATCH, [bytes(commands)])] if commands else last.patches
-            )
-            if commands:
-                self._write_page(self._cache.last_number)
+            head.patches = last.patches + ([self._write_new_page(PATCH, [bytes(commands)])] if commands else [])
             head.measure(self._cache)
             self._write_head(table, entry, head)
         else:
@@ -180,8 +185,7 @@ class PagedForm(CheckpointForm):
             for part in parts:
                 crc = crc64(part, crc)
             parts.append(crc.to_bytes(8, "little"))
-        head.base = self._cache.add_bytes(STRING if kind.code == PLAIN else PAYLOAD, parts)
-        self._write_page(self._cache.last_number)
+        head.base = self._write_new_page(STRING if kind.code == PLAIN else PAYLOAD, parts)
         head.measure(self._cache)
         self._write_head(table, entry, head)
 
