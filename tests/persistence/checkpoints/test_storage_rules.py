@@ -153,3 +153,38 @@ def test_flushed_segments_that_no_manifest_lists_are_deleted_at_once(storage):
     assert storage.files() == 1
     storage.run("FLUSHDB")
     assert storage.files() == 0
+
+
+def test_a_merge_gives_a_value_the_expiry_of_its_retiming(storage):
+    backing = storage.save(f"SET a {'x' * 200}", "EXPIRE a 999")
+    assert backing.expiries.recorded.size() == 1
+    storage.merge(0)
+    assert backing.expiries.is_empty() and storage.survives_a_kill()
+
+
+def test_consumed_pages_stay_while_the_manifest_has_a_head_that_lists_them(storage):
+    store = storage.checkpoints.store
+    store.paged_bytes = 10
+    storage.save(f"CONFIG SET hot-memory 1mb list-max-listpack-size 2; RPUSH list {'item ' * 20}")
+    (segment,) = store.pages.segments
+    storage.run("LPOP list 10")
+    storage.checkpoints.spill(storage.server.engine.keyspace)
+    storage.files()
+    assert segment.dead_bytes == 0
+    storage.save("PING")
+    storage.checkpoints.review(is_busy=True)
+    assert segment.dead_bytes == 0
+    storage.files()
+    assert segment.dead_bytes > 0 and storage.survives_a_kill()
+
+
+def test_the_pages_of_a_key_that_never_got_a_record_are_freed(storage):
+    store = storage.checkpoints.store
+    store.paged_bytes = 10
+    storage.save("CONFIG SET hot-memory 1mb")
+    storage.run(f"SET text {'x' * 200}")
+    storage.server.disk.fails = lambda number, name: name == "sync"
+    storage.checkpoints.spill(storage.server.engine.keyspace)
+    storage.server.disk.fails = lambda number, name: False
+    assert store.cache.unwritten
+    assert not storage.save("DEL text").paged.by_key and storage.files() == 0
