@@ -11,6 +11,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
+from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.acl.own_commands import begin_replay, find_for, look_up_for
 from miniredis.dispatch.clients.connection import ClientConnection
@@ -90,6 +91,8 @@ class Patches:
             if not own or not _is_known_to_readers(command, paged.version):
                 return []
             patch += own
+            if command.name in (b"hpersist", b"hpexpireat") and isinstance(value, HashValue):
+                patch += _fields_again(paged.key, value, argv)
         return patch
 
     # -- running
@@ -113,6 +116,18 @@ class Patches:
         if value is None:
             raise FormatError("its patches delete it")
         return value
+
+
+def _fields_again(key: bytes, value: HashValue, argv: list[bytes]) -> list[list[bytes]]:
+    """Redis's RESTORE drops a field whose old expiry has passed, so a patch for a new expiry sets the field again."""
+    commands: list[list[bytes]] = []
+    for field in argv[4:]:  # an option that is also the name of a field does no harm
+        text, at_ms = value.get(field), value.expiry_of(field)
+        if text is not None:
+            commands.append([b"hset", key, field, text])
+            if at_ms >= 0:
+                commands.append([b"hpexpireat", key, b"%d" % at_ms, b"FIELDS", b"1", field])
+    return commands
 
 
 def _is_known_to_readers(command: Command, version: int) -> bool:

@@ -139,3 +139,27 @@ def test_a_real_server_makes_values_of_pages(tmp_path, request, monkeypatch, sta
         "XADD stream 1-* f v",
     ):
         assert theirs(*line.encode().split()) == client.run(line), line
+
+
+def test_redis_keeps_a_field_whose_old_expiry_has_passed(tmp_path, request, monkeypatch):
+    monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 200)
+    ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb").load()
+    request.addfinalizer(ours.persistence.close)
+    ours.set_wall_ms(1_000_000)
+    for line in (
+        f"HSET k {MANY} long {'x' * 9999}",
+        "HEXPIRE k 99 FIELDS 2 0 2",
+        "HPERSIST k FIELDS 1 0",
+        "HEXPIREAT k 9000000000 FIELDS 1 2",
+    ):
+        ours.client().run(line)
+        ours.checkpoint()
+    assert len(ours.engine.keyspace.databases[0].table.backing.paged.recorded(b"k").patches) == 2
+    server = redis8_server("--appendonly", "yes")
+    request.addfinalizer(server.remove)
+    server.stop()
+    shutil.rmtree(server.folder / "appendonlydir")
+    shutil.copytree(tmp_path, server.folder, dirs_exist_ok=True)
+    server.start_again()
+    server.wait_ready()
+    assert server.connect()(*b"HEXPIRETIME k FIELDS 2 0 2".split()) == b"*2\r\n:-1\r\n:9000000000\r\n"
