@@ -15,6 +15,7 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.commands.declaration import MAY_REPLICATE, READONLY, SCRIPT_RUNNER, WRITE, Command
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_SNAPSHOT
@@ -105,6 +106,9 @@ class ForklessSnapshot:
         self.peak_bytes = max(self.peak_bytes, self.extra_bytes())
         try:
             chunk = self.view.step()
+        except UnreadableValue as problem:
+            self.fail(problem.message.decode("utf-8", "replace"))
+            return
         except Exception as defect:
             self.fail(f"{type(defect).__name__}: {defect}")
             return

@@ -21,6 +21,15 @@ FAILURES_LOGGED: Final = 20
 LONGEST_WORD: Final = 64
 
 
+def _trim_for(name: bytes, argv: list[bytes]) -> list[bytes] | None:
+    """The LTRIM that takes from a list what this command has taken, without reading it."""
+    if name not in (b"lpop", b"rpop", b"lmove", b"rpoplpush"):
+        return None
+    count = int(argv[2]) if name.endswith(b"pop") and len(argv) > 2 else 1
+    is_left = name == b"lpop" or (name == b"lmove" and argv[3].lower() == b"left")
+    return [b"LTRIM", argv[1], b"%d" % (count if is_left else 0), b"%d" % (-1 if is_left else -1 - count)]
+
+
 class LogReplay:
     """Runs commands as they are read, and a transaction when its EXEC is read; replies are discarded."""
 
@@ -104,7 +113,11 @@ class LogReplay:
         # A key with a damaged value goes on giving its error, and no other key depends on the command.
         is_contained = command.has_one_key and reason.endswith(WRONG_CHECKSUM) and config.int("hot-memory") > 0
         if isinstance(reply, UnreadableValue) and config.flag("aof-checksum") and not is_contained:
-            raise FormatError(f"{shown} fails: {reason}. With aof-checksum no, such commands are left out")
+            repair = "; miniredis-check-aof --fix repairs the file" if reason.endswith(WRONG_CHECKSUM) else ""
+            raise FormatError(f"{shown} fails: {reason}. With aof-checksum no, such commands are left out{repair}")
+        trim = _trim_for(command.name, argv) if isinstance(reply, UnreadableValue) else None
+        if trim is not None and not isinstance(self._engine.execute(self._session, trim), ReplyError) and is_contained:
+            return
         self.failures += 1
         if reply.message != internal_error().message:  # the engine has counted that
             self._engine.stats.counters.unexpected_errors += 1

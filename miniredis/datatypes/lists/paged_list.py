@@ -8,12 +8,12 @@ from typing import cast
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.lists.list_blocks import Block
+from miniredis.datatypes.lists.list_blocks import Block, ListStub
 from miniredis.datatypes.lists.list_row import BLOCK_BYTES
 from miniredis.datatypes.lists.quicklist import Quicklist
 from miniredis.datatypes.paging.queues import STUB_BYTES, Paging, is_one_large_block, read_ahead
 from miniredis.datatypes.paging.stubs import Extent, QueueBlock
-from miniredis.datatypes.table import UnreadableValue
+from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 
 
 @mypyc_attr(acyclic=True)
@@ -68,6 +68,22 @@ class PagedList(Quicklist):
         self._count_out(stub)
         self._forget(max(place - 1, 0))
 
+    def _cut_before(self, index: int, step: int) -> None:
+        """Let no stub have elements on both sides of an index.  That works in a damaged page too, so LTRIM does."""
+        place, offset = self._locate(index)
+        stub = self.blocks.at(place)
+        extent = stub.extent()
+        if extent is None or offset == 0:
+            return
+        try:
+            self._thaw(index if step > 0 else index - 1, step)
+        except UnavailableValue:
+            raise
+        except UnreadableValue:
+            self._count_out(stub)
+            self.blocks.put(place, self._count_in(ListStub(extent.damaged_part(0, offset))))
+            self._add_block(place + 1, self._count_in(ListStub(extent.damaged_part(offset, stub.count - offset))))
+
     def _thaw_end(self, left: bool) -> None:
         """Thaw an end that may have room.  If its page cannot be read, a new block serves as well."""
         extent = self.blocks.at(0 if left else -1).extent() if self.size > 0 else None
@@ -111,12 +127,10 @@ class PagedList(Quicklist):
         return element
 
     def drop(self, first: int, last: int) -> None:
-        """Reads no page that it drops whole, so LTRIM can pass a damaged one."""
         if first + last < self.size:
-            if self._locate(first)[1] > 0:
-                self._thaw(first, 1)
-            if last > 0 and self._locate(self.size - last)[1] > 0:
-                self._thaw(self.size - last - 1, -1)
+            self._cut_before(first, 1)
+            if last > 0:
+                self._cut_before(self.size - last, -1)
         super().drop(first, last)
         self._thaw_last_block()
 

@@ -48,7 +48,7 @@ class Paging:
 
     def page_at(self, row: Deque, place: int, extent: Extent) -> list[QueueBlock]:
         """All blocks of the page of the stub at a place.  Raises UnreadableValue."""
-        blocks = extent.page.source.blocks_of(extent.page, keeps=True)
+        blocks = extent.read_page(keeps=True)
         if blocks is None:
             index = sum([cast(QueueBlock, row.item(at)).item_count() for at in range(place)])
             raise extent.page.source.error(self.key, cast(QueueBlock, row.item(place)).describe(index))

@@ -28,6 +28,10 @@ class PageSource:
         """The error for the read that has just failed.  `part` names what the page has of this key."""
         raise NotImplementedError
 
+    def note_damage(self) -> None:
+        """Let `error` report a page that was damaged earlier."""
+        raise NotImplementedError
+
     def begin_read(self, page: Page) -> object:
         """A `DiskRead` after which `blocks_of` will not wait; None if the page is in memory."""
         raise NotImplementedError
@@ -66,6 +70,20 @@ class Extent:
         self.master_id: int = -1
         self.first_id: int = -1
         self.last_id: int = -1
+
+    def damaged_part(self, offset: int, count: int) -> Extent:
+        """Some items of a page that cannot be read.  Their blocks are unknown, so `first` is -1."""
+        part = Extent(self.page, -1, 0, is_whole=False)
+        part.skipped, part.count, part.size = self.skipped + offset, count, max(self.size * count // self.count, 1)
+        return part
+
+    def read_page(self, keeps: bool) -> list[QueueBlock] | None:
+        """As `PageSource.blocks_of`."""
+        blocks = self.page.source.blocks_of(self.page, keeps)
+        if blocks is not None and self.first < 0:
+            self.page.source.note_damage()
+            return None
+        return blocks
 
 
 @mypyc_attr(acyclic=True)
@@ -107,7 +125,7 @@ def blocks_behind(part: QueueBlock, key: bytes, index: int) -> list[QueueBlock]:
     extent = part.extent()
     if extent is None:
         return [part]
-    blocks = extent.page.source.blocks_of(extent.page, keeps=False)
+    blocks = extent.read_page(keeps=False)
     if blocks is None:
         raise extent.page.source.error(key, part.describe(index))
     return blocks[extent.first : extent.end]

@@ -126,7 +126,7 @@ def _read(page: Page, key: bytes, cache: PageCache) -> bytes:
 
 
 class FoundPages:
-    """The pages that a start has found, until all heads are read.  `miniredis-check-aof --fix` drops damaged pages."""
+    """The pages that a start has found, until all heads are read.  A repair may have dropped some."""
 
     def __init__(self, cache: PageCache) -> None:
         self._cache = cache
@@ -150,6 +150,14 @@ class FoundPages:
                 self.incomplete.append(key)
         return page
 
+    def _some_blocks(self, page: Page, text: bytes) -> QueueBlock:
+        """A repaired page of a list has a block for each element, whatever its blocks were."""
+        stub = parse_stub(page, text, is_whole=False)
+        extent, whole = cast(Extent, stub.extent()), cast(Extent, self._stubs[page.number].extent())
+        if whole.last_id < 0 and whole.end == whole.count:
+            extent.first, extent.end = extent.skipped, extent.skipped + extent.count
+        return stub
+
     def head(self, key: bytes, text: bytes, kind: Kind, weight: int) -> Head | None:
         """A queue goes without the blocks that are missing.  None if nothing usable is left of the value."""
         head, is_usable = Head(kind, weight), True
@@ -166,7 +174,7 @@ class FoundPages:
                 if page is None:
                     is_usable = is_usable and word.startswith(SOME_BLOCKS)
                 elif word.startswith(SOME_BLOCKS):
-                    head.stubs.append(parse_stub(page, extent, is_whole=False))
+                    head.stubs.append(self._some_blocks(page, extent))
                 elif word.startswith(PATCH):
                     head.patches.append(page)
                 else:

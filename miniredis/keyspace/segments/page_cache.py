@@ -200,5 +200,8 @@ class PageCache(PageSource):
         self.cached_bytes -= _memory_of(self._cached.popitem(last=False)[1])
         return True
 
+    def note_damage(self) -> None:
+        self._failures.note("the append only files", WRONG_CHECKSUM, may_pass=False)
+
     def error(self, key: bytes, part: str) -> UnreadableValue:
         return self._failures.error(key, part)

@@ -77,5 +77,5 @@ def _pages_for(run: list[QueueBlock], page_bytes: int, cache: PageCache) -> list
 
 def _at_hand(stub: QueueBlock, cache: PageCache) -> list[QueueBlock]:
     extent = cast(Extent, stub.extent())
-    blocks = cache.blocks_of(extent.page, keeps=False) if cache.is_at_hand(extent.page) else None
+    blocks = extent.read_page(keeps=False) if cache.is_at_hand(extent.page) else None
     return [] if blocks is None else blocks[extent.first : extent.end]

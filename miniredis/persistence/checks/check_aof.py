@@ -32,7 +32,12 @@ from miniredis.formats.manifest import (
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.page_format import NO_DATABASE
 from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, run_program
-from miniredis.persistence.checks.segment_repair import Repair, without_damaged_blocks, without_damaged_values
+from miniredis.persistence.checks.segment_repair import (
+    LOST_ELEMENT,
+    Repair,
+    without_damaged_blocks,
+    without_damaged_values,
+)
 from miniredis.persistence.history.archive import Archive
 from miniredis.persistence.loading import MAGICS
 from miniredis.persistence.remedies import IN_BASE
@@ -303,7 +308,8 @@ class LogCheck:
         with suppress(FileNotFoundError):
             disk.unlink(old)
         if database == NO_DATABASE:
-            self._say(f"{old}: {len(lost)} pages of large values are dropped. The next start names their keys")
+            self._say(f"{old}: {len(lost)} pages of large values are dropped")
+            self._say(f"A list has {LOST_ELEMENT.decode()} for each lost element. The next start names other keys")
             return
         for key in lost:
             self._say(f"{old}: its value of the key {quote(key).decode()} in database {database} is dropped")

@@ -5,16 +5,26 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.lists.list_blocks import Block
+from miniredis.datatypes.lists.list_packs import EMPTY, pack_insert
+from miniredis.datatypes.paging.stubs import Page, PageSource, QueueBlock
 from miniredis.formats.aof import checksum_record, encode_command
 from miniredis.formats.crc64 import crc64
+from miniredis.formats.dump import seal_payload
 from miniredis.formats.errors import FormatError
+from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.rdb_versions import RDB_VERSION
 from miniredis.keyspace.segments.key_list import IS_DELETION, Entry, KeyList
-from miniredis.keyspace.segments.page_format import NO_DATABASE, PAGES_KEY
+from miniredis.keyspace.segments.page_format import NO_DATABASE, PAGES_KEY, parse_stub, save_blocks, summary_of
 from miniredis.keyspace.segments.text import SegmentText, checksum_of
 
 _SELECT: Final = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n(\d{1,9})\r\n")
 _RECORD: Final = re.compile(rb"\*\d\r\n\$\d\r\n(?:SET|RESTORE|DEL)\r\n\$(\d{1,9})\r\n")
 _CHECKSUM: Final = re.compile(rb"\*2\r\n\$4\r\nPING\r\n\$\d\d\r\n#CRC64:[0-9a-f]{16}:(\d{1,18})\r\n")
+
+#: Takes the place of each lost element of a list, because the commands in the log count positions.
+LOST_ELEMENT: Final = b"miniredis:lost"
 
 #: The new text, its key list or nothing, the database and the lost keys.
 Repair = tuple[bytes, bytes, int, list[bytes]]
@@ -29,12 +39,26 @@ def without_damaged_values(data: bytes, keys: KeyList, number: int) -> Repair:
             if not entry.flags & IS_DELETION and (len(value[0]), checksum_of(value)) != (entry.size, entry.checksum):
                 lost.append(entry.key)
                 if keys.database == NO_DATABASE:
-                    continue  # a page has no older version
+                    _replace_page(entry, text)
+                    continue
                 entry = Entry(entry.key, IS_DELETION)
                 entry.offset = number
             text.add(entry, value)
     key_list = text.finish()
     return b"".join(text.output), key_list, keys.database, lost
+
+
+def _replace_page(entry: Entry, text: SegmentText) -> None:
+    """Any other page than that of a list is left out; it has no older version."""
+    stub = parse_stub(Page(PageSource(), 0), entry.pages, is_whole=True) if entry.pages else None
+    if isinstance(stub, Block):
+        blocks: list[QueueBlock] = [Block(pack_insert(EMPTY, 0, LOST_ELEMENT), plain=False)] * stub.count
+        sink = RdbSink(compress=False)
+        for _ in save_blocks(blocks, EncodingLimits(), sink):
+            pass
+        payload = seal_payload(sink, RDB_VERSION)
+        entry.pages, entry.size, entry.checksum = summary_of(blocks), len(payload), checksum_of([payload])
+        text.add(entry, [payload])
 
 
 def without_damaged_blocks(data: bytes) -> Repair:

@@ -40,10 +40,12 @@ def fill(server, keys=("list", "stream")):
     return server
 
 
-def damage(server, key):
-    """Changes a byte of a page in the middle."""
+def damage(server, key, after=()):
+    """Changes a byte of a page in the middle, after some commands."""
     store, parts = server.persistence.checkpoints.store, server.engine.keyspace.databases[0].table.peek(key).parts()
     address = store.cache.addresses[parts[len(parts) // 2].extent().page.number]
+    for line in after:
+        server.client().run(line)
     with open(store.pages.segment_of(address).file.path, "r+b") as file:
         file.seek(offset_at(address, LOCATION) + 500)
         file.write(b"damage")
@@ -202,15 +204,30 @@ def test_a_damaged_page_of_a_stream_is_named_and_can_be_passed(begin):
     assert begin("killed", **LIMIT).digest() == server.digest()
 
 
+@pytest.mark.parametrize("pop", ["LPOP", "RPOP"])
+def test_a_start_repeats_pops_from_a_page_that_was_damaged_since(begin, pop):
+    server = fill(begin(**LIMIT), ["list"])
+    damage(server, b"list", [f"{pop} list 400", *[f"{pop} list", f"{pop} list 3"] * 50, "LSET list 300 changed"])
+    assert (again := begin("killed", **LIMIT)).digest() == server.digest() and not again.said("CRITICAL")
+
+
 @pytest.mark.parametrize("options", [LIMIT, {"aof_checkpoints": "no"}])
-def test_a_repair_drops_only_the_damaged_page(begin, tmp_path, options):
-    damage(server := fill(begin(**LIMIT), ["list"]), b"list")
-    close(server)
+def test_a_repair_loses_only_the_damaged_pages_and_keeps_all_positions(begin, tmp_path, options):
+    client = (server := fill(begin(**LIMIT))).client()
+    damage(server, b"list")
+    damage(server, b"stream")
+    first, last = map(int, re.search(rb"elements (\d+) to (\d+)", client.run("LRANGE list 0 -1")).groups())
+    assert client.run(f"LTRIM list {first + 3} -1") == OK
+    server.checkpoint()
+    assert client.run("LTRIM list 2 -1") == OK and client.run("LPOP list").startswith(b"-ERR the elements 0 to")
+    assert server.persistence.stop(save=False)
     server.persistence.close()
     assert check(next(tmp_path.glob("data/*/*.seg.aof")), "--fix")[0] == 0
-    found = numbers_in((server := begin(**options)).client().run("LRANGE list 0 -1"))
-    assert ITEMS - 40 < len(found) < ITEMS and found == sorted(set(found))
-    assert server.said("The key 'list' has lost a part of its value")
+    client = (server := begin(**options)).client()
+    assert client.run("LREM list 0 miniredis:lost") == b":%d\r\n" % (last - first - 4)
+    assert numbers_in(client.run("LRANGE list 0 -1")) == list(range(last + 1, ITEMS))
+    assert ITEMS - 40 < len(numbers_in(client.run("XRANGE stream - +"))) < ITEMS
+    assert server.said("The key 'stream' has lost a part of its value")
 
 
 def test_a_failed_checkpoint_keeps_the_sealed_blocks(begin, tmp_path):
