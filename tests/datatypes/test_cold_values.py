@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from miniredis.datatypes.table import Backing, Table, UnreadableValue
+from miniredis.keyspace.segments.paged_keys import PagedKeys
 from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.testing.memory import MemoryServer
 
@@ -18,6 +19,7 @@ class Damaged(Backing):
 
     def __init__(self) -> None:
         super().__init__()
+        self.paged = PagedKeys()
         self.calls: list[tuple[str, bytes]] = []
 
     def read(self, key: bytes, address: bytes) -> object:
@@ -27,8 +29,8 @@ class Damaged(Backing):
         self.calls.append(("load", key))
         return b"value"
 
-    def note_change(self, key: bytes) -> None:
-        self.calls.append(("change", key))
+    def note_expiry(self, table: Table, key: bytes, at_ms: int) -> None:
+        self.calls.append(("expiry", key))
 
 
 def with_a_cold_key() -> tuple[MemoryServer, Table, Damaged]:
@@ -46,10 +48,10 @@ def test_background_work_passes_a_damaged_value() -> None:
     assert backing.extra_memory(table) == 0
 
 
-def test_a_cold_key_is_loaded_before_its_expiry_changes() -> None:
+def test_a_cold_key_is_not_loaded_when_its_expiry_changes() -> None:
     _, table, backing = with_a_cold_key()
     table.set_expiry(b"key", 1 << 50)
-    assert backing.calls == [("load", b"key"), ("change", b"key")]
+    assert backing.calls == [("expiry", b"key")] and table.expiry(b"key") == 1 << 50
 
 
 def test_the_memory_of_a_cold_key_is_told_without_loading_it() -> None:
