@@ -194,7 +194,7 @@ def test_cluster_reset_empties_a_replica_that_has_no_files():
 
 
 def test_copies_of_a_command_table_are_renamed_and_counted_separately():
-    declared = CommandTable([client_commands, connection], copies=False)
+    declared = CommandTable([client_commands, connection])
     one, other = declared.copy(), declared.copy()
     assert one.rename(b"PING", b"Knock")
     assert one.find([b"KNOCK"]).name == b"ping" and one.look_up([b"PING"]) is None

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from miniredis.testing.in_memory.plain_engine import build_plain_engine
+from miniredis.app.assembly import declared_commands
+from miniredis.testing.in_memory.plain_engine import build_plain_engine, data_commands
 from miniredis.testing.memory import MemoryServer
 
 
@@ -16,3 +17,10 @@ def test_client_setinfo_loads_no_further_commands_and_keeps_its_own_permission()
     assert early == set(MemoryServer().engine.commands.commands[b"client"].subcommands)
     ids = [command.id for command in commands]
     assert len(ids) == len(set(ids))
+
+
+def test_the_first_plain_engine_leaves_the_permissions_of_other_servers_alone():
+    before = [command.id for command in declared_commands()]
+    data_commands.cache_clear()
+    data_commands()
+    assert [command.id for command in declared_commands()] == before

@@ -63,10 +63,10 @@ DATA_GROUPS: Final = [
 
 @cache
 def data_commands() -> CommandTable:
-    """The command table that plain engines copy."""
+    """The command table that plain engines copy.  It has its own commands, since a table gives them their IDs."""
     # redis-py sends CLIENT SETINFO on each connection.  Two of these modules declare all subcommands of CLIENT.
     about_clients = (authentication, client_commands, connection, pubsub_commands, tracking_commands, transactions)
-    return CommandTable([*DATA_GROUPS, *(module.group for module in about_clients)], copies=False)
+    return CommandTable([*DATA_GROUPS, *(module.group for module in about_clients)])
 
 
 def build_plain_engine(
