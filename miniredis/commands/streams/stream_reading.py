@@ -319,6 +319,8 @@ class Reading:
 
     def _read_for_group(self, ctx: Context, key: bytes, stream: StreamValue, after: int, reply: ReadReply) -> None:
         found = stream.groups[self.group_name]
+        if stream.paging() is not None and after == NEW and self.consumer_name not in found.consumers:
+            stream.range(min(found.last_id + 1, MAX_ID), MAX_ID, reply.room())  # a failed read must create no consumer
         consumer = active_consumer(ctx, key, self.group_name, found, self.consumer_name)
         if after != NEW:
             self.min_idle_ms = -1  # as in Redis, CLAIM applies only to the streams before this one
