@@ -8,7 +8,6 @@ datatypes/paging.
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
@@ -22,7 +21,7 @@ from miniredis.datatypes.streams.stream_entries import EncodeEntries
 from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, ConsumerGroup, Tally
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, make_id, radix_tree_nodes
 from miniredis.datatypes.streams.stream_producers import Producers
-from miniredis.datatypes.table import UnreadableValue
+from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 
 #: Counters stop here, because files cannot hold more.  XSETID can set them to it.
 MAX_COUNT: Final = (1 << 63) - 1
@@ -319,13 +318,17 @@ class StreamValue(Queue):
         return place
 
     def _thaw_end(self) -> bool:
-        """False if the last block stays on disk.  A new block serves as well, so adding an entry never fails."""
+        """False if the last block stays on disk.  A new block serves as well, so damage does not stop XADD."""
         extent = self._blocks.at(-1).extent() if self._blocks.size() > 0 else None
         if extent is None:
             return True
         if not is_one_large_block(extent):
-            with suppress(UnreadableValue):
+            try:
                 self._thaw(self._blocks.size() - 1, MAX_ID)
+            except UnavailableValue:
+                raise
+            except UnreadableValue:
+                return False
         return self._blocks.at(-1).extent() is None
 
     def _thaw_front(self, place: int) -> None:

@@ -100,7 +100,11 @@ class EventStream:
             entry = without_long_texts(entry, self._max_bytes // TEXT_DIVISOR)
         before = value_memory(stream) if is_limited and stream.size() > 0 else 0
         entry_id = stream.next_id(database.clock.now_ms)
-        stream.add(entry_id, entry)
+        try:
+            stream.add(entry_id, entry)
+        except UnreadableValue:
+            self._warn("cannot be read from the disk")
+            return
         _trim(stream, self._max_length)
         argv = [b"XADD", self._key, b"MAXLEN", b"%d" % stream.size(), format_id(entry_id), *entry]
         commands.append(Replay(database.index, argv, None))
