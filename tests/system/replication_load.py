@@ -135,21 +135,25 @@ class Load:
         while count > 0:
             commands = [each for each in random_commands(self.random, min(count, 50)) if each not in self.without]
             count -= len(commands)
-            self.sent += len(commands)
-            self.socket.sendall(b"".join(encode(command) for command in commands))
-            missing = len(commands)
-            while missing:
-                if self.reader.gets() is not False:
-                    missing -= 1
-                    continue
-                data = self.socket.recv(65536)
-                assert data, "the server closed the connection"
-                self.reader.feed(data)
+            self._send(commands)
+
+    def _send(self, commands: list[list[bytes]]) -> None:
+        self.sent += len(commands)
+        self.socket.sendall(b"".join(encode(command) for command in commands))
+        missing = len(commands)
+        while missing:
+            if self.reader.gets() is not False:
+                missing -= 1
+                continue
+            data = self.socket.recv(65536)
+            assert data, "the server closed the connection"
+            self.reader.feed(data)
 
     def run_for(self, seconds: float) -> None:
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             self.run(50)
+        self._send([[b"SET", b"last", b"1"]])  # the time may have run out right after a FLUSHALL
 
     def close(self) -> None:
         self.socket.close()
