@@ -10,7 +10,8 @@ from miniredis.keyspace.segments.segment import LOCATION, record_of
 from miniredis.testing.memory import MemoryServer
 
 COMMANDS = [
-    "SET s{0} {2}", "SET s{0} {3}", "SET s{0} {2} EX 9999", "APPEND s{0} {1}", "GET s{0}", "MGET s{0} h{1} s{1} s{0}",
+    "SET s{0} {2}", "SET s{0} {3}", "SET s{0} {2} EXAT 1800009999", "APPEND s{0} {1}", "GET s{0}",
+    "MGET s{0} h{1} s{1} s{0}",
     "DEL s{0} l{1}", "DEL h{0} z{1} s{1}", "EXPIRE h{0} 9999", "PERSIST s{0}", "RENAME s{0} s{1}", "RENAME l{0} l{1}",
     "RPUSH l{0} {2}", "RPUSH l{0} {4}", "LMOVE l{0} l{1} LEFT RIGHT", "HSET h{0} f{1} {2}", "HGET h{0} f{1}",
     "HEXPIRE h{0} 9999 FIELDS 1 f{1}", "ZADD z{0} {1} m{1}", "ZADD z{0} {4}", "ZUNIONSTORE z{0} 2 z{1} z1", "TYPE z{0}",
