@@ -49,9 +49,7 @@ def value_memory(value: object) -> int:
 
 
 def _may_be_document(value: object) -> bool:
-    if isinstance(value, bytes):
-        return False
-    return isinstance(value, ColdValue) or (isinstance(value, Value) and value.is_document())
+    return value.is_document() if isinstance(value, Value) else isinstance(value, ColdValue)
 
 
 class Database:

@@ -172,10 +172,11 @@ class Effects:
 
     def changed_event(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record a changed key with its event; call only while `listening`."""
-        if self._storage is not None and not (kind == NOTIFY_GENERIC and name in (b"expire", b"persist")):
-            self._storage.key_changed(db_index, key)  # it learns of expiries from the table
-        if self.lists_keys:
-            self.changed_keys.append((db_index, key))
+        if self._storage is not None or self.lists_keys:
+            if kind != NOTIFY_GENERIC or name not in (b"expire", b"persist"):
+                self.note_change(db_index, key)
+            elif self.lists_keys:  # the storage learns of expiries from the table
+                self.changed_keys.append((db_index, key))
         if self.followed is not None and _may_write_document(kind, name) and self._follows(db_index, key):
             self._alert_follower()
         elif not self.records_all:
