@@ -153,7 +153,7 @@ def small_writes(server: Server) -> Rows:
         before = written(server)
         for at in range(0, len(requests), BULK):
             connection.send(b"".join(requests[at : at + BULK]))
-        time.sleep(3)  # an idle server writes a checkpoint
+        time.sleep(3)  # for the work that a server begins when it is idle
         return (written(server) - before) / len(requests)
 
     connection = Connection(server)
