@@ -118,7 +118,7 @@ class RdbReader:
         return self._loader is not None
 
     def partial_value(self) -> object:
-        """What was read of that value; None between values."""
+        """The loaded part of the large value that is being read; None between values."""
         return None if self._loader is None else self._loader.value
 
     def offset(self) -> int:

@@ -30,7 +30,7 @@ class Disk:
         self.cached_share = self.chance.choice([0, 0.5, 1])
         #: For a kind of call, the share that fails.
         self.failing: dict[str, float] = {}
-        #: So many of these calls still succeed first.
+        #: The number of calls that succeed before the failures begin.
         self.spared_calls = 0
         self.capacity = ROOMY_BYTES
         self.written = self.failures = 0

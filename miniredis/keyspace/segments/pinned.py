@@ -22,7 +22,7 @@ REMEMBERED: Final = 32
 IDLE_FACTOR: Final = 4
 MIN_IDLE_MS: Final = 60_000
 MAX_IDLE_MS: Final = 600_000
-#: So many values may be pinned whatever their size is, and more within twice the limit.
+#: The number of values that may be pinned at any size.  More are pinned only while all fit twice hot-memory.
 MIN_PINNED: Final = 4
 
 
