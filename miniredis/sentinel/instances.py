@@ -165,6 +165,8 @@ class Instance:
         link.owners.append(self)
         self.run_id = b""
         self.config_epoch: int = 0
+        #: For a sentinel: the config epoch and the address of the primary in its last hello.
+        self.announced = (0, "", 0)
         self.published_ms: int = now_ms
         self.hello_ms: int = now_ms
         #: Start of the subjectively and, for a primary, objectively down states; 0: not down.

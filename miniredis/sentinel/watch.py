@@ -424,7 +424,8 @@ def take_hello(sentinel: Sentinel, line: bytes, now_ms: int) -> bool:
     if hello.epoch > sentinel.epoch:
         sentinel.enter_epoch(hello.epoch)
         sentinel.save()
-    if hello.config_epoch > primary.config_epoch:
+    other.announced = hello.config_epoch, hello.primary_host, hello.primary_port
+    if hello.config_epoch > primary.config_epoch or _is_outvoted(sentinel, primary, other):
         _take_configuration(sentinel, primary, other, hello, now_ms)
     other.hello_ms = now_ms
     if primary.address.is_at(hello.primary_host, hello.primary_port):
@@ -432,8 +433,23 @@ def take_hello(sentinel: Sentinel, line: bytes, now_ms: int) -> bool:
     return True
 
 
+def _is_outvoted(sentinel: Sentinel, primary: Instance, other: Instance) -> bool:
+    """Whether most sentinels have another primary in the same config epoch.  In a tie, the higher address wins.
+
+    SENTINEL FAILOVER asks for no votes, so another failover can use the same epoch.
+    """
+    epoch, host, port = other.announced
+    present = primary.present_address()
+    if not 0 < epoch == primary.config_epoch or present.is_at(host, port):
+        return False
+    if sentinel.find_replica(primary, host, port) is None:  # perhaps another name of our primary
+        return False
+    supporters = sum(each.announced == other.announced for each in primary.sentinels.values())
+    return (2 * supporters, host, port) > (len(primary.sentinels) + 1, sentinel.shown(present), present.port)
+
+
 def _take_configuration(sentinel: Sentinel, primary: Instance, other: Instance, hello: Hello, now_ms: int) -> None:
-    """Adopt the configuration of a higher epoch that `other` announced, which may name another primary.
+    """Adopt the prevailing configuration that `other` announced, which may name another primary.
 
     A failover that is running here is cancelled, because it belongs to an older epoch.  Otherwise two servers would
     have the same config epoch, and the sentinels would never agree.

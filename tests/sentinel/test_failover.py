@@ -411,3 +411,21 @@ def test_the_replicas_of_a_primary_that_came_back_as_a_replica_can_be_promoted()
     assert failover.select_replica(sentinel, primary, now_ms) is None
     primary.reported_role, primary.reported_role_ms = Role.REPLICA, now_ms - alone_ms
     assert failover.select_replica(sentinel, primary, now_ms) is not None
+
+
+def test_the_majority_prevails_over_a_forced_failover_in_the_same_epoch():
+    world = small_world()
+    lonely, *majority = world.sentinels()
+    world.isolate(lonely.address, "10.0.0.2")
+    world.run(7)
+    failover.start_forced(lonely.sentinel, lonely.sentinel.primaries["m"], world.now_ms())
+    world.run(3)
+    world.leaders.clear()  # nobody has elected it
+    world.hosts["10.0.0.1"].is_up = False
+    world.run_until(lambda: {primary_address(host) for host in majority} == {"10.0.0.3"}, 10)
+    assert primary_address(lonely) == "10.0.0.2"
+    assert {host.sentinel.primaries["m"].config_epoch for host in world.sentinels()} == {1}
+    world.heal()
+    world.run(30)
+    assert {primary_address(host) for host in world.sentinels()} == {"10.0.0.3"}
+    assert [server.primary for server in world.data()[1:]] == ["10.0.0.3", ""]
