@@ -350,3 +350,16 @@ def test_writes_go_on_if_the_stream_of_events_cannot_be_read(begin):
     server = begin(stream_keyspace_events="A", stream_keyspace_events_key="large")
     assert server.client().run("INCR new") == b":1\r\n"
     assert server.said("Keyspace events are dropped")
+
+
+def test_a_damaged_document_counts_as_a_failure_of_its_index(begin):
+    client = (server := begin()).client()
+    client.call(b"HSET", b"large", b"t", b"word", b"blob", LARGE)
+    run(client, "HSET small t word; FT.CREATE i SCHEMA t TEXT")
+    server.checkpoint()
+    damage_large(server)
+    client = (server := begin("copy")).client()
+    server.advance(2)
+    assert client.run("FT.SEARCH i word NOCONTENT") == b"*2\r\n:1\r\n$5\r\nsmall\r\n"
+    assert b"its checksum is wrong" in client.run("FT.INFO i")
+    assert server.said("The index i lacks a document")

@@ -7,7 +7,6 @@ from array import array
 from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
-from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 from miniredis.datatypes.vectors.vector_bytes import packed_floats
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.field_expiry import settle_fields
@@ -328,15 +327,13 @@ def packed_vector(data_type: bytes, numbers: list[float]) -> bytes:
 
 
 def source_to_index(database: Database, definition: Definition, key: bytes) -> Source | None:
-    """The document at a key, without side effects: a listener must not delete expired data."""
+    """The document at a key, without side effects: a listener must not delete expired data.
+
+    Raises UnreadableValue.
+    """
     # A hash remembers that it has lent a vector, which a flat one that is only peeked at would forget.
     lends = len(definition.shared_fields) > 0 and not definition.on_json
-    try:
-        value = database.table.get(key) if lends and database.table.address(key) is None else database.table.peek(key)
-    except UnavailableValue:
-        raise  # the indexer tries again
-    except UnreadableValue:
-        return None
+    value = database.table.get(key) if lends and database.table.address(key) is None else database.table.peek(key)
     if value is None or database.is_foreign(key) or (database.table.expiring() > 0 and database.is_expired(key)):
         return None
     if definition.on_json:

@@ -13,7 +13,7 @@ from collections import OrderedDict
 from struct import Struct
 from typing import Final
 
-from miniredis.datatypes.table import UnavailableValue
+from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.postponing.footprint import Call
 from miniredis.dispatch.postponing.read_locks import Phase, ReadLock
@@ -359,9 +359,13 @@ class Indexer:
         entry.current_index.remove(key)
         if isinstance(defect, UnavailableValue):
             entry.deadlines.note_unread(key, defect)
-            return
-        entry.current_index.count_failure(b"Internal error; see the log", key)
-        self.engine.log.defect(f"a document could not be indexed: {key!r}", defect)
+        elif isinstance(defect, UnreadableValue):
+            entry.current_index.count_failure(defect.message, key)
+            warning = b"The index %b lacks a document: %b" % (entry.definition.name, defect.message)
+            self.engine.log("warning", warning.decode(errors="replace"))
+        else:
+            entry.current_index.count_failure(b"Internal error; see the log", key)
+            self.engine.log.defect(f"a document could not be indexed: {key!r}", defect)
 
     def _index_later(self, entry: Entry, key: bytes) -> None:
         """Index a key after a long document, and go on with that one, so that the number of waiting keys is limited."""
