@@ -391,8 +391,8 @@ class Snapshots:
             self._has_warned = True
             self.engine.log(
                 "warning",
-                f"{path} is not kept current: with {limit}, neither save points nor a stop write it. Run SAVE or "
-                "BGSAVE before you copy it, or delete it",
+                f"{path} is not kept current: with {limit}, neither save points nor a stop write it. New writes "
+                "go to the append-only files. Run SAVE or BGSAVE before you copy it as a backup",
             )
 
     def changes(self) -> int:
