@@ -31,6 +31,7 @@ async def audit(site) -> dict:
     site.ledger.close_round(data)
     for machine in site.machines:
         machine.is_behind = False
+        machine.arrived_tags.clear()
         _check_costs(site, machine)
     is_stored = site.settings["appendonly"] == "yes" or _saves_each_second(site)
     if is_stored:

@@ -52,6 +52,8 @@ def is_explained(error: Error, request, connection) -> bool:
         return any(isinstance(each.reply, Error) for each in connection.transaction_of(request))
     if error.code == "SEARCH_INDEX_NOT_FOUND" and request.has_run and request.expected is None:
         return True  # searches are not compared while an index is new
+    if error.code == "READONLY" and Cause.RESHARD in causes and connection.witness.engine.role.is_replica:
+        return True  # clients ask any node while a slot has no owner, and a script without flags begins on a replica
     if error.code == "NOSCRIPT":
         return True  # the cache of scripts promises nothing
     if connection.site.is_cluster and request.has_run and request.argv[0].startswith((b"FT.", b"TS.")):

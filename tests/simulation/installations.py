@@ -21,6 +21,8 @@ from simulation.world import Cause
 BUSY_PAUSE_S = 0.005
 #: How long anything may take that no mishap hinders.
 PATIENCE_S = 50
+#: In the name of the temporary key to which MIGRATE sends a long queue.
+STAGING = b":migrating:"
 
 
 class Site:
@@ -64,7 +66,7 @@ class Site:
     def area_of(self, place) -> int | None:
         if place == DEFINITIONS:
             return None if self.is_cluster else 0
-        return self._areas.get(place[1][:3])
+        return None if STAGING in place[1] else self._areas.get(place[1][:3])
 
     def pause_s(self) -> float:
         if self.busy_tag:
@@ -100,6 +102,7 @@ class Site:
         self.world.counts["promotions"] += 1
         if machine is not self.successor or self.world.causes & {Cause.NETWORK, Cause.STALL, Cause.RESTART}:
             self.allow_loss(Loss.SINCE_AUDIT)
+            self.ledger.missed_tags |= machine.arrived_tags
 
     def note_change(self, engine, place) -> None:
         """A checkpoint writes the whole value after any change of it, but only some blocks of a queue in pages."""

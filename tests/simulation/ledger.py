@@ -39,6 +39,8 @@ class Ledger:
         self.number = 0
         self.moments: dict[int, list[Moment]] = defaultdict(lambda: [Moment(0, {})])
         self.allowed_loss = Loss.NONE
+        #: The hash tags of slots whose arrival a promoted replica may have missed.  Their keys may be absent.
+        self.missed_tags: set[bytes] = set()
         #: By place: its states since the last audit with their numbers, and the number of the acknowledged one.
         self._histories: dict = defaultdict(lambda: [(0, ABSENT)])
         self._acknowledged: dict = {}
@@ -99,7 +101,7 @@ class Ledger:
         """The number of a state that a primary may have now; None if it has lost an acknowledged write."""
         if self.allowed_loss is Loss.ANY:
             return 0
-        found = None
+        found = 0 if not state and place[1][:3] in self.missed_tags else None
         for number, known in self._allowed(place):
             if known is state and state:
                 return number
@@ -132,4 +134,5 @@ class Ledger:
         self._histories.clear()
         self._histories.update({place: [(0, state)] for place, state in states.items()})
         self._acknowledged.clear()
+        self.missed_tags.clear()
         self.allowed_loss = Loss.NONE

@@ -45,6 +45,8 @@ class Machine:
         self.promises = None
         #: Whether it may lack what the installation had at the last audit.
         self.is_behind = False
+        #: The hash tags of the slots that have moved to its asynchronous shard since the last audit.
+        self.arrived_tags: set[bytes] = set()
         #: The operator keeps it stopped.
         self.is_held = False
         #: Directives that override those of the installation.

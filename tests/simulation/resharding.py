@@ -24,6 +24,8 @@ async def reshard(site, chance) -> None:
     if not source.is_primary or not targets or _open_ends(site, slot):
         return
     target, way = chance.choice(targets), chance.choice([_by_keys, _by_source, _by_source, _by_target])
+    for machine in [] if site.is_synchronous else site.shard_of(target):
+        machine.arrived_tags.add(b"{%b}" % site.busy_tag.encode())
     world.causes.add(Cause.RESHARD)
     world.tell("operator", f"moves the slot {slot} from {source} to {target}{way.__name__.replace('_', ' ')}")
     if not await way(site, slot, source, target):

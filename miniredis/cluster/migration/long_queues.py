@@ -15,6 +15,7 @@ from twisted.internet.defer import Deferred
 from miniredis.datatypes.frozen import HeldBytes
 from miniredis.datatypes.paging.queues import Queue
 from miniredis.dispatch.executor import Engine
+from miniredis.formats.dump import dump_value
 from miniredis.formats.large_values import large_value
 from miniredis.formats.rdb_versions import rdb_version_of
 from miniredis.formats.registry import CommandSink
@@ -95,7 +96,9 @@ class QueueTransfer(CommandSink):
         registry, storage = self._engine.keyspace.values, self._engine.storage
         version = form or rdb_version_of(registry.codec(value).code_for(value))
         large = large_value(registry, value, version, HeldBytes())
-        assert large is not None
+        if large is None:  # too short for pieces
+            self.command([b"RESTORE", self._staging, STAGING_MS, dump_value(registry, value, version=form)])
+            return
         try:
             for _ in large.send(self._staging, version, self):
                 if self._size >= REQUEST_BYTES or len(self._commands) >= REQUEST_COMMANDS:
