@@ -11,13 +11,14 @@ from typing import Final
 
 from mypy_extensions import mypyc_attr
 
-from miniredis.commands.declaration import ASKING, PUBSUB, WRITE, Command
+from miniredis.commands.declaration import ASKING, PUBSUB, SCRIPT_RUNNER, WRITE, Command
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.exec_conditions import condition_keys
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_MULTI, GATE_SLOT_READS, GATE_SYNC
+from miniredis.dispatch.hooks import ScriptHooks
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.slots import COMING, COPYING, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, key_slot
@@ -52,10 +53,18 @@ def cluster_down() -> ReplyError:
 class Routing(Rule):
     """The slot check of one node."""
 
-    def __init__(self, clients: ClientTable, admission: Admission, delivery: Delivery, directory: Directory) -> None:
+    def __init__(
+        self,
+        clients: ClientTable,
+        admission: Admission,
+        delivery: Delivery,
+        scripting: ScriptHooks,
+        directory: Directory,
+    ) -> None:
         self._clients = clients
         self._admission = admission
         self._delivery = delivery
+        self._scripting = scripting
         self.directory = directory
         self.states = bytearray([UNSERVED]) * SLOTS
         #: Whether this node considers the cluster able to serve requests.
@@ -157,7 +166,7 @@ class Routing(Rule):
             return
         moving = state in (LEAVING, COMING) and not pubsub
         if moving:
-            if command.name == b"migrate":
+            if command.name == b"migrate" or session.is_in_module_call:
                 return
             missing = _count_missing(session, command, argv, keys)
             if state == LEAVING and missing:
@@ -172,9 +181,14 @@ class Routing(Rule):
                 return
         if state == LEAVING:
             return
-        if state == REPLICATED and (pubsub or (session.reads_replica and not writes)):
+        may_read = (session.reads_replica or session.is_in_module_call) and not writes
+        if state == REPLICATED and (pubsub or (may_read and not self._declares_writes(command, argv))):
             return
         raise ReplyError(b"MOVED %d %s" % (slot, self.directory.owner(slot, session)))
+
+    def _declares_writes(self, command: Command, argv: list[bytes]) -> bool:
+        declares_writes = self._scripting.declares_writes
+        return command.flags & SCRIPT_RUNNER != 0 and declares_writes is not None and declares_writes(command, argv)
 
 
 def _count_missing(session: Session, command: Command, argv: list[bytes], keys: list[bytes]) -> int:

@@ -265,6 +265,7 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     engine = engine_of(ctx)
     session = session_of(ctx)
     own = session.last_command
+    was_in_call, session.is_in_module_call = session.is_in_module_call, own is not None and bool(own.key_specs)
     may_block, wants_objects = ctx.may_block, ctx.wants_objects
     ctx.may_block, ctx.wants_objects = False, True
     may_sample, engine.timer.may_sample = engine.timer.may_sample, False
@@ -279,7 +280,7 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
         engine.timer.may_sample = may_sample
         engine.delivery.end_block()
         ctx.may_block, ctx.wants_objects = may_block, wants_objects
-        session.last_command = own
+        session.last_command, session.is_in_module_call = own, was_in_call
     return replies
 
 

@@ -10,7 +10,7 @@ from miniredis.engine_commands.info import human
 from miniredis.resp.errors import ReplyError
 from miniredis.scripting.functions import Libraries
 from miniredis.scripting.runner import ScriptRunner
-from miniredis.scripting.shebang import NO_WRITES, script_flags
+from miniredis.scripting.shebang import NO_WRITES, UNDECLARED, script_flags
 
 
 def runner_of(ctx: Context) -> ScriptRunner:
@@ -33,19 +33,20 @@ def provide_scripting(engine: Engine) -> None:
         threshold_ms = engine.config.int("busy-reply-threshold")
         runner.threshold_ns = threshold_ms * 1_000_000 if threshold_ms > 0 else 1 << 62
 
-    def only_reads(command: Command, argv: list[bytes]) -> bool:
+    def flags_of(command: Command, argv: list[bytes]) -> int:
         if command.name == b"fcall":
             function = libraries.functions.get(argv[1].lower())
-            return function is not None and function.flags & NO_WRITES != 0
+            return UNDECLARED if function is None else function.flags
         if command.name == b"evalsha":
             script = runner.cache.get(argv[1])
-            return script is not None and script.flags & NO_WRITES != 0
+            return UNDECLARED if script is None else script.flags
         try:
-            return command.name == b"eval" and script_flags(argv[1])[0] & NO_WRITES != 0
+            return script_flags(argv[1])[0] if command.name == b"eval" else UNDECLARED
         except ReplyError:
-            return False
+            return UNDECLARED
 
-    engine.scripting.only_reads = only_reads
+    engine.scripting.only_reads = lambda command, argv: flags_of(command, argv) & NO_WRITES != 0
+    engine.scripting.declares_writes = lambda command, argv: flags_of(command, argv) & (NO_WRITES | UNDECLARED) == 0
     engine.config.follow(["busy-reply-threshold"], apply_threshold)
 
     def memory_fields() -> list[tuple[str, object]]:

@@ -292,3 +292,14 @@ def test_readonly_covers_the_commands_of_a_script() -> None:
     assert b"non local key" in node.call("EVAL", "return redis.call('DEL', '{k}')", 0)
     node.call("READWRITE")
     assert b"non local key" in node.call("EVAL_RO", script, 0)
+
+
+def test_a_replica_redirects_a_script_whose_flags_let_it_write() -> None:
+    node, *_ = three()
+    node.call("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 1 end)")
+    node.world.routing.states[key_slot(SECOND)] = REPLICATED
+    node.call("READONLY")
+    assert node.call("FCALL", "f", 1, SECOND).startswith(b"-MOVED")
+    assert node.call("EVAL", "#!lua\nreturn 1", 1, SECOND).startswith(b"-MOVED")
+    assert node.call("EVAL", "#!lua flags=no-writes\nreturn 1", 1, SECOND) == b":1\r\n"
+    assert node.call("EVAL", "return 1", 1, SECOND) == b":1\r\n"

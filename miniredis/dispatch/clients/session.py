@@ -130,6 +130,7 @@ class Session(Client):
         # Cluster mode; used while GATE_SLOT_READS is set.
         self.reads_replica = False  # READONLY
         self.asking = False
+        self.is_in_module_call = False  # a module's command has been admitted, and calls others
         self.is_replica = False  # the client is a replica of this server
         self.is_primary = False  # the connection to our primary
         self.is_monitor = False

@@ -184,3 +184,18 @@ def test_del_node_takes_a_replica_out_of_its_group_although_it_is_still_connecte
     world.run(2)
     assert primary.info("sync_members") == f"{HOST}:7001,{HOST}:7002"
     assert primary.problem() == ""
+
+
+def test_a_module_command_in_a_script_is_not_redirected_halfway():
+    world = Shards(min_sync_replicas="0")
+    source, target = world.primary(0), world.primary(1)
+    for command in ("FT.CREATE i SCHEMA t TAG", "HSET {06S}old t old"):
+        assert not Client(source).call(command).startswith(b"-")
+    assert Client(target).call(f"CLUSTER SETSLOT 0 IMPORTING {node_id(7001)}") == OK
+    assert Client(source).call(f"CLUSTER SETSLOT 0 MIGRATING {node_id(7011)}") == OK
+    script = "return(redis.call(unpack(ARGV)))"
+    for client, key in ((Client(source), "{06S}old"), (Client(target), "{06S}new")):
+        client.call("ASKING")
+        assert client.call(f"EVAL {script} 1 {key} FT.ADD i {key} 1 REPLACE FIELDS t new") == OK
+        client.call("ASKING")
+        assert client.call(f"HGET {key} t") == b"$3\r\nnew\r\n"
