@@ -106,6 +106,8 @@ class MemoryLimit(Rule):
         self._bound: int = 0
         #: The count at which eviction last stopped; 0 within the limit, and ANY_BYTES if it has had no chance yet.
         self._ceiling: int = ANY_BYTES
+        #: Whether memory was short before the running request.  Scripts go by that, since they must not evict.
+        self.was_full = False
         self._modifications = ModifiedKeys(keyspace)
 
     def set_limit(self, limit: int) -> None:
@@ -118,6 +120,7 @@ class MemoryLimit(Rule):
             self._admission.gates |= GATE_MEMORY
         else:
             self._admission.gates &= ~GATE_MEMORY
+            self.was_full = False
 
     def set_disk_limit(self, limit: int) -> None:
         if limit != self._disk_limit:
@@ -154,7 +157,8 @@ class MemoryLimit(Rule):
             session.count_buffers(0)  # its requests run again; what still waits after its turn is counted then
         if self.room is not None and command.flags & DENYOOM and not (session.is_replaying or self._delivery.nesting):
             self.room.refuse_unfit(session.context.db, command, argv)
-        if self.make_room():
+        self.was_full = not self.make_room()
+        if not self.was_full:
             return None
         if command.flags & DENYOOM:
             raise self._refusal()

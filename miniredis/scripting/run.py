@@ -60,7 +60,7 @@ class Run:
             if read_only and not flags & (UNDECLARED | NO_WRITES):
                 raise error(b"Can not execute a script with write flag using *_ro command.")
             return
-        if gates & GATE_MEMORY and not engine.memory_limit.make_room():
+        if gates & GATE_MEMORY and engine.memory_limit.was_full:
             self.is_out_of_memory = True
         if flags & UNDECLARED:
             if gates & GATE_STALE:

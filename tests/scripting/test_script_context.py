@@ -72,3 +72,12 @@ def test_the_garbage_of_a_failed_script_leaves_room_for_the_next():
     with pytest.raises(ScriptFailure, match="late"):
         sandbox.run(1, 2, [], [])
     assert sandbox.memory_used() < 4 << 20
+
+
+def test_a_script_evicts_nothing_in_the_middle_of_a_transaction(server):
+    client = server.client()
+    for line in ("CONFIG SET maxmemory 2mb maxmemory-policy allkeys-lru", "MULTI", "SETRANGE k 3000000 x"):
+        client.run(line)
+    client(b"EVAL", STRLEN, b"1", b"k")
+    assert client.run("EXEC") == b"*2\r\n:3000001\r\n:3000001\r\n"
+    assert client.run("EXISTS k") == b":0\r\n"
