@@ -64,6 +64,11 @@ def value_of(reply, resp: int):
     return parse(encode_reply(reply, resp))[0]
 
 
+def expired_keys(database) -> int:
+    """A scan or a draw deletes those of them that it happens to meet."""
+    return sum(map(database.is_expired, database.table.keys()))
+
+
 def drawn_items(argv: list[bytes], reply) -> list:
     if not isinstance(reply, list):
         return [] if reply is None else [reply]

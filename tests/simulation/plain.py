@@ -41,6 +41,8 @@ class Call:
     reply: object = UNKNOWN
     inner: deque = field(default_factory=deque)
     random_state: tuple | None = None
+    #: For DBSIZE: the keys that have expired, but still count.
+    expired_keys: int = 0
     #: Its streams afterwards, if it has stopped early.
     results: dict = field(default_factory=dict)
 
@@ -144,6 +146,9 @@ class PlainEngine:
             uncounted = argv[: argv.index(b"COUNT")] + argv[argv.index(b"COUNT") + 2 :] if b"COUNT" in argv else argv
             own = value_of(run([*uncounted, b"COUNT", b"1000000"]))[1]
             is_allowed = choices.may_scan(value_of(call.reply), own)
+        elif name == b"dbsize":
+            own = value_of(run(argv)) - choices.expired_keys(ctx.db) + call.expired_keys
+            is_allowed = own == value_of(call.reply)
         elif is_inner and name in choices.NORMAL_FORMS:
             own = value_of(run(argv))
             is_allowed = choices.NORMAL_FORMS[name](own) == choices.NORMAL_FORMS[name](value_of(call.reply))

@@ -95,6 +95,8 @@ class Witness:
             self.world.tell(f"{self.machine} within", argv)
         if command.full_name in choices.SEEDED:
             call.random_state = ctx.keyspace.random.getstate()
+        elif command.full_name == b"dbsize":
+            call.expired_keys = choices.expired_keys(ctx.db)
         calls.append(call if command.full_name in RUNNERS else None)
         try:
             call.reply = run(ctx, argv)
