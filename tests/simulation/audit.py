@@ -4,6 +4,7 @@ import os
 import shutil
 from pathlib import Path
 
+from miniredis.keyspace.segments import store
 from simulation.backups import loaded_by, spare_machine
 from simulation.choices import value_of
 from simulation.contents import DEFINITIONS, NEVER, places_of, states_of
@@ -20,6 +21,8 @@ QUERIES = {
 }
 #: A disk gets at most so many bytes for each byte of a change, and these for each second.
 AMPLIFICATION, BYTES_A_SECOND = 12, 2000
+#: Each checkpoint also writes the manifests, which outweigh its data if a seed has made checkpoints this small.
+TINY_CHECKPOINT_BYTES, TINY_AMPLIFICATION = 4096, 36
 #: More open files than this, beside those of segments, are a leak.
 MAX_OPEN_FILES = 8
 
@@ -116,7 +119,9 @@ def _check_costs(site, machine) -> None:
     open_files = sum(os.fstat(each).st_ino not in segments for each in machine.process.open_files())
     world.require(open_files <= MAX_OPEN_FILES, f"{machine} keeps {open_files} files open")
     copies = site.full_copies + world.now * (site.settings["save"] == "1 1")
-    allowed = AMPLIFICATION * site.changed_bytes + copies * site.peak_bytes + BYTES_A_SECOND * (world.now + 10)
+    is_tiny = "hot-memory" in site.plan.features and store.MIN_UNSAVED_BYTES <= TINY_CHECKPOINT_BYTES
+    amplification = TINY_AMPLIFICATION if is_tiny else AMPLIFICATION
+    allowed = amplification * site.changed_bytes + copies * site.peak_bytes + BYTES_A_SECOND * (world.now + 10)
     world.require(
         machine.disk.written <= allowed, f"{machine} has written {machine.disk.written}, over {allowed:.0f} bytes"
     )
