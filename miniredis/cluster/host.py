@@ -66,7 +66,7 @@ class EngineEnvironment(Environment):
             for key in database.table.keys_with_prefix(b""):
                 index.add(key)
         self.view: ClusterView | None = None
-        self.routing = Routing(engine.clients, engine.admission, engine.delivery, engine.scripting, NodeDirectory(self))
+        self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))
         #: Whether a full sync with the current primary was ever completed.
         self._was_synced = False
         #: The node that we follow, and whether the start with the primary of nodes.conf is over.

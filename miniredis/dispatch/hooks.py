@@ -85,8 +85,6 @@ class ScriptHooks:
         self.functions: FunctionLibraries | None = None
         #: Whether a command runs a script that is declared as read-only; None in a server without Lua.
         self.only_reads: Callable[[Command, list[bytes]], bool] | None = None
-        #: Whether it runs a script that has flags, but not `no-writes`.
-        self.declares_writes: Callable[[Command, list[bytes]], bool] | None = None
         #: Ends the running script even if it has written data: the server stops without saving.
         self.end_script: Callable[[], None] | None = None
         #: Whether DEBUG SET-DISABLE-DENY-SCRIPTS lets scripts call commands that are not for scripts.

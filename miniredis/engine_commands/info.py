@@ -10,6 +10,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.stats.hot_keys import HotKeys
 from miniredis.dispatch.stats.latency import percentile_us
 from miniredis.dispatch.stats.statistics import Rate
@@ -369,6 +370,8 @@ def hotkeys_section(engine: Engine) -> Fields:
 
 
 def keysizes_section(engine: Engine) -> Fields:
+    if engine.admission.gates & GATE_LOADING:
+        return []  # a value on disk may consist of pages that have not been found yet
     with_memory = engine.config.flag("key-memory-histograms")
     return size_fields(engine.keyspace.databases, engine.memory.samples, with_memory=with_memory)
 

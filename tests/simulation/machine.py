@@ -134,6 +134,8 @@ class Machine:
         if self.is_up and level != "debug":
             self.world.tell(f"{self} log", text)
             self.world.require("CRITICAL == A stored" not in text, f"{self} cannot repeat a patch: {text}")
+            is_false_alarm = "cannot be read from" in text and not self.disk.failures
+            self.world.require(not is_false_alarm, f"{self} cannot read from a healthy disk: {text}")
             if defect is not None:
                 self.site.report_defect(f"{self}: {text}", defect)
 

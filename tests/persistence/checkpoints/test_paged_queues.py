@@ -6,9 +6,11 @@ from random import Random
 
 import pytest
 
+from miniredis.engine_commands.info import render_info
 from miniredis.keyspace.segments.key_list import offset_at
 from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.keyspace.segments.store import resident_bytes
+from miniredis.persistence.loading import Loading
 from persistence.checkpoints.test_limits import MB, OK, SmallDisk, close, figure
 from persistence.checkpoints.test_segment_repair import check
 
@@ -265,3 +267,17 @@ def test_maxdisk_counts_pages_and_sees_their_consumption_at_once(begin):
     assert b"maxdisk" in client.run("RPUSH list x")
     client.run("LTRIM list 700 -1")
     assert client.run("RPUSH list x") == b":301\r\n"
+
+
+def test_info_reads_no_queue_before_a_start_has_found_its_pages(begin, monkeypatch):
+    fill(begin(**LIMIT))
+    step = Loading.step
+
+    def step_and_ask(loading):
+        render_info(loading.engine, [b"keysizes"])
+        return step(loading)
+
+    monkeypatch.setattr(Loading, "step", step_and_ask)
+    server = begin(**LIMIT)
+    assert figure(server, "cold_errors") == 0
+    assert b"lists_items:512=1" in server.client().run("INFO keysizes")
