@@ -19,8 +19,9 @@ from hashlib import sha1
 from miniredis.app.platform import is_compiled
 from miniredis.operating_system import is_at
 from simulation import planted, profiles, story
+from simulation.calls import KINDS
 from simulation.disk import posix
-from simulation.plan import Plan
+from simulation.plan import FEATURES, Plan
 from simulation.world import World
 
 #: A seed that needs more CPU time is in an endless loop.
@@ -36,7 +37,13 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m simulation", description=__doc__)
     parser.add_argument("seeds", type=seeds_in, help="such as 1-200 or 7,31")
     parser.add_argument("--profile", choices=profiles.NAMES, default="whole")
-    parser.add_argument("--having", nargs="*", metavar="NAME", help="only seeds with these features or kinds of data")
+    parser.add_argument(
+        "--having",
+        nargs="*",
+        choices=[*FEATURES, "hoard", *KINDS],
+        metavar="NAME",
+        help="only seeds with these features or kinds of data: %(choices)s",
+    )
     parser.add_argument("--workers", type=int, default=1)
     parser.add_argument("--minutes", type=float, help="begin no seed after this time")
     parser.add_argument("--keep-going", action="store_true", help="go on after a failure")

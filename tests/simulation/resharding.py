@@ -9,6 +9,8 @@ from simulation.world import Cause
 
 #: An undisturbed move ends within this time, while clients write at full speed.
 MOVE_S = 3.0
+#: The same with hot-memory, where the target may wait for a checkpoint after every few keys.
+MOVE_ON_DISK_S = 9.0
 
 
 async def reshard(site, chance) -> None:
@@ -42,7 +44,8 @@ async def reshard(site, chance) -> None:
         return f"the slot {slot} does not move"
 
     site.is_moving = True
-    is_stuck, site.is_moving = await world.until(problem, MOVE_S), False
+    patience_s = MOVE_ON_DISK_S if "hot-memory" in site.plan.features else MOVE_S
+    is_stuck, site.is_moving = await world.until(problem, patience_s), False
     if is_stuck and not site.plan.features & {"maxmemory", "maxdisk", "flushes"}:
         world.fail(f"No progress: the slot {slot} does not move: {await source.call('CLUSTER', 'GETSLOTMIGRATIONS')}")
     world.counts["moved slots"] += site.owners_of(slot) == [target]

@@ -4,6 +4,8 @@
 KEY_BYTES = 6000
 #: What remains of a value when it has left memory.
 ADDRESS_BYTES = 64
+#: What hot_bytes counts for a key in memory beside its value, and what stays when that has left.
+NAME_BYTES = 128
 #: Changes may pass a limit by so much before a checkpoint shows their size.
 LATE_BYTES = 1 << 16
 #: The time after a shortage for which a refusal may be on its way.
@@ -29,6 +31,8 @@ class Room:
             # hot_bytes counts the list of changed keys twice, since a checkpoint will copy it.
             memory += self._store().lists // 2
             memory += ADDRESS_BYTES * self.plain.engine.keyspace.total_keys()
+            tables = [database.table for database in self.engine.keyspace.databases]
+            memory += NAME_BYTES * sum([*map(table.address, table.keys())].count(None) for table in tables)
         else:
             memory += self._client_bytes + extra_bytes
         disk = int(figures.get("disk_data_bytes", 0)) + extra_bytes + KEY_BYTES

@@ -169,6 +169,8 @@ class Witness:
         if command.name == b"exec":
             if session.queue_is_bad or not session.gates & GATE_MULTI:
                 return None
+            if any(each.command.flags & DENYOOM for each in session.queued):
+                self.room.check_growth()
             queued = [each.argv for each in connection.transaction_of(request)]
             words = [word for argv in queued for word in argv]
         self._bring_up_to_date(self._places(words), command)
