@@ -7,6 +7,7 @@ checks that can make EXEC fail.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from mypy_extensions import i64
@@ -19,6 +20,7 @@ from miniredis.commands.declaration import (
     NO_MULTI,
     PROTECTED,
     READONLY,
+    SCRIPT_RUNNER,
     STALE,
     WRITE,
     Command,
@@ -95,6 +97,19 @@ class Admission:
         self.slot_rule = Rule()
         #: For each slot OURS if this node owns and serves all of it: commands with one such key skip the slot rule.
         self.served_slots = bytearray(SLOTS)
+        #: WRITE and DENYOOM as the script of a command declares them; None in a server without Lua.
+        self.flags_of_script: Callable[[Command, list[bytes]], int] | None = None
+
+    def flags_of(self, command: Command, argv: list[bytes]) -> int:
+        """The flags of a command, with those that its script declares."""
+        flags_of_script = self.flags_of_script
+        if command.flags & SCRIPT_RUNNER and flags_of_script is not None:
+            return command.flags | flags_of_script(command, argv)
+        return command.flags
+
+    def flags_to_check(self, session: Session, command: Command, argv: list[bytes]) -> int:
+        """A script checks its own flags when it starts.  That is too late for a transaction, which has begun then."""
+        return self.flags_of(command, argv) if session.gates & GATE_MULTI else command.flags
 
     def owns_slot_of(self, key: bytes) -> bool:
         """Whether this server may write the key: always, except on a node of a cluster that does not serve its slot."""
@@ -103,7 +118,7 @@ class Admission:
     def refuse_by_state(self, session: Session, command: Command, argv: list[bytes]) -> None:
         """Raise an error if the server's state does not allow the command; EXEC needs this for each queued command."""
         gates = self.gates
-        flags = command.flags
+        flags = self.flags_to_check(session, command, argv)
         if gates & GATE_WRITES_REFUSED:
             self.rules[GATE_WRITES_REFUSED].apply(session, command, argv)
         if gates & GATE_REPLICA and flags & WRITE:

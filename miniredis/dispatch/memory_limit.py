@@ -160,9 +160,12 @@ class MemoryLimit(Rule):
         self.was_full = not self.make_room()
         if not self.was_full:
             return None
-        if command.flags & DENYOOM:
+        admission = self._admission
+        if admission.flags_to_check(session, command, argv) & DENYOOM:
             raise self._refusal()
-        if command.name == b"exec" and any(each.command.flags & DENYOOM for each in session.queued):
+        if command.name == b"exec" and any(
+            admission.flags_of(each.command, each.argv) & DENYOOM for each in session.queued
+        ):
             raise self._refusal()
         return None
 

@@ -11,14 +11,13 @@ from typing import Final
 
 from mypy_extensions import mypyc_attr
 
-from miniredis.commands.declaration import ASKING, PUBSUB, SCRIPT_RUNNER, WRITE, Command
+from miniredis.commands.declaration import ASKING, PUBSUB, WRITE, Command
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.exec_conditions import condition_keys
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_MULTI, GATE_SLOT_READS, GATE_SYNC
-from miniredis.dispatch.hooks import ScriptHooks
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.slots import COMING, COPYING, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, key_slot
@@ -53,18 +52,10 @@ def cluster_down() -> ReplyError:
 class Routing(Rule):
     """The slot check of one node."""
 
-    def __init__(
-        self,
-        clients: ClientTable,
-        admission: Admission,
-        delivery: Delivery,
-        scripting: ScriptHooks,
-        directory: Directory,
-    ) -> None:
+    def __init__(self, clients: ClientTable, admission: Admission, delivery: Delivery, directory: Directory) -> None:
         self._clients = clients
         self._admission = admission
         self._delivery = delivery
-        self._scripting = scripting
         self.directory = directory
         self.states = bytearray([UNSERVED]) * SLOTS
         #: Whether this node considers the cluster able to serve requests.
@@ -113,7 +104,7 @@ class Routing(Rule):
         keys: list[bytes] = condition_keys(argv) if len(argv) > 1 else []
         writes = False
         for queued in session.queued:
-            writes = writes or queued.command.flags & WRITE != 0
+            writes = writes or self._admission.flags_of(queued.command, queued.argv) & WRITE != 0
             keys.extend([queued.argv[at] for at in positions(queued.command, queued.argv)])
         try:
             self._decide_keys(session, command, argv, keys, asking, writes)
@@ -182,13 +173,9 @@ class Routing(Rule):
         if state == LEAVING:
             return
         may_read = (session.reads_replica or session.is_in_module_call) and not writes
-        if state == REPLICATED and (pubsub or (may_read and not self._declares_writes(command, argv))):
+        if state == REPLICATED and (pubsub or (may_read and not self._admission.flags_of(command, argv) & WRITE)):
             return
         raise ReplyError(b"MOVED %d %s" % (slot, self.directory.owner(slot, session)))
-
-    def _declares_writes(self, command: Command, argv: list[bytes]) -> bool:
-        declares_writes = self._scripting.declares_writes
-        return command.flags & SCRIPT_RUNNER != 0 and declares_writes is not None and declares_writes(command, argv)
 
 
 def _count_missing(session: Session, command: Command, argv: list[bytes], keys: list[bytes]) -> int:

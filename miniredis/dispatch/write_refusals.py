@@ -22,12 +22,13 @@ LOG: Final = "log"
 class WriteRefusals(Rule):
     """The current reasons to refuse writes."""
 
-    def __init__(self) -> None:
+    def __init__(self, admission: Admission) -> None:
+        self._admission = admission
         self._reasons: dict[str, bytes] = {}
         self._for_ping: dict[str, bool] = {}
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
-        if command.flags & WRITE:
+        if self._admission.flags_to_check(session, command, argv) & WRITE:
             for reason in self._reasons.values():
                 raise ReplyError(reason)
         if command.name == b"ping":
@@ -38,7 +39,7 @@ class WriteRefusals(Rule):
     def has_reason(self, names: tuple[str, ...]) -> bool:
         return any(name in self._reasons for name in names)
 
-    def set_reason(self, admission: Admission, name: str, reason: bytes, also_ping: bool) -> None:
+    def set_reason(self, name: str, reason: bytes, also_ping: bool) -> None:
         """Refuse writes with this error from now on; an empty reason ends that."""
         self._reasons.pop(name, None)
         self._for_ping.pop(name, None)
@@ -47,9 +48,9 @@ class WriteRefusals(Rule):
             if also_ping:
                 self._for_ping[name] = True
         if self._reasons:
-            admission.gates |= GATE_WRITES_REFUSED
+            self._admission.gates |= GATE_WRITES_REFUSED
         else:
-            admission.gates &= ~GATE_WRITES_REFUSED
+            self._admission.gates &= ~GATE_WRITES_REFUSED
 
 
 def refuse_writes(admission: Admission, name: str, reason: bytes, also_ping: bool = False) -> None:
@@ -58,10 +59,10 @@ def refuse_writes(admission: Admission, name: str, reason: bytes, also_ping: boo
     if rule is None:
         if not reason:
             return
-        rule = WriteRefusals()
+        rule = WriteRefusals(admission)
         admission.rules[GATE_WRITES_REFUSED] = rule
     assert isinstance(rule, WriteRefusals)
-    rule.set_reason(admission, name, reason, also_ping)
+    rule.set_reason(name, reason, also_ping)
 
 
 def disk_refuses_writes(admission: Admission) -> bool:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from miniredis.commands.context import Context
-from miniredis.commands.declaration import Command
+from miniredis.commands.declaration import DENYOOM, WRITE, Command
 from miniredis.dispatch.contexts import engine_of
 from miniredis.dispatch.executor import Engine
 from miniredis.engine_commands.info import human
 from miniredis.resp.errors import ReplyError
 from miniredis.scripting.functions import Libraries
 from miniredis.scripting.runner import ScriptRunner
-from miniredis.scripting.shebang import NO_WRITES, UNDECLARED, script_flags
+from miniredis.scripting.shebang import ALLOW_OOM, NO_WRITES, UNDECLARED, script_flags
 
 
 def runner_of(ctx: Context) -> ScriptRunner:
@@ -19,6 +19,13 @@ def runner_of(ctx: Context) -> ScriptRunner:
 
 def libraries_of(ctx: Context) -> Libraries:
     return engine_of(ctx).parts.get(Libraries)
+
+
+def _command_flags(flags: int) -> int:
+    """The flags of a command that may do what a script with these flags may."""
+    if flags & (UNDECLARED | NO_WRITES):
+        return 0
+    return WRITE if flags & ALLOW_OOM else WRITE | DENYOOM
 
 
 def provide_scripting(engine: Engine) -> None:
@@ -46,7 +53,7 @@ def provide_scripting(engine: Engine) -> None:
             return UNDECLARED
 
     engine.scripting.only_reads = lambda command, argv: flags_of(command, argv) & NO_WRITES != 0
-    engine.scripting.declares_writes = lambda command, argv: flags_of(command, argv) & (NO_WRITES | UNDECLARED) == 0
+    engine.admission.flags_of_script = lambda command, argv: _command_flags(flags_of(command, argv))
     engine.config.follow(["busy-reply-threshold"], apply_threshold)
 
     def memory_fields() -> list[tuple[str, object]]:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.dispatch.gates import GATE_REPLICA
+from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.scripting.host import ScriptFailure, ScriptHost
 from miniredis.scripting.sandbox import Sandbox
 
@@ -81,3 +83,32 @@ def test_a_script_evicts_nothing_in_the_middle_of_a_transaction(server):
     client(b"EVAL", STRLEN, b"1", b"k")
     assert client.run("EXEC") == b"*2\r\n:3000001\r\n:3000001\r\n"
     assert client.run("EXISTS k") == b":0\r\n"
+
+
+@pytest.mark.parametrize("is_early", [False, True])
+@pytest.mark.parametrize(
+    ("obstacle", "harmless"),
+    [("OOM", b"allow-oom"), ("OOM", b"no-writes"), ("READONLY", b"no-writes"), ("MISCONF", b"no-writes")],
+)
+def test_a_script_that_cannot_start_aborts_its_whole_transaction(server, obstacle, harmless, is_early):
+    client, admission = server.client(), server.engine.admission
+
+    def obstruct():
+        if obstacle == "OOM":
+            server.client().run("CONFIG SET maxmemory 1")
+        elif obstacle == "READONLY":
+            admission.gates |= GATE_REPLICA
+        else:
+            refuse_writes(admission, "log", b"MISCONF no disk")
+
+    client.run("MULTI")
+    if is_early:
+        obstruct()
+    queued = client(b"EVAL", b"#!lua\nreturn 1", b"0")
+    obstruct()
+    reply = client.run("EXEC")
+    assert reply.startswith(b"-EXECABORT") and obstacle.encode() in (queued if is_early else reply)
+    client.run("MULTI")
+    client(b"EVAL", b"#!lua flags=%b\nreturn 1" % harmless, b"0")
+    client(b"EVAL", b"return 2", b"0")
+    assert client.run("EXEC") == b"*2\r\n:1\r\n:2\r\n"
