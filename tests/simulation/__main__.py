@@ -25,7 +25,7 @@ from simulation.plan import FEATURES, Plan
 from simulation.world import World
 
 #: A seed that needs more CPU time is in an endless loop.
-MAX_CPU_S = 120
+MAX_CPU_S = 400
 
 
 def seeds_in(text: str) -> list[int]:

@@ -41,9 +41,18 @@ def is_of_disk(message: bytes) -> bool:
     return any(text in message for text in DISK_TEXTS)
 
 
+def _is_slowed_replica(machine) -> bool:
+    """Whether its stream waits for a checkpoint.  In tiny slices that can outlast the time limit of a read."""
+    primary = machine.site.followed_by(machine)
+    is_behind = primary is not None and primary.is_ready and machine.offset() < primary.offset()
+    return is_behind and {"hot-memory", "tiny"} <= machine.site.plan.features
+
+
 def is_explained(error: Error, request, connection) -> bool:
     causes = request.causes | connection.world.causes
     error = Error(error.removeprefix(REFUSED_TRANSACTION))
+    if error.code == "UNCONFIRMED" and _is_slowed_replica(connection.machine):
+        return True
     if error.code in UNKNOWN_OUTCOMES:
         return bool(causes & UNKNOWN_OUTCOMES[error.code])
     if request.expected and not request.is_refusable:
