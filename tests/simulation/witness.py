@@ -25,8 +25,9 @@ from simulation.room import Room
 from simulation.story import shown
 from simulation.wire import Error
 
+DROPPING = (b"ft.drop", b"ft._drop")
 #: Writes that change keys which they do not name.
-SWEEPING = (b"flush", b"swapdb", b"rm", b"ft.drop", b"ft._drop")
+SWEEPING = (b"flush", b"swapdb", b"rm", *DROPPING)
 
 
 class Witness:
@@ -68,16 +69,20 @@ class Witness:
             return not self.site.is_cluster and "events" not in self.site.plan.features
         if self.site.is_cluster and command.module and not command.key_specs:
             return False  # it asks all shards
-        if name in (b"ft.search", b"ft.aggregate", b"ft.get", b"ft.mget") and self._has_new_index():
+        if name in (b"ft.search", b"ft.aggregate", b"ft.get", b"ft.mget") and self._new_indexes():
             return False
         is_about_server = command.group in choices.UNCOMPARED_GROUPS and name not in choices.COMPARED
         return not is_about_server and name not in choices.UNCOMPARED
 
-    def _has_new_index(self) -> bool:
+    def _new_indexes(self) -> list[bytes]:
         """As in Redis, queries do not wait until a new index has all the keys that were there before it."""
         catalog = self.engine.parts.find(Catalog)
-        entries = catalog.entries.values() if catalog else ()
-        return any(each.scan is not None and not each.stale_number and not each.is_rebuilding() for each in entries)
+        entries = catalog.entries.items() if catalog else ()
+        return [
+            name
+            for name, each in entries
+            if each.scan is not None and not each.stale_number and not each.is_rebuilding()
+        ]
 
     # -- within the server
 
@@ -97,9 +102,12 @@ class Witness:
             call.random_state = ctx.keyspace.random.getstate()
         elif command.full_name == b"dbsize":
             call.expired_keys = choices.expired_keys(ctx.db)
+        drops_new_index = command.name.startswith(DROPPING) and argv[1] in self._new_indexes()
         calls.append(call if command.full_name in RUNNERS else None)
         try:
             call.reply = run(ctx, argv)
+            if drops_new_index and self._is_compared(command):
+                call.spared_keys = ctx.keyspace.databases[0].table.keys()
             self.world.counts[f"ran {command.full_name.decode()}"] += 1
             return call.reply
         except ReplyError as problem:
