@@ -302,6 +302,8 @@ class ClusterSite(Site):
     def _problem_of_roles(self) -> str:
         views = set()
         for machine in self.machines:
+            if machine.service.cluster.world.importing:
+                return f"{machine} is still importing a slot"
             nodes = machine.peek("CLUSTER NODES").decode()
             if b"cluster_state:ok" not in machine.peek("CLUSTER INFO") or "fail" in nodes or "[" in nodes:
                 return f"the cluster is not whole for {machine}:\n{nodes}"
