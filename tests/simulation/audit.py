@@ -92,6 +92,10 @@ async def _compare_log(site, machine) -> None:
     with machine.process.inspected():
         stored = {area: stored_in(machine, area) for area in site.areas}
     for area, states in (await loaded_by(spare)).items():
+        if _saves_each_second(site):  # as in Redis, an eviction is no change for a save point
+            evicted = {place for moment in machine.witness.promises.trails.get(area, ()) for place in moment.evicted}
+            for place in evicted - stored[area].keys():
+                states.pop(place, None)
         site.ledger.require_equal(states, stored[area], f"The log of {machine} differs from its data")
     site.world.counts["checked logs"] += 1
 
