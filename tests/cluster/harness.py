@@ -115,6 +115,8 @@ class MemoryNode:
         self.replication = MemoryReplication()
         self.engine.role.replication = self.replication
         self.saved: list[bytes] = []
+        #: What nodes.conf has after a power cut.
+        self.synced = b""
         self.disk_fails = False
         self.sent: list[Message] = []
         self.is_down = False
@@ -140,6 +142,8 @@ class MemoryNode:
         if self.disk_fails:
             return False
         self.saved.append(text)
+        if sync:
+            self.synced = text
         return True
 
     def connect(self, node: ClusterNode) -> Link | None:

@@ -45,7 +45,7 @@ def _change(cluster: Cluster, wanted: list[int], adding: bool) -> object:
             view.assign(slot, view.myself)
         else:
             view.unassign(slot)
-    view.save_later()
+    view.save_later(sync=True)
     view.must_update = True
     cluster.participant.settle()
     return OK

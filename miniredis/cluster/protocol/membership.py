@@ -99,7 +99,7 @@ class Membership:
             node.shard_id = header.shard_id or self.random_id()
             node.port, node.tls_port = header.port, header.tls_port  # we had only one port, of an unknown kind
             view.world.log("debug", f"Handshake with node {node.id.decode()} completed.")
-            view.save_later()
+            view.save_later(sync=True)  # the node sends no second MEET
             view.must_update = view.routes_changed = True
         elif node.id != header.node_id:
             view.world.log(
@@ -260,4 +260,4 @@ class Membership:
         if now_ms < self.meets_all_until_ms:
             node.flags |= MEET
         self.view.add(node)
-        self.view.save_later()
+        self.view.save_later(sync=True)

@@ -83,7 +83,7 @@ class ClusterView:
                 link.close()
         node.link = node.inbound = None
         self.nodes.pop(node.id, None)
-        self.save_later()
+        self.save_later(sync=not node.is_in_handshake)
         self.must_update = True
 
     def rename(self, node: ClusterNode, node_id: bytes) -> None:

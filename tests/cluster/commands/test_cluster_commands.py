@@ -437,3 +437,19 @@ def test_a_replica_without_its_primary_saves_its_data_before_it_is_emptied(words
     assert replica.engine.keyspace.total_keys() == 1 and replica.view.myself.is_replica
     assert replica.call("CLUSTER", *words) == b"+OK\r\n"
     assert kept == [1, 1] and replica.engine.keyspace.total_keys() == 0
+
+
+def test_members_and_own_slots_are_synced_since_no_gossip_restores_them() -> None:
+    joined = formed(2)
+    first, second = nodes_of(joined)
+    new = joined.add(quick_config())
+    first.call("CLUSTER", "BUMPEPOCH")  # a collision with the epoch of the new node would cause a sync
+    second.call("CLUSTER", "BUMPEPOCH")
+    joined.run(3)
+    new.call("CLUSTER", "MEET", "127.0.0.1", first.port)
+    joined.run(3)
+    name = new.cluster.view.myself.id
+    assert name in first.synced and name in second.synced
+    first.call("CLUSTER", "FORGET", name)
+    assert name not in first.synced
+    assert b" 0-16383" in alone().synced
