@@ -37,6 +37,8 @@ class Call:
     """A command that the server has run."""
 
     argv: list[bytes]
+    #: Decided before it runs, since a search can change the state of its index.
+    is_compared: bool
     #: It stays unknown if the process ends within the command.
     reply: object = UNKNOWN
     inner: deque = field(default_factory=deque)
@@ -56,8 +58,8 @@ class Call:
 
 
 class PlainEngine:
-    def __init__(self, site, process, is_compared) -> None:
-        self.world, self._is_compared = site.world, is_compared
+    def __init__(self, site, process) -> None:
+        self.world = site.world
         self._timers: deque = deque()
         config = Config()
         config.load(read_lines("\n".join(site.plan.shared_lines).encode()))
@@ -124,7 +126,7 @@ class PlainEngine:
             for key, value in call.results.items():
                 ctx.db.put(key, value)
                 ctx.changed(NOTIFY_STREAM, name, key)
-            if call.results or call.was_hindered() or not self._is_compared(command):
+            if call.results or call.was_hindered() or not call.is_compared:
                 self.was_hindered |= not is_inner
                 return None if call.reply is UNKNOWN else call.reply
             return self._choose_alike(name, partial(run, ctx), ctx, call, is_inner)

@@ -33,7 +33,7 @@ SWEEPING = (b"flush", b"swapdb", b"rm", *DROPPING)
 class Witness:
     def __init__(self, machine) -> None:
         self.machine, self.site, self.world, self.engine = machine, machine.site, machine.world, machine.engine
-        self.plain = PlainEngine(self.site, machine.process, self._is_compared)
+        self.plain = PlainEngine(self.site, machine.process)
         self.promises = Promises(machine)
         self.room = Room(machine, self.plain)
         self.mirror = Mirror(machine, self.plain, self.promises, self.room)
@@ -92,7 +92,7 @@ class Witness:
             return run(ctx, argv)
         if ctx.keyspace is not self.engine.keyspace:  # a patch of a value that returns from the disk
             return run(ctx, argv)
-        call, finish, failures = Call(argv), None, self.machine.disk.failures
+        call, finish, failures = Call(argv, self._is_compared(command)), None, self.machine.disk.failures
         if not calls:
             finish = self._checking(self._prepare, command, session, call)
         elif calls[-1] is not None:
@@ -106,7 +106,7 @@ class Witness:
         calls.append(call if command.full_name in RUNNERS else None)
         try:
             call.reply = run(ctx, argv)
-            if drops_new_index and self._is_compared(command):
+            if drops_new_index and call.is_compared:
                 call.spared_keys = ctx.keyspace.databases[0].table.keys()
             self.world.counts[f"ran {command.full_name.decode()}"] += 1
             return call.reply
@@ -169,7 +169,7 @@ class Witness:
         self.world.tell(f"{self.machine} {connection.name} db{session.context.db.index}", call.argv)
         if command.name in (b"watch", b"unwatch"):
             self._watched_at[connection] = None  # until the plain engine has the data
-        if not self._is_compared(command) or not self.machine.is_ready:
+        if not call.is_compared or not self.machine.is_ready:
             return partial(self._note_uncompared, connection, request, call)
         own = self._session_of(connection, session)
         own.context.may_block = bool(command.flags & BLOCKING) or command.name == b"ts.read"
