@@ -120,7 +120,7 @@ def main() -> None:
     parser.add_argument("--server", required=True, help="command of the server to measure")
     parser.add_argument("--scale", type=float, default=1, help="a factor for the size of the data")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--write", type=Path, help="folder of the documentation, whose cluster.rst gets the table")
+    parser.add_argument("--write", type=Path, help="folder of the documentation that gets the table")
     options = parse_options(parser, rounds=1)
     servers = {"miniredis": options.server, f"Valkey {version_of('valkey')}": reference("valkey")}
     loads = {f"{1e6 * options.scale:,.0f} small keys": small_keys, f"10 keys of {50 * options.scale:g} MB": large_keys}
@@ -134,7 +134,7 @@ def main() -> None:
     figures = f"Median of {options.rounds}; {machine()}.\n\n{grid(header, rows)}"
     print(figures)
     if options.write is not None:
-        write_figures(options.write / "cluster.rst", "bench/slot_moves.py", figures)
+        write_figures(options.write / "cluster-reference.rst", "bench/slot_moves.py", figures)
 
 
 if __name__ == "__main__":
