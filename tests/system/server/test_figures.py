@@ -271,7 +271,7 @@ def search(watch):
     fill = loop(3000, "'HSET', 'd' .. i, 't', 'word'")
     watch.moves(
         "cleaning bytes_collected total_cycles total_ms_run last_run_time_ms average_cycle_time_ms",
-        f"MULTI; {fill}; {fill}",
+        f"MULTI; {fill.replace('word', 'older')}; {fill}",
     )
     watch.moves(
         "global_idle global_total index_total search_global_idle_user search_global_total_user",
