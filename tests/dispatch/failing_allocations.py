@@ -12,6 +12,7 @@ import os
 import re
 import resource
 import signal
+import sys
 import traceback
 from collections import Counter
 from collections.abc import Callable
@@ -120,6 +121,7 @@ def end(reason: str) -> None:
 
 def _trial(action: Callable[[], object], check: Callable[[], None], number: int, burst: int) -> int:
     gc.disable()
+    sys.settrace(None)  # the allocations of coverage's tracer are not the server's
     faulthandler.enable(2)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     signal.signal(signal.SIGALRM, signal.SIG_DFL)
