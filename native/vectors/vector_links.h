@@ -115,8 +115,9 @@ make_place(Graph *graph, uint32_t owner, Near fresh, int level, int is_needed)
     }
     if (!is_needed || own[0] + 2 > (level == 0 ? 2 * graph->m : graph->m))
         return 0;
-    for (each = near->count; each > 0; each--) {
-        uint32_t far = near->items[each - 1].label;
+    /* A chained copy is the last choice: in a loaded graph, all neighbours may be such copies. */
+    for (each = 0; each < near->count + links[0]; each++) {
+        uint32_t far = each < near->count ? near->items[near->count - 1 - each].label : links[1 + each - near->count];
         uint32_t *back = links_at(graph, node_at(graph, far), level);
         if (far == fresh.label || is_linked(own, far))
             continue;

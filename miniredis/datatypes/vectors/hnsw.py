@@ -264,12 +264,12 @@ class VectorIndexInPython(FlatIndexInPython):
         if not is_needed or len(own) + 2 > (self._m if level else 2 * self._m):
             return False
         # `owner` is full, but `fresh` has room: it is put between `owner` and one of its neighbours.
-        for _, far in reversed(near):
-            if far != fresh[1] and far not in own:
-                self._unlink_both(owner, far, level)
-                self._link_both(fresh[1], far, level)
-                return True
-        return False
+        # A chained copy is the last choice: in a loaded graph, all neighbours may be such copies.
+        choices = [each[1] for each in reversed(near)] + links
+        far = next(each for each in choices if each != fresh[1] and each not in own)
+        self._unlink_both(owner, far, level)
+        self._link_both(fresh[1], far, level)
+        return True
 
     def _link_both(self, one: int, other: int, level: int) -> None:
         self._nodes[one][level].append(other)

@@ -787,3 +787,30 @@ def test_copies_are_removed_and_found_alike_in_c_and_python(native: Any, metric:
         assert pair[0].search(vector, 8, 8, None) == pair[1].search(vector, 8, 8, None)
         odd = [index.search(vector, 8, 8, bytearray(25), bytearray(25), lambda label: label % 2, 20) for index in pair]
         assert odd[0] == odd[1]
+
+
+@pytest.mark.parametrize("metric", [b"L2", b"IP"])
+@pytest.mark.parametrize("effort", [1, 4])
+def test_a_tight_graph_of_many_copies_has_equal_links_in_c_and_python(native: Any, metric: bytes, effort: int) -> None:
+    """With so little effort a copy often misses its chain, and full nodes must choose between copies."""
+    for seed in range(12):
+        chance = random.Random(seed)
+        vectors = [f32(*[chance.randrange(-2, 3) for _ in range(2 + seed)]) for _ in range(6 + 2 * seed)]
+        pair = [kind(2 + seed, metric, b"f32", 2, effort) for kind in (native.VectorIndex, VectorIndexInPython)]
+        for _ in range(100):
+            label, vector = chance.randrange(60), chance.choice(vectors)
+            for index in pair:
+                index.add(label, vector)
+        assert [pair[0].links(label) for label in range(60)] == [pair[1].links(label) for label in range(60)]
+
+
+@pytest.mark.parametrize("m", [2, 16])
+def test_a_vector_is_found_beside_a_loaded_node_that_is_full_of_links_to_its_copies(kinds, m: int) -> None:
+    copies = list(range(1, 2 * m + 1))
+    nodes = [packed_node(0, 1.0, 0.0, [copies])] + [packed_node(copy, 1.0, 0.0, [[0]]) for copy in copies]
+    index = kinds[0](1, b"L2", b"f32", m, 100)
+    index.load(f32(0) * len(nodes), b"".join(nodes))
+    index.add(99, f32(1))
+    check_graph(index, [0, *copies, 99], m)
+    assert index.search(f32(1), 1, 50, None) == [(0.0, 99)]
+    assert len(index.search(f32(0), 50, 50, None)) == len(nodes) + 1
