@@ -15,6 +15,7 @@ from miniredis.commands.declaration import WRITE, CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.dispatch.failed_writes import DEFECT, NO_MEMORY
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.registry import with_subcommands
 from miniredis.formats.aof import encode_command
@@ -342,3 +343,44 @@ def test_a_script_that_catches_a_panic_logs_and_replies_nothing(pair: Pair) -> N
     assert pair.call("EVAL redis.call('incr','a');redis.pcall('break','k');redis.pcall('incr','b') 0") == b""
     assert len(reasons) == 1 and pair.client.is_closed and pair._log.is_empty()
     assert pair.primary.connect().call(b"INCR", b"c").startswith(b"-MISCONF")
+
+
+def test_a_lack_of_memory_outside_of_commands_ends_a_server_with_a_log(pair: Pair) -> None:
+    engine, reasons = pair.primary.engine, []
+    engine.process.on_fatal = reasons.append
+    engine.log.defect("a timer failed", KeyError())
+    assert reasons == []
+    engine.log.defect("a timer failed", MemoryError())
+    assert reasons == [NO_MEMORY]
+
+
+@pytest.mark.interpreted
+@pytest.mark.parametrize(
+    ("broken", "action"),
+    [
+        ("_log", lambda delivery, session: delivery.log_command([b"PING"])),
+        ("_timer", lambda delivery, session: delivery.deliver_background(session)),
+        ("_timer", lambda delivery, session: delivery.begin_block()),
+        ("_log_block", lambda delivery, session: (delivery.begin_block(), delivery.end_block())),
+    ],
+    ids=["log_command", "deliver_background", "begin_block", "end_block"],
+)
+def test_a_defect_in_the_delivery_ends_the_server_even_if_its_caller_goes_on(pair: Pair, broken, action) -> None:
+    engine, reasons = pair.primary.engine, []
+    engine.process.on_fatal = reasons.append
+    setattr(engine.delivery, broken, None)
+    with pytest.raises((TypeError, AttributeError)):
+        action(engine.delivery, pair.client.session)
+    assert reasons == [DEFECT]
+
+
+@pytest.mark.interpreted
+def test_a_defect_in_serving_blocked_clients_ends_the_server(pair: Pair) -> None:
+    engine, reasons = pair.primary.engine, []
+    engine.process.on_fatal = reasons.append
+    pair.primary.connect().call(b"BLPOP", b"k", b"0")
+    engine.clients.waiting.key_changed(0, b"k")
+    engine.clients.waiting.take_ready = None
+    with pytest.raises(TypeError):
+        engine.delivery.serve_waiting()
+    assert reasons == [DEFECT]

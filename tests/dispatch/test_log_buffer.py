@@ -115,3 +115,9 @@ def test_serving_a_blocked_client_after_exec_logs_only_its_pop() -> None:
     for line in (b"MULTI", b"RPUSH l a", b"EXEC"):
         client.call(*line.split())
     assert log.take().endswith(b"*3\r\n$5\r\nRPUSH\r\n$1\r\nl\r\n$1\r\na\r\n*2\r\n$4\r\nLPOP\r\n$1\r\nl\r\n")
+
+
+def test_a_log_without_a_file_has_no_sync_to_wait_for() -> None:
+    calls = []
+    LogBuffer().after_sync(lambda: calls.append("done"))
+    assert calls == ["done"]

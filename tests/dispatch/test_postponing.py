@@ -3,6 +3,7 @@
 import pytest
 
 from miniredis.dispatch.gates import GATE_CLUSTER
+from miniredis.dispatch.postponing.footprint import calls_of
 from miniredis.dispatch.routing import Directory, Routing, ask_once
 from miniredis.keyspace.slots import COMING, SLOTS
 from miniredis.testing.faults import TRUNCATE, FaultRule
@@ -111,3 +112,17 @@ def test_a_transaction_touches_the_keys_of_the_database_that_it_selects(before, 
     client = Obstacle("held key").client
     send(client, f"SELECT {before}", "MULTI", f"SELECT {within}", "INCR k", "EXEC")
     assert client.session.is_done() != waits
+
+
+def test_a_held_key_does_not_postpone_a_caller_that_cannot_wait():
+    obstacle = Obstacle("held key")
+    obstacle.client.session.context.may_block = False
+    assert ask(obstacle.client, "INCR k") == 1
+
+
+def test_the_keys_of_a_transaction_include_those_of_its_conditions():
+    client = (server := MemoryServer()).connect()
+    send(client, "MULTI", "INCR k")
+    argv = b"EXEC IFEQ guard 1".split()
+    calls = calls_of(client.session, server.engine.commands.find(argv), argv)
+    assert [call.named_keys() for call in calls] == [[b"guard"], [b"k"]]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from twisted.internet.defer import Deferred
 from twisted.internet.task import Clock
 
+from miniredis.commands.declaration import WRITE, CommandGroup
 from miniredis.config.config import Config
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.delivery import Delivery
@@ -225,3 +226,15 @@ def test_blocked_clients_stay_ready_if_a_delivery_has_nobody_to_serve_them():
     delivery = Delivery(engine.keyspace, waiting, engine.role, engine.timer, engine.time)
     delivery.deliver(blocked.session, [b"PING"], False)
     assert waiting.has_ready() and blocked.received() == b""
+
+
+def test_servers_that_share_a_table_count_a_disabled_command_apart():
+    group = CommandGroup("server")
+    group.container("BOX", summary="Has a subcommand.")
+    group.command("BOX OPEN", arity=2, flags="write", summary="Does nothing.")(lambda ctx, argv: None)
+    source = CommandTable([group], copies=False)
+    assert source.find([b"BOX", b"OPEN"]).flags & WRITE
+    one, other = source.copy(), source.copy()
+    assert one.rename(b"box", b"") and other.rename(b"box", b"")
+    one.declared(b"box").calls += 1
+    assert (one.declared(b"box").calls, other.declared(b"box").calls) == (1, 0)

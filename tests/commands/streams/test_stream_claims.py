@@ -278,3 +278,9 @@ def test_an_entry_is_replicated_without_options_that_a_replica_may_lack(options:
     fill(server.client(), "XADD k 1 f v", f"XADD k {options} 2 f v")
     assert str([b"XADD", b"k", b"2-0", b"f", b"v"]) in str(recorder.replayed)
     assert shown(replay(CommandServer(), recorder.replayed)) == shown(server.client())
+
+
+def test_a_trim_with_delref_stops_before_the_block_that_would_exceed_its_limit(client):
+    for number in range(1, 251):
+        client.run(f"XADD long {number}-0 f v")
+    assert client.run("XTRIM long MAXLEN ~ 0 LIMIT 150 DELREF") == b":100\r\n"

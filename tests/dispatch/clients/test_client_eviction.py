@@ -182,3 +182,13 @@ def test_a_client_that_lowers_the_limit_below_its_own_size_gets_its_reply() -> N
     client.call(b"WATCH", bytes(300_000))
     assert client.call(b"CONFIG", b"SET", b"maxmemory-clients", b"200kb") == b"+OK\r\n"
     assert client.is_closed
+
+
+def test_unread_replies_are_limited_until_a_client_has_logged_in() -> None:
+    server = MemoryServer()
+    server.connect().call(b"CONFIG", b"SET", b"requirepass", b"secret")
+    stranger, user = server.connect(), server.connect()
+    user.call(b"AUTH", b"secret")
+    is_over = server.engine.client_limits.output_exceeded
+    assert not is_over(user.session, 70_000) and not is_over(stranger.session, 60_000)
+    assert is_over(stranger.session, 70_000)

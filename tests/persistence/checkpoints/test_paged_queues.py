@@ -281,3 +281,34 @@ def test_info_reads_no_queue_before_a_start_has_found_its_pages(begin, monkeypat
     server = begin(**LIMIT)
     assert figure(server, "cold_errors") == 0
     assert b"lists_items:512=1" in server.client().run("INFO keysizes")
+
+
+def test_debug_describes_a_list_on_disk_without_loading_it(begin):
+    client = (server := fill(begin(**LIMIT), ["list"])).client()
+    assert SIZE < int(re.search(rb"serializedlength:(\d+)", client.run("DEBUG OBJECT list"))[1]) < 1.01 * SIZE
+    assert client.run("DEBUG QUICKLIST list").startswith(b"+") and server.said(": on disk, ")
+    assert figure(server, "hot_bytes") < MB
+
+
+def test_a_list_that_is_trimmed_to_one_small_block_on_disk_becomes_a_listpack(begin):
+    client = (server := fill(begin(**LIMIT), ["list"])).client()
+    client.call(b"RPUSH", b"list", bytes(100_000), item(ITEMS))
+    server.checkpoint()
+    client = begin(**LIMIT).client()
+    assert client.run("LTRIM list -1 -1") == OK and b"listpack" in client.run("OBJECT ENCODING list")
+    assert numbers_in(client.run("LRANGE list 0 -1")) == [ITEMS]
+
+
+def test_the_copy_of_a_stream_on_disk_is_independent(begin):
+    fill(begin(**LIMIT), ["stream"])
+    client = (server := begin(**LIMIT)).client()
+    assert client.run("COPY stream twin") == client.run("XDEL stream 1-500") == b":1\r\n"
+    server.engine.keyspace.databases[0].table.peek(b"twin")._check()
+    assert numbers_in(client.run("XRANGE twin - +")) == list(range(ITEMS))
+
+
+def test_a_read_after_the_end_of_a_stream_fetches_no_page(begin):
+    fill(begin(**LIMIT), ["stream"])
+    client = (server := begin(**LIMIT).stepwise()).client()
+    assert client.run("XREAD STREAMS stream 2-0") == client.run("XREAD STREAMS stream 2-0") == b"*-1\r\n"
+    assert figure(server, "disk_read_bytes") < 200

@@ -2,16 +2,18 @@
 
 import struct
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
 from miniredis.app.upkeep import Upkeep
 from miniredis.dispatch.clients.connection import ClientConnection
-from miniredis.dispatch.gates import SLICED_READS
+from miniredis.dispatch.gates import GATE_CLUSTER, SLICED_READS
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.vectors import search as vector_search
 from miniredis.replication.stream import PrimaryStream, StreamConnection
 from miniredis.resp.encoder import encode_command
+from miniredis.resp.errors import ReplyError
 from modules.servers import serving
 from stepping import ask, replies, send, step
 
@@ -383,3 +385,50 @@ def test_a_long_read_of_one_key_sees_one_moment(shop, monkeypatch, add, query, c
     after = ask(shop.client, query)
     assert before != after and reply == (before if can_wait else after)
     assert not shop.engine.delivery.event_sinks
+
+
+@pytest.fixture
+def suggest(shop):
+    """A long read of the key `k`."""
+    shop.start(*[f"FT.SUGADD k e{number} {number}" for number in range(1, 100)])
+    return "FT.SUGGET k e FUZZY MAX 1"
+
+
+def test_a_read_that_begins_again_tracks_its_key_again(shop, suggest):
+    reader = shop.start("HELLO 3", "CLIENT TRACKING on", suggest)
+    shop.start([*UNDECLARED, b"FT.SUGDEL", b"k", b"e99"])
+    while step(shop.server):
+        pass
+    assert b"e98" in reader.received()
+    shop.start("DEL k")
+    shop.server.end_turn()
+    assert b"invalidate" in reader.received()
+
+
+@pytest.mark.interpreted
+def test_a_read_is_redirected_if_its_key_moves_to_another_node(shop, suggest):
+    def redirect(*request):
+        raise ReplyError(b"ASK 7629 127.0.0.1:7001")
+
+    reader = shop.start(suggest)
+    shop.start([*UNDECLARED, b"DEL", b"k"])
+    shop.engine.admission.gates |= GATE_CLUSTER
+    shop.engine.admission.slot_rule = SimpleNamespace(apply=redirect)
+    while step(shop.server):
+        pass
+    assert reader.received() == b"-ASK 7629 127.0.0.1:7001\r\n"
+
+
+def test_a_read_of_one_key_does_not_delay_active_expiry(shop, suggest):
+    shop.begin(suggest)
+    assert not shop.engine.reads.defers_expiry(pytest.fail)
+
+
+@pytest.mark.interpreted
+def test_a_defect_in_a_later_slice_fails_the_read_and_frees_its_writers(shop, suggest, monkeypatch):
+    reader, writer = shop.begin(suggest), shop.start("DEL k")
+    monkeypatch.setattr(shop.engine.reads.locks[0], "_advance", None)
+    assert shop.finish(writer) == 1
+    shop.server.end_turn()
+    assert b"internal error" in reader.received()
+    assert any("a search failed" in text for _, text in shop.server.logged)
