@@ -50,7 +50,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 .PHONY: clients serial waiting computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
 .PHONY: latest-compiled arm64 image mutants on-disk simulate help format-c
-.PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked
+.PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked nightly-simulations
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
 run: $(RUN_VENV)/installed
@@ -189,7 +189,7 @@ computing:
 
 ## nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients and systems
 nightly:
-	@$(MAKE) -k nightly-coverage nightly-platforms nightly-marked
+	@$(MAKE) -k nightly-coverage nightly-platforms nightly-marked nightly-simulations
 
 nightly-tools:
 	@sh tests/debian_packages.sh valgrind
@@ -203,7 +203,10 @@ nightly-platforms: nightly-tools
 	@$(MAKE) -k windows types-macos latest-compiled arm64 image
 
 nightly-marked: nightly-tools
-	@$(MAKE) -k extended compiled processes alone simulations NIGHTLY=1
+	@$(MAKE) -k extended compiled processes alone NIGHTLY=1
+
+nightly-simulations: nightly-tools
+	@$(MAKE) simulations NIGHTLY=1
 
 ## simulate: the whole server under load, operations and mishaps that each of SEEDS chooses; ARGS=--help
 simulate: $(CLIENT_METHODS) $(if $(COMPILED),build/compiled/installed)

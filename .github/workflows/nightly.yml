@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [nightly-coverage, nightly-platforms, nightly-marked, mutants]
+        target: [nightly-coverage, nightly-platforms, nightly-marked, nightly-simulations, mutants]
     runs-on: ubuntu-latest
     # Tests cut servers off from each other in network namespaces.
     container:
