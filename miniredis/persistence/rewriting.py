@@ -257,6 +257,7 @@ class Rewriter:
         live, files, log, temporary = self.live, self.files, self.live.log, self._temporary
         self.last_duration_s = self._now_s() - self._began_s
         self._demand_own_files()
+        tail_to_sync = self._write_position()
         base.size = files.disk.size(temporary)
         manifest = files.with_base(base, tail, segments)
         if live.unsaved_increment is not None:
@@ -265,6 +266,8 @@ class Rewriter:
         keep_history, path = self.history.before_commit(manifest, continues and is_logged), files.path(base.name)
 
         def prepare() -> None:
+            if tail_to_sync:
+                files.disk.sync_path(tail_to_sync)
             files.disk.rename(temporary, path)
             keep_history()
 
@@ -282,6 +285,21 @@ class Rewriter:
             live.size_after_rewrite = live.current_size()
             log.forget_sync_errors({files.path(entry.name) for entry in manifest.increments})
         live.note_snapshot()
+
+    def _write_position(self) -> str:
+        """A base lacks the position of min-sync-replicas, so the new tail must have it before the old one goes.
+
+        Returns the path of the tail if the position must also survive a power cut.
+        """
+        log = self.live.log
+        if log is None or not log.annotation:
+            return ""
+        if self.engine.config.text("appendfsync") == b"always":
+            log.write_out()
+            return log.path
+        with suppress(OSError):  # on a full disk, only the commit can make room
+            log.write_out()
+        return ""
 
     def _commit(self, manifest: Manifest, prepare: Callable[[], None]) -> Iterator[object]:
         self.phase = Phase.COMMITTING

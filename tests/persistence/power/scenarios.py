@@ -8,6 +8,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 from miniredis.data_folder.disk import Disk
+from miniredis.formats.aof import position_line
 from miniredis.persistence.backups.folder_backup import FolderBackups
 from miniredis.persistence.checks import check_aof
 from miniredis.persistence.history import restore
@@ -381,12 +382,21 @@ def edit(run: Run) -> None:
     run.promise_data("data")
 
 
+def position(run: Run) -> None:
+    """Only the tail has the position of min-sync-replicas, and no write follows that would sync it."""
+    with_segment(run)
+    run.persistence.log.annotate(line := position_line(b"000001:5:10"))
+    run.write()
+    run.promise_file("data/appendonlydir/*.incr.aof", line)
+    run.server.checkpoint()
+
+
 SCENARIOS = {
     each.__name__: each
     for each in (
         *(log, stop, rewrite, late_sync, late_manifest),
         *(snapshot, unread_snapshot, snapshot_becomes_base, torn_log, kept_log),
         *(checkpoint, merge, spill, hot_memory, pages, history, moved_history, next_generation, old_history),
-        *(restoring, folder_backup, backup_command, edit),
+        *(restoring, folder_backup, backup_command, edit, position),
     )
 } | {"swap": partial(checkpoint, line="SWAPDB 0 1"), "flush": partial(checkpoint, line="FLUSHALL")}
