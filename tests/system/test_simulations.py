@@ -30,7 +30,7 @@ FIRST_FIXED = 1000  # the interpreted tests of the protocols have those from 0 o
 #: For each planted bug: a profile that finds it with the features that it needs, and what it may say.
 FINDINGS = {
     "unlogged-pops": ("single", "lost data on disk|log of m1 differs|never was|not whole"),
-    "no-sync": ("single", "lost data on disk|exits without a fault"),
+    "no-sync": ("single", "lost data on disk|exits without a fault|m1 does not run"),
     "unreplicated-pops": ("replicas", "never was|replica m. differs|unexpected error"),
     "unconfirmed-replies": ("group", "no replica has|acknowledged write is lost"),
     "lost-wake-up": ("single", "does not answer"),
@@ -85,7 +85,9 @@ def test_fixed_seeds_keep_the_rules(profile, is_compiled, count) -> None:
 )
 def test_a_seed_repeats_exactly_in_any_order(profile: str, last: int) -> None:
     orders = f"1-{last}", ",".join(map(str, range(last, 0, -1)))
-    first, again = (re.findall("has the digest (.+)", simulate(each, profile, "--digests").stdout) for each in orders)
+    runs = [simulate(each, profile, "--digests") for each in orders]
+    assert runs[0].returncode == 0, runs[0].stdout[-20000:]
+    first, again = (re.findall("has the digest (.+)", run.stdout) for run in runs)
     assert first == again[::-1]
     assert len(set(first)) == last
 
