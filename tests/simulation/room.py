@@ -27,9 +27,11 @@ class Room:
         config, figures = self.engine.config, self.machine.info("persistence")
         memory = self.engine.memory.counted() + KEY_BYTES
         if config.int("hot-memory"):  # an eighth is kept for values, and clients take their room from those
-            memory += config.int("maxmemory") // 8 - int(figures["hot_bytes"]) - self.engine.clients.memory.total
-            # hot_bytes counts the list of changed keys twice, since a checkpoint will copy it.
-            memory += self._store().lists // 2
+            memory += config.int("maxmemory") // 8 - self.engine.clients.memory.total
+            # hot_bytes counts the list of changed keys twice, since a checkpoint will copy it.  It also counts that of
+            # an empty database, which used_memory does not.
+            counted = self.engine.keyspace.keys_memory() + self._store().reported_page_bytes()
+            memory -= min(int(figures["hot_bytes"]) - self._store().lists // 2, counted)
             memory += ADDRESS_BYTES * self.plain.engine.keyspace.total_keys()
             tables = [database.table for database in self.engine.keyspace.databases]
             memory += NAME_BYTES * sum([*map(table.address, table.keys())].count(None) for table in tables)
