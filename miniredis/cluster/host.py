@@ -376,7 +376,8 @@ class EngineEnvironment(Environment):
                 states[first : last + 1] = bytes([kind]) * (last + 1 - first)
         self._show_marks()
         record = self.record
-        withheld = mask_of(myself.head().ranges) & (record.given | record.leaving())
+        awaited = self._awaited_slots() if myself.is_replica else 0
+        withheld = mask_of(myself.head().ranges) & (record.given | record.leaving() | awaited)
         if myself.is_primary:
             for slot in view.migrating_to:
                 if states[slot] == OURS:
@@ -395,6 +396,13 @@ class EngineEnvironment(Environment):
         routing.held_slots = self.held if self.held.slots else None
         routing.learn(states, view.is_up)
         self.redirect_waiting()
+
+    def _awaited_slots(self) -> int:
+        """The slots whose keys a replica may lack: the bus can tell it of a move before its primary's stream does."""
+        record = self.record
+        if record.shard_id and record.history == self.history():
+            return ~record.owned
+        return record.copies  # a new primary may keep no record
 
     def _hide_foreign_keys(self, states: bytearray, *, is_replica: bool) -> None:
         assert self.view is not None

@@ -207,3 +207,17 @@ def test_the_advice_names_the_databases_with_kept_keys():
     for number in range(4):
         for text in (f"SELECT {number}", f'7011 "" {number} 5000'):
             assert bool(keeper.said(text)) == (number in (1, 3))
+
+
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_a_replica_redirects_reads_of_a_slot_whose_keys_it_has_not_received(world, has_begun):
+    primary, late = world.members(1)
+    world.run(0.2)
+    late.call("CONFIG", "SET", "masterauth", "outdated")
+    assert world.migrate(to=1) == OK
+    world.step_until(lambda: not has_begun or world.cluster(late).world.record.copies)
+    late.call("CLIENT", "KILL", "TYPE", "master")
+    world.run_until(lambda: world.cluster(late).view.owners[0].port == primary.number)
+    assert Client(late).call("READONLY", "GET {06S}a") == OK + f"-MOVED 0 {HOST}:{primary.number}\r\n".encode()
+    late.call("CONFIG", "SET", "masterauth", "")
+    world.run_until(lambda: Client(late).call("READONLY", "GET {06S}a") == OK + b"$1\r\n1\r\n")
