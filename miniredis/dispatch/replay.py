@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.datatypes.table import UnreadableValue
+from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 from miniredis.dispatch.acl.own_commands import begin_replay, look_up_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
@@ -109,6 +109,8 @@ class LogReplay:
         # The next commands would change another database, or the next rewrite would lose a library of functions.
         if command.name == b"select" or reply.message == no_lua().message:
             raise FormatError(f"{shown} fails reading the append only file: {reason}")
+        if isinstance(reply, UnavailableValue):
+            raise FormatError(f"{shown} fails: {reason}. Start again when the system can read that file")
         config = self._engine.config
         # A key with a damaged value goes on giving its error, and no other key depends on the command.
         is_contained = command.has_one_key and reason.endswith(WRONG_CHECKSUM) and config.int("hot-memory") > 0

@@ -4,6 +4,7 @@ import errno
 
 import pytest
 
+from miniredis.persistence.loading import LoadError
 from persistence.checkpoints.test_changes import run
 from persistence.harness import Disk, FaultyDisk
 
@@ -89,3 +90,13 @@ def test_checkpoints_pause_while_every_sync_fails(begin):
     for _ in range(30):
         server.poll()
     assert 1 < server.persistence.rewriter.failures <= 30  # one in each round
+
+
+@pytest.mark.parametrize("checksums", ["yes", "no"])
+def test_a_start_does_not_skip_a_write_whose_value_it_cannot_read_just_now(begin, checksums):
+    run(server := begin(), "SET a 1")
+    server.checkpoint()
+    run(server, "INCR a")
+    with pytest.raises(LoadError, match="INCR b'a' fails: .* not now"):
+        begin("copy", MoodyDisk(), aof_checksum=checksums)
+    assert run(begin("copy", aof_checksum=checksums), "GET a") == b"$1\r\n2\r\n"
