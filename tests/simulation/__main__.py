@@ -6,6 +6,7 @@ import gc
 import os
 import pickle
 import resource
+import shlex
 import shutil
 import signal
 import sys
@@ -15,10 +16,11 @@ import traceback
 from collections import Counter, deque
 from contextlib import contextmanager
 from hashlib import sha1
+from inspect import iscoroutinefunction
 
 from miniredis.app.platform import is_compiled
 from miniredis.operating_system import is_at
-from simulation import planted, profiles, story
+from simulation import backups, mishaps, operations, planted, profiles, story
 from simulation.calls import KINDS
 from simulation.disk import posix
 from simulation.plan import FEATURES, Plan
@@ -33,6 +35,13 @@ def seeds_in(text: str) -> list[int]:
     return [seed for ends in ranges for seed in range(int(ends[0]), int(ends[-1]) + 1)]
 
 
+def acts_in(text: str) -> list[str]:
+    for name in text.split(","):
+        if not any(iscoroutinefunction(getattr(module, name, None)) for module in (backups, mishaps, operations)):
+            raise argparse.ArgumentTypeError(f"no operation or mishap has the name {name!r}")
+    return text.split(",")
+
+
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m simulation", description=__doc__)
     parser.add_argument("seeds", type=seeds_in, help="such as 1-200 or 7,31")
@@ -43,6 +52,9 @@ def parse_options() -> argparse.Namespace:
         choices=[*FEATURES, "hoard", *KINDS],
         metavar="NAME",
         help="only seeds with these features or kinds of data: %(choices)s",
+    )
+    parser.add_argument(
+        "--acts", type=acts_in, default=[], help="only these operations or mishaps, such as reshard,cut_power"
     )
     parser.add_argument("--workers", type=int, default=1)
     parser.add_argument("--minutes", type=float, help="begin no seed after this time")
@@ -143,7 +155,9 @@ def results(simulate, options: argparse.Namespace):
 
 def repeating_command(seed: int, options: argparse.Namespace) -> str:
     words = [f"make simulate SEEDS={seed}", *[f"PROFILE={options.profile}"] * (options.profile != "whole")]
-    return " ".join(words + ["COMPILED=1"] * is_compiled() + [f"ARGS=--plant={options.plant}"] * bool(options.plant))
+    given = {"plant": options.plant, "acts": ",".join(options.acts)}
+    further = " ".join(f"--{name}={value}" for name, value in given.items() if value)
+    return " ".join(words + ["COMPILED=1"] * is_compiled() + [f"ARGS={shlex.quote(further)}"] * bool(further))
 
 
 def main() -> int:
@@ -152,7 +166,7 @@ def main() -> int:
         os.execve(sys.executable, sys.orig_argv, os.environ | {"PYTHONHASHSEED": "0"})
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(most_files, 10000), most_files))
-    simulate = profiles.profile(options.profile)
+    simulate = profiles.profile(options.profile, options.acts)
     if options.having:
         options.seeds = [seed for seed in options.seeds if Plan(World(seed, ""), None).has(options.having)]
     if options.plant:

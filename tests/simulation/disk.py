@@ -32,6 +32,8 @@ class Disk:
         self.failing: dict[str, float] = {}
         #: The number of calls that succeed before the failures begin.
         self.spared_calls = 0
+        #: If set, calls fail only while this function returns True.
+        self.fails_while = None
         self.capacity = ROOMY_BYTES
         self.written = self.failures = 0
         #: By inode: a descriptor that keeps a deleted file readable, and the synced size.
@@ -44,13 +46,14 @@ class Disk:
         self.sync_all()
 
     def fails(self, kind: str) -> bool:
-        if kind not in self.failing:
+        if kind not in self.failing or (self.fails_while and not self.fails_while()):
             return False
         self.spared_calls -= 1
         return self.spared_calls < 0 and self.chance.random() < self.failing[kind]
 
     def heal(self) -> None:
         self.failing, self.capacity, self.delay_s = {}, ROOMY_BYTES, self.usual_delay_s
+        self.fails_while = None
 
     def _files(self) -> dict[int, str]:
         paths = [os.path.join(folder, name) for folder, _, names in os.walk(self.folder) for name in names]

@@ -146,6 +146,21 @@ async def fail_reads(site, chance) -> None:
     await _break_disk(site, chance, {"read": chance.choice([0.03, 0.2, 1])})
 
 
+async def fail_late_in_start(site, chance) -> None:
+    """Reads fail while a start replays its log or builds its indexes.  An earlier failure would only end the start."""
+    machine, spares_log = site.victim(chance), chance.random() < 0.7
+
+    def is_late() -> bool:
+        loading = machine.service and machine.service.persistence.persistence.startup.loading
+        return bool(loading) and (loading.has_read_all() if spares_log else loading.taken() > loading.keys)
+
+    await _take_down(site, chance, [machine], End.KILL)
+    site.world.causes.add(Cause.DISK)
+    machine.disk.failing, machine.disk.fails_while = {"read": chance.choice([0.2, 1])}, is_late
+    await site.world.sleep(1)
+    machine.disk.heal()
+
+
 async def take_descriptors(site, chance) -> None:
     await _break_disk(site, chance, {"open": chance.choice([0.3, 1])})
 
@@ -153,6 +168,6 @@ async def take_descriptors(site, chance) -> None:
 def mishaps_of(site) -> list:
     found = [kill, kill, cut_power, cut_power, break_connections, stall, stall_at_work, set_clock]
     found += [slow_disk, fill_disk, fail_disk, fail_disk, take_descriptors]
-    found += [fail_reads] * 2 * bool(site.plan.features & {"checkpoints", "hot-memory"})
+    found += [fail_reads, fail_reads, fail_late_in_start] * bool(site.plan.features & {"checkpoints", "hot-memory"})
     found += [fail_over_late] * (bool(site.sentinels) + 2 * site.is_cluster) * site.survives_any_crash()
     return found + [partition] * 3 * (len(site.machines) > 1)

@@ -18,12 +18,12 @@ PROTOCOLS = {
 NAMES = ["whole", *dict.fromkeys(INSTALLATIONS), *PROTOCOLS]
 
 
-def profile(name: str):
+def profile(name: str, acts=()):
     if name in PROTOCOLS:
         module, function = PROTOCOLS[name]
         return partial(_run_protocol, getattr(import_module(module), function))
     whole.import_all()
-    return partial(whole.simulate, installation=None if name == "whole" else name)
+    return partial(whole.simulate, installation=None if name == "whole" else name, acts=acts)
 
 
 def _run_protocol(run_seed, world) -> None:

@@ -31,7 +31,7 @@ def import_all() -> None:
         repertoire(kind)
 
 
-def simulate(world, installation: str | None = None) -> None:
+def simulate(world, installation: str | None = None, acts=()) -> None:
     plan = Plan(world, installation)
     world.tell("plan", str(plan))
     plan.set_constants()
@@ -47,10 +47,15 @@ def simulate(world, installation: str | None = None) -> None:
             world.tell(f"{world.process.machine} log", event["text"])
 
     globalLogBeginner.beginLoggingTo([observe], redirectStandardIO=False)
-    world.run(_story(site))
+    world.run(_story(site, acts))
 
 
-async def _story(site) -> None:
+def _some_of(possible: list, names, chance) -> list:
+    """The acts with these names, or else a random choice."""
+    return [each for each in possible if each.__name__ in names] or chance.sample(possible, len(possible) * 2 // 3)
+
+
+async def _story(site, acts) -> None:
     world, chance = site.world, site.world.chance("story")
     await site.set_up()
     await site.demand(site.problem)
@@ -58,7 +63,7 @@ async def _story(site) -> None:
     site.clients = clients_of(site)
     for coroutine in [_supervise(site), *[client.run() for client in site.clients]]:
         world.spawn(coroutine)
-    operations, mishaps = (chance.sample(each, len(each) * 2 // 3) for each in (operations_of(site), mishaps_of(site)))
+    operations, mishaps = (_some_of(each, acts, chance) for each in (operations_of(site), mishaps_of(site)))
     for _ in range(ROUNDS):
         site.begin_round(has_mishaps=chance.random() < 0.7)
         await world.sleep(0.2)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import subprocess
 import sys
 from datetime import date
@@ -27,7 +28,7 @@ SEEDS = {
     ("handovers", True): (15, 540),
 }
 FIRST_FIXED = 1000  # the interpreted tests of the protocols have those from 0 on
-#: For each planted bug: a profile that finds it with the features that it needs, and what it may say.
+#: For each planted bug: a profile that finds it with the features and acts that it needs, and what it may say.
 FINDINGS = {
     "unlogged-pops": ("single", "lost data on disk|log of m1 differs|never was|not whole"),
     "no-sync": ("single", "lost data on disk|exits without a fault|m1 does not run"),
@@ -41,11 +42,11 @@ FINDINGS = {
     "unlocked-searches": ("single", "Wrong reply"),
     "waiting-times-out": ("single doc doc tiny", "Wrong reply|Timeout"),
     "unlocked-rows": ("single doc doc tiny", "Wrong reply"),
-    "unmoved-acks": ("cluster stream stream", "never was|acknowledged write is lost"),
-    "orphaned-slots": ("cluster", "No progress"),
-    "deleted-only-copies": ("cluster log", "only copies"),
-    "forgotten-documents": ("single doc doc hot-memory tiny", "Wrong reply"),
-    "failed-by-cancel": ("single hot-memory tiny", "MISCONF"),
+    "unmoved-acks": ("cluster stream stream --acts=reshard", "never was|acknowledged write is lost"),
+    "orphaned-slots": ("cluster --acts=reshard,fail_over_late", "No progress"),
+    "deleted-only-copies": ("cluster log --acts=reshard,restore_all", "only copies"),
+    "forgotten-documents": ("single doc doc hot-memory --acts=fail_late_in_start", "Wrong reply|indexes differ"),
+    "failed-by-cancel": ("single hot-memory tiny", "MISCONF|failed checkpoint"),
 }
 
 pytestmark = pytest.mark.timeout(3000)  # all other tests go first
@@ -101,7 +102,8 @@ def test_a_planted_bug_is_found(bug: str) -> None:
     done = simulate("1-1000", profile, "--plant", bug, "--minutes", "30", "--having", *features, is_compiled=False)
     assert done.returncode == 1
     assert re.search(rf"Seed \d+ fails.*({finding})", done.stdout), done.stdout
-    assert re.search(rf"To repeat it: make simulate SEEDS=\d+ PROFILE={profile} ARGS=--plant={bug}\n", done.stdout)
+    further = shlex.quote(" ".join([f"--plant={bug}", *[each for each in features if each.startswith("--")]]))
+    assert re.search(rf"To repeat it: make simulate SEEDS=\d+ PROFILE={profile} ARGS={further}\n", done.stdout)
 
 
 def test_a_member_is_replaced_during_a_blackout() -> None:
