@@ -79,9 +79,7 @@ class Witness:
         catalog = self.engine.parts.find(Catalog)
         entries = catalog.entries.items() if catalog else ()
         return [
-            name
-            for name, each in entries
-            if each.scan is not None and not each.stale_number and not each.is_rebuilding()
+            name for name, each in entries if each.is_scanning() and not each.stale_number and not each.is_rebuilding()
         ]
 
     # -- within the server

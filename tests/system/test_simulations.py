@@ -15,6 +15,8 @@ from datetime import date
 
 import pytest
 
+from budget import nightly_except
+
 from system.conftest import ROOT, program
 
 #: For a profile and whether it runs compiled: the number of fixed seeds, and that of a night.
@@ -38,7 +40,7 @@ FINDINGS = {
     "greedy-eviction": ("single", "evicts more than it must"),
     "no-eviction": ("single", "above max"),
     "padded-log": ("single", "has written|does not load"),
-    "stale-index": ("single", "Wrong reply"),
+    "stale-index": ("single doc doc", "Wrong reply"),
     "unlocked-searches": ("single", "Wrong reply"),
     "waiting-times-out": ("single doc doc tiny", "Wrong reply|Timeout"),
     "unlocked-rows": ("single doc doc tiny", "Wrong reply"),
@@ -93,9 +95,7 @@ def test_a_seed_repeats_exactly_in_any_order(profile: str, last: int) -> None:
     assert len(set(first)) == last
 
 
-@pytest.mark.parametrize(
-    "bug", [pytest.param(bug, marks=[pytest.mark.nightly] * (at > 0)) for at, bug in enumerate(FINDINGS)]
-)
+@pytest.mark.parametrize("bug", nightly_except(FINDINGS, "unlogged-pops", "stale-index"))
 def test_a_planted_bug_is_found(bug: str) -> None:
     plan, finding = FINDINGS[bug]
     profile, *features = plan.split()
