@@ -516,9 +516,10 @@ class StreamValue(Queue):
         return gone, last_gone
 
     def _thaw_deletable(self, place: int, last_id: int, references: int) -> int:
-        """Thaw the first block of a stub that has an entry to delete; return its place, or that after the stub."""
+        """Thaw a stub's first block that is empty or has an entry to delete; return its place, or the next one."""
         for block in self._blocks_at(place, 0, last_id, EVERYTHING, backwards=False):
-            if references == DROP_REFERENCES or not all(self.is_referenced(each) for each, _ in block.living()):
+            is_due = references == DROP_REFERENCES or block.count == 0
+            if is_due or not all(self.is_referenced(each) for each, _ in block.living()):
                 return self._thaw(place, block.master_id)
         return place + 1
 

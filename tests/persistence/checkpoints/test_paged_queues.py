@@ -312,3 +312,13 @@ def test_a_read_after_the_end_of_a_stream_fetches_no_page(begin):
     client = (server := begin(**LIMIT).stepwise()).client()
     assert client.run("XREAD STREAMS stream 2-0") == client.run("XREAD STREAMS stream 2-0") == b"*-1\r\n"
     assert figure(server, "disk_read_bytes") < 200
+
+
+def test_a_trim_of_acknowledged_entries_drops_an_empty_block_on_disk(begin):
+    client = (server := fill(begin(**LIMIT), ["stream"])).client()
+    for line in ("XDEL stream 1-1", "XTRIM stream MINID 1-1", "XGROUP SETID stream group $"):
+        client.run(line)
+    server.checkpoint()
+    client = begin(**LIMIT).client()
+    assert client.run(f"XTRIM stream MAXLEN {ITEMS - 4} ACKED") == b":2\r\n"
+    assert b"radix-tree-keys\r\n:%d\r\n" % (ITEMS // 2 - 2) in client.run("XINFO STREAM stream")
