@@ -85,11 +85,14 @@ class PagedList(Quicklist):
             self._add_block(place + 1, self._count_in(ListStub(extent.damaged_part(offset, stub.count - offset))))
 
     def _thaw_end(self, left: bool) -> None:
-        """Thaw an end that may have room.  If its page cannot be read, a new block serves as well."""
-        extent = self.blocks.at(0 if left else -1).extent() if self.size > 0 else None
+        if self.size > 0:
+            self._thaw_for_room(0 if left else self.size - 1, self.blocks.at(0 if left else -1).extent())
+
+    def _thaw_for_room(self, index: int, extent: Extent | None) -> None:
+        """Thaw a block that may take a further element.  If its page cannot be read, a new block serves as well."""
         if extent is not None and not is_one_large_block(extent):
             with suppress(UnreadableValue):
-                self._thaw(0 if left else self.size - 1)
+                self._thaw(index)
 
     def _thaw_last_block(self) -> None:
         """A list of one block may become a listpack."""
@@ -136,6 +139,8 @@ class PagedList(Quicklist):
 
     def set(self, index: int, element: bytes) -> None:
         self._thaw(index)
+        if index + 1 < self.size and self.blocks.at(self._locate(index)[0]).plain and not self._is_large(element):
+            self._thaw_for_room(index + 1, self.extent_at(index + 1))
         super().set(index, element)
 
     def insert(self, pivot: bytes, element: bytes, after: bool) -> bool:

@@ -322,3 +322,11 @@ def test_a_trim_of_acknowledged_entries_drops_an_empty_block_on_disk(begin):
     client = begin(**LIMIT).client()
     assert client.run(f"XTRIM stream MAXLEN {ITEMS - 4} ACKED") == b":2\r\n"
     assert b"radix-tree-keys\r\n:%d\r\n" % (ITEMS // 2 - 2) in client.run("XINFO STREAM stream")
+
+
+def test_a_short_element_that_replaces_a_large_one_joins_the_next_block_on_disk(begin):
+    (server := begin(**LIMIT)).client().call(b"RPUSH", b"list", bytes(2 * MB), b"b")
+    server.checkpoint()
+    client = begin(**LIMIT).client()
+    assert client.run("LSET list 0 a") == OK and b"listpack" in client.run("OBJECT ENCODING list")
+    assert client.run("LRANGE list 0 -1") == b"*2\r\n$1\r\na\r\n$1\r\nb\r\n"
