@@ -33,7 +33,7 @@ FIRST_FIXED = 1000  # the interpreted tests of the protocols have those from 0 o
 #: For each planted bug: a profile that finds it with the features and acts that it needs, and what it may say.
 FINDINGS = {
     "unlogged-pops": ("single", "lost data on disk|log of m1 differs|never was|not whole"),
-    "no-sync": ("single", "lost data on disk|exits without a fault|m1 does not run"),
+    "no-sync": ("single", "lost data on disk|exits without a fault"),
     "unreplicated-pops": ("replicas", "never was|replica m. differs|unexpected error"),
     "unconfirmed-replies": ("group", "no replica has|acknowledged write is lost"),
     "lost-wake-up": ("single", "does not answer"),
@@ -47,8 +47,8 @@ FINDINGS = {
     "unmoved-acks": ("cluster stream stream --acts=reshard", "never was|acknowledged write is lost"),
     "orphaned-slots": ("cluster --acts=reshard,fail_over_late", "No progress"),
     "deleted-only-copies": ("cluster log --acts=reshard,restore_all", "only copies"),
-    "forgotten-documents": ("single doc doc hot-memory --acts=fail_late_in_start", "Wrong reply|indexes differ"),
-    "failed-by-cancel": ("single hot-memory tiny", "MISCONF|failed checkpoint"),
+    "forgotten-documents": ("single doc doc hot-memory --acts=fail_late_in_start", "Wrong reply"),
+    "failed-by-cancel": ("single hot-memory tiny", "MISCONF"),
 }
 
 pytestmark = pytest.mark.timeout(3000)  # all other tests go first
