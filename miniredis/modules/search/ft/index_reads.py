@@ -18,13 +18,14 @@ class _IndexRead(RunningQuery):
 
     def __init__(
         self, catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes], open_: Callable[[Entry], SlicedQuery],
-        timeout_ms: int, may_lack_documents: bool,
+        timeout_ms: int, missing: bytes, may_lack_documents: bool,
     ) -> None:  # fmt: skip
         super().__init__(catalog.engine, ctx, timeout_ms)
         self._catalog = catalog
         self._entry = entry
         self._argv = argv
         self._open = open_
+        self._missing = missing
         self._may_lack_documents = may_lack_documents
         self._client_patterns = catalog.client_patterns
 
@@ -32,7 +33,7 @@ class _IndexRead(RunningQuery):
         catalog = self._catalog
         entry = catalog.find(self._argv[1])
         if entry is None:
-            raise index_not_found(self._argv[1])
+            raise index_not_found(self._argv[1], self._missing)
         if entry is not self._entry:
             catalog.client_patterns = self._client_patterns
             try:
@@ -51,15 +52,16 @@ class _IndexRead(RunningQuery):
 
 def read_index(
     catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes], open_: Callable[[Entry], SlicedQuery],
-    timeout_ms: int, may_lack_documents: bool = False,
+    timeout_ms: int, missing: bytes = b"", may_lack_documents: bool = False,
 ) -> object:  # fmt: skip
     """Run a query on the index that the first argument names.  Returns the reply, or a Deferred if it takes long.
 
     `open_` is called when the index has all changes, and again if the query must begin again.  Unless
-    `may_lack_documents`, the reply is an error while the disk fails to deliver a document.
+    `may_lack_documents`, the reply is an error while the disk fails to deliver a document.  If the index is dropped
+    meanwhile, the error ends with the words `missing`.
     """
     entry.retry_unread()
-    read = _IndexRead(catalog, entry, ctx, argv, open_, timeout_ms, may_lack_documents)
+    read = _IndexRead(catalog, entry, ctx, argv, open_, timeout_ms, missing, may_lack_documents)
     return catalog.engine.reads.run(read, entry.lock)
 
 

@@ -197,6 +197,22 @@ def test_a_waiting_query_fails_if_its_index_is_dropped(monkeypatch: pytest.Monke
     assert awaited(client, "FT.SEARCH j * LIMIT 0 0", server.advance) == b"*1\r\n:11\r\n"
 
 
+@pytest.mark.parametrize("text", ["FT.INFO i", "FT.TAGVALS i g", "FT.SPELLCHECK i hallo", "FT.AGGREGATE i *"])
+def test_a_waiting_command_keeps_its_own_words_for_a_missing_index(text, monkeypatch) -> None:
+    server, client = serving()
+    with_short_slices(client)
+    fill(client)
+    call(client, "DEBUG RELOAD")
+    monkeypatch.setattr(server.engine.time, "monotonic_ns", iter(range(0, 1 << 60, 100_000)).__next__)
+    monkeypatch.setattr(server, "end_turn", server.run_woken)
+    assert call(client, text) == b""
+    call(server.connect(), "FT.DROPINDEX i")
+    server.advance(1)
+    reply = client.received()
+    assert reply.startswith(b"-SEARCH_INDEX_NOT_FOUND")
+    assert reply == call(client, text)
+
+
 def following(mode: str) -> tuple[World, Node, Node]:
     world = World()
     primary, replica = world.add(7001).start(), world.add(7002, repl_diskless_load=mode).start()

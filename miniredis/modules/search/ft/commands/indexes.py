@@ -391,7 +391,8 @@ def ft_alias_list(ctx: Context, argv: list[bytes]) -> object:
 @of_all_shards(merged_info)
 def ft_info(ctx: Context, argv: list[bytes]) -> object:
     catalog = catalog_of(ctx)
-    entry = readable_index(ctx, argv, b"Unknown index name")
+    missing = b"Unknown index name"
+    entry = readable_index(ctx, argv, missing)
     resp = ctx.resp
     if shards_of(ctx, argv):
         entry.finish()  # the merge of all shards needs the reply now
@@ -400,7 +401,7 @@ def ft_info(ctx: Context, argv: list[bytes]) -> object:
     def open_(found: Entry) -> ShortQuery:
         return ShortQuery(info_reply(found, catalog.cursors, resp))
 
-    return read_index(catalog, entry, ctx, argv, open_, 0, may_lack_documents=True)
+    return read_index(catalog, entry, ctx, argv, open_, 0, missing, may_lack_documents=True)
 
 
 @indexes.command(

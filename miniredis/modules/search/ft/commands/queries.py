@@ -153,8 +153,9 @@ def _all_tags(ctx: Context, argv: list[bytes], own: object, replies: list[object
 @encoded_in_pieces
 @of_all_shards(_all_tags)
 def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
-    entry = readable_index(ctx, argv, b"Unknown Index name")
-    return read_index(catalog_of(ctx), entry, ctx, argv, lambda found: ShortQuery(_tags_of(found, argv[2])), 0)
+    missing = b"Unknown Index name"
+    entry = readable_index(ctx, argv, missing)
+    return read_index(catalog_of(ctx), entry, ctx, argv, lambda found: ShortQuery(_tags_of(found, argv[2])), 0, missing)
 
 
 def _tags_of(entry: Entry, name: bytes) -> SetReply:

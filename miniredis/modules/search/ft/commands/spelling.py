@@ -223,11 +223,12 @@ def _merged_corrections(ctx: Context, argv: list[bytes], own: object, replies: l
 )
 @of_all_shards(_merged_corrections, (b"FULLSCOREINFO",))
 def ft_spellcheck(ctx: Context, argv: list[bytes]) -> object:
-    entry = readable_index(ctx, argv, b"Unknown Index name")
+    missing = b"Unknown Index name"
+    entry = readable_index(ctx, argv, missing)
     catalog, resp = catalog_of(ctx), ctx.resp
 
     def open_(entry: Entry) -> SlicedQuery:
         options, rest = _parse_options(ctx, argv)
         return SpellCheck(entry, options, argv[2], parse_request(rest, catalog.defaults), resp)
 
-    return read_index(catalog, entry, ctx, argv, open_, 0)
+    return read_index(catalog, entry, ctx, argv, open_, 0, missing)
