@@ -24,8 +24,9 @@ def _stale_index(self, method, effects, client_id) -> None:
 
 
 def _padded(self, method) -> bytes:
+    """The padding is one long command.  Many short ones would make a start too slow before the bytes are counted."""
     data = method(self)
-    return data and data + b"*1\r\n$4\r\nPING\r\n" * 1000
+    return data and data + b"*2\r\n$4\r\nPING\r\n$14000\r\n" + b"x" * 14000 + b"\r\n"
 
 
 def _timed_from_arrival(self, method, end_ns) -> bool:

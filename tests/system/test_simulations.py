@@ -39,7 +39,7 @@ FINDINGS = {
     "lost-wake-up": ("single", "does not answer"),
     "greedy-eviction": ("single", "evicts more than it must"),
     "no-eviction": ("single", "above max"),
-    "padded-log": ("single", "has written|does not load"),
+    "padded-log": ("single log", "has written"),
     "stale-index": ("single doc doc", "Wrong reply"),
     "unlocked-searches": ("single", "Wrong reply"),
     "waiting-times-out": ("single doc doc tiny", "Wrong reply|Timeout"),
