@@ -35,6 +35,7 @@ class Upkeep:
             self.note_use_of_keys,
             self.shrinking.begin,
             engine.client_limits.check_clients,
+            engine.problems.tick,
         ]
         self._deadline_ns: int = 0
 

@@ -60,6 +60,7 @@ from miniredis.dispatch.stats.call_timer import CallTimer
 from miniredis.dispatch.stats.command_log import LARGE_REQUEST, SmallRequests
 from miniredis.dispatch.stats.memory_usage import MemoryUsage
 from miniredis.dispatch.stats.monitors import Monitors
+from miniredis.dispatch.stats.problems import Problems
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.keyspace.effects import NOTIFY_FIELDS, NOTIFY_OVERWRITTEN, NOTIFY_TYPE_CHANGED
 from miniredis.keyspace.expiry import ActiveExpiry
@@ -105,6 +106,7 @@ class Engine(Server):
         # The outside.
         self.time = time
         self.log = EngineLog(log)
+        self.problems = Problems(time, self.log)
         self.platform = Platform()
         self.process = ProcessHooks(self.log)
         self.scripting = ScriptHooks()

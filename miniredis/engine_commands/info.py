@@ -14,7 +14,7 @@ from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.stats.hot_keys import HotKeys
 from miniredis.dispatch.stats.latency import percentile_us
 from miniredis.dispatch.stats.statistics import Rate
-from miniredis.engine_commands.info_lines import fixed, info_line, info_lines
+from miniredis.engine_commands.info_lines import fixed, info_line, info_lines, pair_text
 from miniredis.engine_commands.key_sizes import size_fields
 from miniredis.engine_commands.memory_report import MemoryReport
 from miniredis.resp.replies import Verbatim
@@ -434,6 +434,15 @@ def latencystats_section(engine: Engine) -> list[tuple[str, object]]:
     return fields
 
 
+def problems_section(engine: Engine) -> Fields:
+    listed = engine.problems.listed()
+    fields: Fields = [("problems", len(listed))]
+    for number, each in enumerate(listed):
+        facts = f"kind={each.kind.name},subject={pair_text(each.subject)},seconds={engine.problems.age_s(each)}"
+        fields.append((f"problem{number}", f"{facts},cause={pair_text(each.cause)},remedy={pair_text(each.remedy)}"))
+    return fields
+
+
 Section = Callable[[Engine], Fields]
 #: (name, title, function) of each section, in the order of INFO's output.
 SECTIONS: Final[list[tuple[bytes, str, Section]]] = [
@@ -451,6 +460,7 @@ SECTIONS: Final[list[tuple[bytes, str, Section]]] = [
     (b"commandstats", "Commandstats", commandstats_section),
     (b"errorstats", "Errorstats", errorstats_section),
     (b"latencystats", "Latencystats", latencystats_section),
+    (b"problems", "Problems", problems_section),
     (b"cluster", "Cluster", cluster_section),
     (b"cluster_info", "Cluster Info", _from_sources),
     (b"scriptingengines", "Scripting Engines", _from_sources),

@@ -46,6 +46,11 @@ info_lines: Final[Callable[[list[tuple[str, object]], Callable[[str, object], by
 )
 
 
+def pair_text(text: str) -> str:
+    """Free text as the value in a `key=value` pair, with its separators replaced so that it stays readable."""
+    return text.replace(",", ";").replace("=", ":")
+
+
 def _as_pairs(text: str) -> str:
     """Join parts without `=` to their neighbours: older versions of redis-py raise an exception for them."""
     pairs: list[str] = []

@@ -8,7 +8,8 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of
-from miniredis.engine_commands.info import clients_section, cpu_section, server_section, stats_section
+from miniredis.engine_commands.info import clients_section, cpu_section, problems_section, server_section, stats_section
+from miniredis.engine_commands.info_lines import info_line
 from miniredis.resp.errors import ReplyError, error, not_an_integer, wrong_number_of_arguments
 from miniredis.resp.glob import glob_match
 from miniredis.resp.numbers import parse_int64
@@ -390,6 +391,7 @@ def info(ctx: Context, argv: list[bytes]) -> object:
         b"clients": (b"# Clients", clients_section(engine)),
         b"stats": (b"# Stats", stats_section(engine)),
         b"cpu": (b"# CPU", cpu_section(engine)),
+        b"problems": (b"# Problems", problems_section(engine)),
         b"sentinel": (b"# Sentinel", sentinel_section(sentinel_of(ctx), ctx.now_ms)),
     }
     wanted = {word.lower() for word in argv[1:]}
@@ -398,13 +400,14 @@ def info(ctx: Context, argv: list[bytes]) -> object:
     blocks = []
     for name, (title, fields) in sections.items():
         if name in wanted:
-            lines = [title, *(b"%s:%s" % (field.encode(), _text(value)) for field, value in fields)]
-            blocks.append(b"".join(line + b"\r\n" for line in lines))
+            line = info_line if name == b"problems" else _line
+            blocks.append(title + b"\r\n" + b"".join(line(field, value) for field, value in fields))
     return Verbatim(b"txt", b"\r\n".join(blocks))
 
 
-def _text(value: object) -> bytes:
-    return value if isinstance(value, bytes) else str(value).encode()
+def _line(field: str, value: object) -> bytes:
+    """Unlike `info_line`, keep the bytes of a primary's name."""
+    return b"%s:%s\r\n" % (field.encode(), value if isinstance(value, bytes) else str(value).encode())
 
 
 #: Commands that a sentinel shares with an ordinary server.

@@ -52,7 +52,7 @@ INTERPRETED = """
     commands.hashes.path_hashes datatypes.path_hashes formats.codecs.path_hash_codec
     formats.compressed_stream formats.lz4_frame dispatch.clients.exec_conditions
     datatypes.vectors.flat_index datatypes.vectors.hnsw datatypes.vectors.vector_numbers
-    dispatch.acl.acl_log dispatch.acl.acl_rules dispatch.load_delay dispatch.stats.hot_keys
+    dispatch.acl.acl_log dispatch.acl.acl_rules dispatch.load_delay dispatch.stats.hot_keys dispatch.stats.problems
     formats.codecs.bitmap_loader formats.manifest formats.module_aux formats.compact.ziplist formats.compact.zipmap
     modules.bloom.first_release modules.search.base.display_values modules.search.execution.score_explanation
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
