@@ -110,7 +110,7 @@ class ClientCapacity:
         self.config.on_change("maxclients", self._changed)
 
     def reserve(self, count: int, connected: int) -> bool:
-        """Set further descriptors aside for files, if need be by lowering maxclients; False if clients have them."""
+        """Set further descriptors aside, if need be by lowering maxclients; False if clients have them."""
         clients = self.config.int("maxclients")
         self.limit.raise_to(clients + self._reserved + count)
         if not _holds(self.limit.current(), min(connected + count, clients) + self._reserved + count):
@@ -119,7 +119,10 @@ class ClientCapacity:
         if not _holds(self.limit.current(), clients + self._reserved):
             most = self.limit.current() - self._reserved
             self.config.assign("maxclients", b"%d" % most)
-            self.log("notice", f"maxclients has been reduced to {most}: segments need the rest of 'ulimit -n'.")
+            self.log(
+                "notice",
+                f"maxclients has been reduced to {most}: files and links need the rest of 'ulimit -n'.",
+            )
         return True
 
     def _changed(self) -> None:

@@ -42,6 +42,8 @@ from miniredis.resp.replies import Push
 
 #: Keys of lost slots are deleted in slices of this size.
 DROP_SLICE = 500
+#: The keys of one DEL if there are search indexes: removing a vector from its graph can take a millisecond.
+DOCUMENTS_AT_ONCE = 4
 #: The data age of a replica that has received no data of its primary.
 NO_DATA_MS = 1 << 40
 #: The name of the note with the slot record.
@@ -83,6 +85,9 @@ class EngineEnvironment(Environment):
         self._role_changes = 0
         #: The epoch in which this process has replaced its primary; 0 if it has not.
         self.promotion_epoch = 0
+        #: With a bit for each slot: those of which clients read all keys here, those whose keys are leaving or arriving
+        #: one by one, and those whose keys are hidden.
+        self.whole = self.leaving = self.coming = self.foreign = 0
         #: Slots that our primary of Valkey is importing, by the name of the migration.
         self.announced: dict[bytes, set[int]] = {}
         #: Slots that an atomic slot migration is importing.
@@ -189,6 +194,13 @@ class EngineEnvironment(Environment):
 
     def is_in_step(self) -> bool:
         return self.engine.role.replication is not None and self.engine.role.replication.is_link_up()
+
+    def has_copy(self) -> bool:
+        """Whether this node has the data of its shard: a replica only after a sync with its present primary."""
+        if self.view is None or not self.has_begun or self.engine.admission.gates & GATE_LOADING:
+            return False
+        # A later sync that has failed may have left nothing.
+        return self.view.myself.is_primary or self.is_in_step() or (self._was_synced and self.used_mask() != 0)
 
     def history(self) -> bytes:
         return self.engine.role.replication.replication_id() if self.engine.role.replication is not None else b""
@@ -322,24 +334,31 @@ class EngineEnvironment(Environment):
             slot = self._dropping[-1]
             is_ours = self.routing.states[slot] in (OURS, LEAVING) or kept >> slot & 1
             # An import deletes older keys of its slots at its start: those that are here now are new.
-            removed = 0 if is_ours or slot in self.importing else self.remove_keys(slot, left)
+            removed = 0 if is_ours or slot in self.importing else self.remove_keys(slot, left, end_ns=end_ns)
             left -= removed
             if removed == 0:
                 self._dropping.pop()
-            elif left <= 0:
+            elif left <= 0 or self.engine.time.monotonic_ns() >= end_ns:
                 return 0.0
         return None
 
-    def remove_keys(self, slot: int, most: int, verb: bytes = b"DEL") -> int:
-        """Delete up to `most` keys of a slot in every database, as a client's DEL would; return how many."""
+    def remove_keys(self, slot: int, most: int, verb: bytes = b"DEL", end_ns: int = 0) -> int:
+        """Delete up to `most` keys of a slot in every database, as a client's DEL would; return how many.
+
+        With `end_ns`, stop at that time.
+        """
         removed = 0
         session = self._own_session
+        at_once = DOCUMENTS_AT_ONCE if end_ns and self.engine.delivery.follower is not None else most
         for number, index in enumerate(self.indexes):
             keys = index.some(slot, most)
-            if keys:
+            for first in range(0, len(keys), at_once):
+                some = keys[first : first + at_once]
                 session.context.db = self.engine.keyspace.databases[number]
-                self.engine.call(session, self.engine.commands.declared(verb.lower()), [verb, *keys])
-                removed += len(keys)
+                self.engine.call(session, self.engine.commands.declared(verb.lower()), [verb, *some])
+                removed += len(some)
+                if end_ns and self.engine.time.monotonic_ns() >= end_ns:
+                    return removed
         return removed
 
     # -- clients
@@ -378,16 +397,21 @@ class EngineEnvironment(Environment):
         record = self.record
         awaited = self._awaited_slots() if myself.is_replica else 0
         withheld = mask_of(myself.head().ranges) & (record.given | record.leaving() | awaited)
+        self.leaving = self.coming = 0
         if myself.is_primary:
             for slot in view.migrating_to:
                 if states[slot] == OURS:
                     states[slot] = LEAVING
+                    self.leaving |= 1 << slot
                     withheld &= ~(1 << slot)
             for slots, kind in ((view.importing_from, COMING), (self.importing, COPYING)):
                 for slot in slots:
                     if states[slot] == ELSEWHERE:
                         states[slot] = kind
+            self.coming = mask_of(ranges_of([slot for slot in view.importing_from if states[slot] == COMING]))
         self._hide_foreign_keys(states, is_replica=myself.is_replica)
+        self.whole = mask_of(myself.head().ranges) & ~withheld & ~self.leaving & ~self.foreign
+        self.coming &= ~self.foreign
         self._end_shard_subscriptions(states)
         for first, last in ranges_in(withheld):
             states[first : last + 1] = bytes([ELSEWHERE]) * (last + 1 - first)
@@ -412,6 +436,8 @@ class EngineEnvironment(Environment):
         foreign = {slot for slot in strays if states[slot] == ELSEWHERE}
         foreign.update(slots_of(record.copies | record.kept()), self.importing, *self.announced.values())
         changed = foreign ^ databases[0].foreign_slots
+        if changed or bool(foreign) != bool(self.foreign):  # a full sync may have replaced the databases
+            self.foreign = mask_of(ranges_of(foreign))
         for database in databases:
             database.foreign_slots = foreign
         for listener in self.on_foreign_changed if changed else ():

@@ -10,6 +10,8 @@ from miniredis.cluster.ownership.ownership import Ownership
 from miniredis.cluster.protocol.nodes_file import load, own_id
 from miniredis.cluster.protocol.participant import Participant
 from miniredis.cluster.protocol.view import ClusterView
+from miniredis.cluster.queries.shared_links import SharedLinks
+from miniredis.cluster.queries.shares import Mailboxes
 from miniredis.dispatch.executor import Engine
 
 
@@ -32,5 +34,7 @@ class LocalNode:
         self.participant = Participant(world, self.view)
         self.ownership = Ownership(world, self.participant)
         self.login = NodeLogin(engine, self.view)
+        self.query_links = SharedLinks(world)
+        self.mailboxes = Mailboxes(engine)
         #: Fields of CLUSTER INFO that the bus counts: name and current value.
         self.bus_figures: list[tuple[str, Callable[[], int]]] = []

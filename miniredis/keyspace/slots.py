@@ -42,6 +42,7 @@ class KeysBySlot:
     def __init__(self) -> None:
         self._slots: list[set[bytes] | None] = [None] * SLOTS
         self._digits = bytearray(b"0" * SLOTS)  # 1 for each slot with keys
+        self._mask: int | None = 0  # the same as a number; None after a change
 
     def add(self, key: bytes) -> None:
         slot = key_slot(key)
@@ -49,6 +50,7 @@ class KeysBySlot:
         if keys is None:
             self._slots[slot] = {key}
             self._digits[slot] = ord("1")
+            self._mask = None
         else:
             keys.add(key)
 
@@ -60,6 +62,7 @@ class KeysBySlot:
             if not keys:
                 self._slots[slot] = None
                 self._digits[slot] = ord("0")
+                self._mask = None
 
     def count(self, slot: int) -> int:
         keys = self._slots[slot]
@@ -80,8 +83,13 @@ class KeysBySlot:
 
     def used_mask(self) -> int:
         """As `used`, with a bit for each slot; it is much faster."""
-        return int(self._digits[::-1], 2)
+        mask = self._mask
+        if mask is None:
+            mask = int(self._digits[::-1], 2)
+            self._mask = mask
+        return mask
 
     def clear(self) -> None:
         self._digits = bytearray(b"0" * SLOTS)
+        self._mask = 0
         self._slots = [None] * SLOTS

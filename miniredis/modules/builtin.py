@@ -76,7 +76,7 @@ BUILT_IN: Final = (
         VERSION,
         types="TSDB-TYPE",
         categories="timeseries",
-        prefixes="ts.",
+        prefixes="ts. _ts.",
         directives="miniredis.modules.timeseries_directives",
     ),
     BuiltIn(

@@ -27,6 +27,10 @@ class DrawnReply:
         self._random = random
         self.left = count
 
+    def prepend(self, data: bytes) -> None:
+        """Send these bytes first, to make the reply the last part of another."""
+        self._header = data + self._header
+
     def append_piece(self, out: list[bytes]) -> bool:
         """Append the next elements; False after the last."""
         if self._header:

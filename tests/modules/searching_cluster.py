@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import deque
+
 from twisted.internet.defer import Deferred, fail, succeed
 
 from miniredis.cluster.migration.moving import Listener, NotConnected, NotSent, Replies, Target, TargetLinks
@@ -25,29 +27,31 @@ class NodeTarget(Target):
         self.client.on_output = self._read
         self._parser = ReplyParser()
         self._replies: Replies = []
-        self._wanted = 0
-        self._deferred: Deferred[Replies] | None = None
+        #: The open requests, each with its number of replies.
+        self._asked: deque[tuple[Deferred[Replies], int]] = deque()
+        links.opened.append(self)
 
     def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[Replies]:
-        if self.node.is_down:
+        if self.node.is_down or self.node.port in self.links.refusing or self.has_ended:
+            self.close()
             return fail(NotSent())
-        self._wanted = len(commands)
-        self._replies = []
-        deferred = self._deferred = Deferred()
-        self.node.engine.time.call_later(timeout_s, lambda: deferred.called or self.close())
-        if self.node.port in self.links.silent:
-            return deferred
-        self.client.send(b"".join([encode_command(argv) for argv in commands]))
-        self._read()
+        deferred: Deferred[Replies] = Deferred()
+        self._asked.append((deferred, len(commands)))
+        timer = self.node.engine.time.call_later(timeout_s, self.close)
+        deferred.addBoth(lambda result: (timer.active() and timer.cancel(), result)[1])
+        if self.node.port not in self.links.silent:
+            self.links.before_request(self.node, commands[-1])
+            self.client.send(b"".join([encode_command(argv) for argv in commands]))
+            self._read()
         return deferred
 
     def _read(self) -> None:
         self._parser.feed(self.client.received())
-        while self._deferred is not None and (reply := self._parser.next()) is not NEEDS_MORE:
+        while self._asked and (reply := self._parser.next()) is not NEEDS_MORE:
             self._replies.append(reply)
-            if len(self._replies) == self._wanted:
-                deferred, self._deferred = self._deferred, None
-                deferred.callback(self._replies)
+            if len(self._replies) == self._asked[0][1]:
+                replies, self._replies = self._replies, []
+                self._asked.popleft()[0].callback(replies)
 
     def listen(self, listener: Listener) -> None:
         raise AssertionError("search waits for the reply to each request")
@@ -56,10 +60,10 @@ class NodeTarget(Target):
         raise AssertionError("search waits for the reply to each request")
 
     def close(self) -> None:
-        deferred, self._deferred = self._deferred, None
+        self.has_ended = True
         self.client.disconnect()
-        if deferred is not None:
-            deferred.errback(NotSent())
+        while self._asked:
+            self._asked.popleft()[0].errback(NotSent())
 
 
 class NodeLinks(TargetLinks):
@@ -67,8 +71,17 @@ class NodeLinks(TargetLinks):
         self.joined = joined
         #: Ports of nodes that accept requests and never reply.
         self.silent: set[int] = set()
-        #: Ports of nodes that refuse connections.
+        #: Ports of nodes that refuse connections, and break those that they have.
         self.refusing: set[int] = set()
+        self.opened: list[NodeTarget] = []
+        #: Called with the node and the request, before it arrives.
+        self.before_request = lambda node, argv: None
+
+    def thaw(self) -> None:
+        """Let the silent nodes answer again; their connections have lost requests."""
+        silent, self.silent = self.silent, set()
+        for target in [each for each in self.opened if each.node.port in silent]:
+            target.close()
 
     def connect(self, host: bytes, port: int, timeout_s: float) -> Deferred[Target]:
         node = self.joined.nodes[port]

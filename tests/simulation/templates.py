@@ -136,7 +136,7 @@ def examples_of(kind: str) -> list[str]:
 #: For each reason, patterns of the commands that no client and no operator sends.
 EXCUSED = {
     "Servers send them to each other in every run that has several.": """psync replconf restore-asking _ft.shard
-        _ft.change cluster|syncslots""",
+        _ft.change _ts.shard cluster|syncslots""",
     "They are older names of commands that are sent.": "sync slaveof cluster|slaves _ft.config|* ft.synadd",
     "They neither use data nor wait.": """*|help command command|* lolwut pfselftest acl|cat acl|digest config|info
         latency|graph cluster|replicas cluster|count-failure-reports client|capa""",

@@ -62,7 +62,7 @@ INTERPRETED = """
 #: All functions of these modules are hot: the profile lacks the replica, cluster, restart or slow reader they need.
 ALL_HOT = """
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
-    dispatch.postponing.* modules.search.index.waiting_vectors replication.* server.*
+    dispatch.postponing.* modules.search.index.scope modules.search.index.waiting_vectors replication.* server.*
     keyspace.segments.* keyspace.snapshot_forms keyspace.view persistence.checkpoints.gate persistence.checkpoints.room
     datatypes.paging.* datatypes.lists.paged_list persistence.checkpoints.first_page
     keyspace.slot_form keyspace.slot_view cluster.migration.slot_stream

@@ -49,6 +49,8 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
         self._unanswered: deque[Deferred[Replies]] = deque()
         self._listener: Listener | None = None
         self._timeout_s = 0.0
+        #: Why this side has closed the connection.
+        self._cause = ""
 
     def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[Replies]:
         return self.ask_encoded(b"".join(map(encode_command, commands)), len(commands), timeout_s)
@@ -100,6 +102,7 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
 
     def timed_out(self) -> None:
         self.has_timed_out = True
+        self._cause = "no reply came in time"
         self.close()
 
     def dataReceived(self, data: bytes) -> None:
@@ -114,6 +117,7 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
         return True
 
     def invalid_reply(self, problem: ProtocolError, data: bytes) -> None:
+        self._cause = "the reply is not RESP; the port may need TLS"
         self.close()
 
     def close(self) -> None:
@@ -125,14 +129,17 @@ class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):
         self._connecting.callback(self)
 
     def connection_failed(self, reason: Failure) -> None:
-        self._connecting.errback(NotConnected())
+        self.links.shared.pop(self, None)
+        self._connecting.errback(NotConnected(reason.getErrorMessage()))
 
     def connectionLost(self, reason: Failure = connectionDone) -> None:
         super().connectionLost()
         self.end()
         self.links.forget(self)
+        self.links.shared.pop(self, None)
+        cause = self._cause or reason.getErrorMessage()
         while self._unanswered:
-            self._unanswered.popleft().errback(NotSent())
+            self._unanswered.popleft().errback(NotSent(cause))
         listener, self._listener = self._listener, None
         if listener is not None:
             listener.lost()
@@ -145,12 +152,21 @@ class ReactorLinks(TargetLinks):
         self.reactor = reactor
         self.wrap: Wrap = without_tls
         self._kept: dict[Address, list[TargetProtocol]] = {}
+        #: The connections of `connect_shared`.
+        self.shared: dict[TargetProtocol, None] = {}
 
     def connect(self, host: bytes, port: int, timeout_s: float) -> Deferred[Target]:
         return self._connect(host, port, timeout_s, (host, port))
 
     def connect_as(self, host: bytes, port: int, timeout_s: float, credentials: list[bytes]) -> Deferred[Target]:
         return self._connect(host, port, timeout_s, (host, port, b"", *credentials))
+
+    def connect_shared(self, host: bytes, port: int, timeout_s: float) -> Deferred[Target]:
+        deferred: Deferred[Target] = Deferred()
+        target = TargetProtocol(self, (host, port), deferred)
+        self.shared[target] = None
+        target.connect(self.reactor, host.decode("utf-8", "replace"), port, timeout_s, self.wrap)
+        return deferred
 
     def _connect(self, host: bytes, port: int, timeout_s: float, address: Address) -> Deferred[Target]:
         deferred: Deferred[Target] = Deferred()
@@ -186,5 +202,5 @@ class ReactorLinks(TargetLinks):
                 del self._kept[target.address]
 
     def stop(self) -> None:
-        for target in [target for kept in self._kept.values() for target in kept]:
+        for target in [*self.shared, *[target for kept in self._kept.values() for target in kept]]:
             target.close()

@@ -45,7 +45,7 @@ NOT_ANSWERED = b"IOERR error or timeout reading to target instance"
 
 
 class NotConnected(Exception):
-    """The connection to the other server failed."""
+    """The connection to the other server failed; the argument says why."""
 
 
 class NotSent(Exception):
@@ -77,6 +77,8 @@ class Target(ABC):
         self.is_reused = False
         #: It was closed because no reply came in time; the other server may have run the request.
         self.has_timed_out = False
+        #: It is closed, and takes no further request.
+        self.has_ended = False
         self.credentials: list[bytes] = []
         #: The RDB version for its payloads (0: the lowest that can store a value); -1: not yet requested.
         self.form = -1
@@ -131,6 +133,10 @@ class TargetLinks:
 
         `target.credentials` are those with which it has logged in: empty for a new connection.
         """
+        return self.connect(host, port, timeout_s)
+
+    def connect_shared(self, host: bytes, port: int, timeout_s: float) -> Deferred[Target]:
+        """Open a new connection that stays open while it is not used."""
         return self.connect(host, port, timeout_s)
 
     def give_back(self, target: Target) -> None:

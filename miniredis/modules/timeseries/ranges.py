@@ -36,10 +36,20 @@ def samples_of(series: Series, span: RangeOptions, most: int, *, is_reverse: boo
 
 def reduced_samples(members: list[Series], span: RangeOptions, reducer: bytes, *, is_reverse: bool) -> list[Sample]:
     """Reduce several series to one: for each time the reducer combines their values."""
+    return reduced_values((values_to_reduce(series, span) for series in members), span, reducer, is_reverse=is_reverse)
+
+
+def values_to_reduce(series: Series, span: RangeOptions) -> list[tuple[int, float]]:
+    return [(time_ms, values[0]) for time_ms, values in samples_of(series, span, -1, is_reverse=False)]
+
+
+def reduced_values(
+    members: Iterable[Iterable[tuple[int, float]]], span: RangeOptions, reducer: bytes, *, is_reverse: bool
+) -> list[Sample]:
     by_time: dict[int, list[float]] = {}
-    for series in members:
-        for time_ms, values in samples_of(series, span, -1, is_reverse=False):
-            by_time.setdefault(time_ms, []).append(values[0])
+    for values in members:
+        for time_ms, value in values:
+            by_time.setdefault(time_ms, []).append(value)
     times = sorted(by_time, reverse=is_reverse)
     shown = times if span.most < 0 else times[: span.most]
     return [(time_ms, [reduced(reducer, by_time[time_ms])]) for time_ms in shown]

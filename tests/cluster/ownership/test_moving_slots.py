@@ -95,8 +95,8 @@ def test_a_returning_slot_is_open_again_if_the_target_dies_before_it_has_answere
 
 LISTINGS = (
     *("DBSIZE", "KEYS *", "SCAN 0 COUNT 100", "SCAN 0 COUNT 100 TYPE hash", "RANDOMKEY", "INFO keyspace"),
-    *("TS.QUERYINDEX a=b", "TS.MGET FILTER a=b", "_FT.SHARD FT.SEARCH i * NOCONTENT", "_FT.SHARD FT.TAGVALS i t"),
-    "_FT.SHARD FT.MGET i {06S}h",
+    *("_TS.SHARD TS.QUERYINDEX a=b", "_TS.SHARD TS.MGET FILTER a=b", "_FT.SHARD FT.SEARCH i * NOCONTENT"),
+    *("_FT.SHARD FT.TAGVALS i t", "_FT.SHARD FT.MGET i {06S}h"),
 )
 
 

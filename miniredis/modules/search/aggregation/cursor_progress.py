@@ -2,7 +2,8 @@
 
 A cursor passes the documents in the order of their numbers.  A document that is indexed again gets a number past the
 end of that pass, so one that was returned never comes again.  The key of one that was not returned yet is noted, and a
-further pass over the newer documents returns only such keys.
+further pass over the newer documents returns only such keys.  Those that it does not find are *missed*: they were
+deleted, match no more, or have moved to another shard.
 """
 
 from __future__ import annotations
@@ -20,6 +21,9 @@ class CursorProgress(RemovalListener):
         #: In a further pass: the keys that it has yet to return.
         self._wanted: set[bytes] | None = None
         self._moved: set[bytes] = set()
+        self.missed: list[bytes] = []
+        #: The marks of the first pass's scope, if that is limited.
+        self.marks: bytearray | None = None
 
     def takes(self, document: Document) -> bool:
         """Whether the cursor returns this match; if so, it counts as returned."""
@@ -39,10 +43,13 @@ class CursorProgress(RemovalListener):
             is_ahead = document.key in self._wanted
         else:
             is_ahead = self._position < document.number <= self._last
+            is_ahead = is_ahead and (self.marks is None or self.marks[document.number] != 0)
         if is_ahead and (self._returned is None or document.key not in self._returned):
             self._moved.add(document.key)
 
     def begin_pass(self) -> bool:
         """Call this at the end of a pass; returns whether another one is needed."""
+        if self._wanted:
+            self.missed += [key for key in self._wanted if key not in self._moved]
         self._wanted, self._moved = self._moved, set()
         return len(self._wanted) > 0

@@ -25,6 +25,7 @@ from miniredis.modules.search.base.object_sizes import row_bytes
 from miniredis.modules.search.execution.combined_iterators import matched_terms
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.index.doc_table import Document
+from miniredis.modules.search.index.scope import Scope
 from miniredis.resp.errors import ReplyError
 
 #: The number of rows in a batch.
@@ -200,6 +201,7 @@ class Pipeline:
             documents = source.matches.documents
             documents.listeners = [each for each in documents.listeners if each is not source.progress]
             if follows:
+                source.progress.marks = source.matches.marks
                 documents.listeners.append(source.progress)
 
     def read_ahead(self) -> None:
@@ -227,6 +229,15 @@ class Pipeline:
         """Whether an affix or a pattern of the query matches more terms than were searched."""
         source = self._source
         return isinstance(source, MatchedRows) and source.matches.options.has_more_expansions
+
+    def scope(self) -> Scope | None:
+        source = self._source
+        return source.matches.options.scope if isinstance(source, MatchedRows) else None
+
+    def missed_keys(self) -> list[bytes]:
+        """At the end of a cursor: the keys that left the index before their turn."""
+        source = self._source
+        return source.progress.missed if isinstance(source, MatchedRows) and source.progress is not None else []
 
     def memory(self) -> int:
         """The estimated bytes of the rows that the steps have stored."""

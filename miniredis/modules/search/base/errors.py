@@ -54,6 +54,7 @@ class Code(Enum):
 #: The text of a timeout, as an error or a warning.
 TIMED_OUT: Final = b"Timeout limit was reached"
 #: The warning that an affix or a pattern matches more words than were searched.
+LACKS_DOCUMENTS: Final = b"The index lacks documents whose values are damaged; see INFO problems"
 TOO_MANY_EXPANSIONS: Final = b"Max prefix expansions limit was reached"
 
 

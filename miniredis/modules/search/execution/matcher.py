@@ -240,8 +240,13 @@ class Matcher:
         return scores[0] if scores else None
 
 
-def matcher_of(iterator: DocIterator, similarity: Similarity, documents: DocTable, last: int) -> Matcher | None:
-    """The matcher of an iterator that has not moved or collected yet; None if there is none."""
+def matcher_of(
+    iterator: DocIterator, similarity: Similarity, documents: DocTable, last: int, marks: bytearray | None = None
+) -> Matcher | None:
+    """The matcher of an iterator that has not moved or collected yet; None if there is none.
+
+    With `marks` it passes only the documents that are marked there.
+    """
     new_matcher = native.new_matcher
     if new_matcher is None or not last:
         return None
@@ -249,6 +254,9 @@ def matcher_of(iterator: DocIterator, similarity: Similarity, documents: DocTabl
     plan = planning.plan(iterator)
     if plan is None:
         return None
+    if marks is not None:
+        parts: list[object] = [plan, (Kind.MARKED, 0.0, marks, 0, 0.0)]
+        plan = (Kind.INTERSECTION, 1.0, parts, 0, 0.0)
     scorer = similarity.scorer
     formula = Formula.NO_SCORES
     if scorer is Scorer.BM25_STANDARD:

@@ -100,6 +100,8 @@ class Matches:
         self._taken_scores: list[float] = []
         #: The score that it found for the current document.
         self._score: float = 0.0
+        #: A byte for each document number, 1 if it is in the query's scope; None: all are.
+        self.marks: bytearray | None = None
         #: Whether the query returns distances.
         self.has_distances = len(self._distance_names) > 0
 
@@ -118,6 +120,12 @@ class Matches:
         """The work before the first match.  If it was not begun, the first request for a match does it all."""
         planner = self._planner
         tree = self._tree
+        scope = self.options.scope
+        if scope is not None and scope.is_limited:
+            by_slot = scope.slot_marks(self._index.slot_marks)
+            while by_slot is not None and by_slot.extend(self._documents, self._last):
+                yield
+            self.marks = scope.marks(self._documents, by_slot)
         for scan in reversed(self._scans):
             yield from scan.run()
             planner.known[id(scan.node)] = scan.found
@@ -135,8 +143,11 @@ class Matches:
             self._iterator = planner.find(tree) or self._iterator
         elif tree.children:
             self._allowing = planner.find(tree.children[0]) or DocIterator(0.0)
+        elif self.marks is not None:
+            self._allowing = MatchAllIterator(self._last, 1.0)
         if self.nodes <= MAX_NODES and (self._allowing is not None or not self.is_nearest):
-            self._matcher = matcher_of(self._allowing or self._iterator, self._similarity, self._documents, self._last)
+            iterator = self._allowing or self._iterator
+            self._matcher = matcher_of(iterator, self._similarity, self._documents, self._last, self.marks)
         if self._matcher is not None:
             self._matcher.next_number = self._next_number
         if planner.to_collect:
@@ -174,7 +185,7 @@ class Matches:
                 left -= 1
                 if number == iterator.current:
                     document = self._documents.get(number)
-                    if document is not None:
+                    if document is not None and self.is_in_scope(number):
                         highest = max(highest, similarity.document(document, iterator, -1.0))
                     number += 1
                 else:
@@ -185,6 +196,10 @@ class Matches:
                     self._budget.left = WORK_AT_ONCE
                 number = iterator.seek(number)
         similarity.divisor = highest
+
+    def is_in_scope(self, number: int) -> bool:
+        marks = self.marks
+        return marks is None or marks[number] != 0
 
     def next(self) -> Document | None:
         """The next matching document; None at the end."""
@@ -215,7 +230,7 @@ class Matches:
                 break
             document = documents.get(number)
             number += 1
-            if document is not None:
+            if document is not None and self.is_in_scope(document.number):
                 self._next_number = number
                 self._document = document
                 return document
@@ -281,7 +296,8 @@ class Matches:
     def several(self, most: int) -> list[Document]:
         """Up to `most` next documents, as `next_in_step` returns them.  They have no scores."""
         matcher = self.matcher()
-        if isinstance(self._iterator, MatchAllIterator) and self._nearest is None and not self._taken:
+        matches_all = isinstance(self._iterator, MatchAllIterator) and self.marks is None
+        if matches_all and self._nearest is None and not self._taken:
             first = self._next_number if matcher is None else matcher.next_number
             every = self._documents.following(first, self._last, most)
             if every:
@@ -428,7 +444,7 @@ class Matches:
                 return False
             if number != iterator.current:
                 break
-            if alive[number]:
+            if alive[number] and self.is_in_scope(number):
                 allowed[number >> 3] |= 1 << (number & 7)
                 self._allowed_count += 1
             number += 1

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
 from miniredis.modules.search.execution.scoring import Scorer
+from miniredis.modules.search.index.scope import Scope
 
 
 class Options:
@@ -31,6 +32,11 @@ class Options:
         self.scores_tags = True
         #: Whether a fuzzy word can match an empty text; dialect 1 knows none.
         self.finds_empty = True
+        #: None: all documents.
+        self.scope: Scope | None = None
+
+    def lacks_documents(self) -> bool:
+        return self.scope is not None and self.scope.lacks_documents
 
     def limited(self, terms: list[bytes]) -> list[bytes]:
         """The terms that an affix or a pattern may expand to."""

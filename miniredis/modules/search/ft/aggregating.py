@@ -12,7 +12,7 @@ from miniredis.dispatch.postponing.read_locks import ReadLock
 from miniredis.modules.search.aggregation.pipeline import MatchedRows, Pipeline
 from miniredis.modules.search.base.ast import VectorQuery
 from miniredis.modules.search.base.columns import Columns, Row
-from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
+from miniredis.modules.search.base.errors import LACKS_DOCUMENTS, TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
@@ -136,6 +136,9 @@ class Aggregation(SlicedQuery):
             self.rows = _with_scores(self.rows, self._scores, self._resp)
         if self._pipeline.has_more_expansions():
             self.warnings.append(Status(TOO_MANY_EXPANSIONS))
+        scope = self._pipeline.scope()
+        if scope is not None and scope.lacks_documents:
+            self.warnings.append(Status(LACKS_DOCUMENTS))
         if self._resp == 2:
             self.rows.insert(0, total)  # a copy would read every row
             return self.rows
@@ -193,6 +196,10 @@ class CursorRead(Aggregation):
             self.cursor.stop_following()
 
     def reply(self) -> object:
+        pipeline = self._pipeline
+        scope = pipeline.scope()
+        if scope is not None and scope.check_missed is not None and pipeline.is_done():
+            scope.check_missed(pipeline.missed_keys())
         return [super().reply(), self._keep_or_free()]
 
     def _keep_or_free(self) -> int:

@@ -19,6 +19,7 @@ from miniredis.modules.search.ft.sources import Source, source_to_return
 from miniredis.modules.search.index.defrag_roots import index_roots
 from miniredis.modules.search.index.libraries import missing_libraries
 from miniredis.modules.search.index.memory import MemoryTotal
+from miniredis.modules.search.index.scope import Scope
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search_directives import ARRAY_SLOP, MIN_PHONETIC, MIN_STEMMED, ON_OOM
 
@@ -54,6 +55,11 @@ class Catalog(IndexedKeys):
         #: The versions that it has sent with a change, and whether it has sent a whole definition instead.
         self.sent_versions: tuple[int, int] | None = None
         self.is_merging = False
+        #: The running command answers for some slots, also if this node itself has asked; it may add to the notes.
+        self.answers_share = False
+        self.share_notes: list[object] = []
+        #: In a cluster: limits the scope of a query that the running command starts.
+        self.limit_scope: Callable[[Scope], None] | None = None
         self.memory = MemoryTotal(engine.keyspace.memory.reporters)
         self.cursors = ResultCursors(engine, self.memory)
         self._listener = KeyListener(self)
@@ -83,6 +89,13 @@ class Catalog(IndexedKeys):
             raise search_error(Code.OOM, b"Not enough memory available to execute the query")
         entry.dialects |= 1 << dialect
         self.dialects |= 1 << dialect
+
+    def new_scope(self) -> Scope:
+        """The documents that a query of the running command sees."""
+        scope = Scope()
+        if self.limit_scope is not None:
+            self.limit_scope(scope)
+        return scope
 
     # -- names
 
@@ -135,6 +148,7 @@ class Catalog(IndexedKeys):
         entry.scan = None
         entry.restoring = None
         entry.forget_changes()
+        self.indexer.forget_damage(entry)
         self.cursors.drop_index(entry.definition)
         self.memory.forget(entry.current_index)
         self.stop_following()
@@ -174,6 +188,9 @@ class Catalog(IndexedKeys):
 
     def key_changed(self, key: bytes) -> None:
         self.indexer.key_changed(key)
+
+    def keys_changed(self, keys: list[bytes]) -> None:
+        self.indexer.keys_changed(keys)
 
     def expiry_changed(self, key: bytes) -> None:
         self.indexer.expiry_changed(key)
@@ -226,6 +243,7 @@ class Catalog(IndexedKeys):
     def replaced(self) -> None:
         for entry in self.entries.values():
             entry.forget_changes()
+            self.indexer.forget_damage(entry)
             self.cursors.drop_index(entry.definition)
             self.memory.forget(entry.current_index)
             entry.current_index = SearchIndex(entry.definition)

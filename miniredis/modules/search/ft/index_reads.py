@@ -6,11 +6,13 @@ from collections.abc import Callable
 
 from miniredis.commands.context import Context
 from miniredis.dispatch.postponing.read_locks import ReadLock
-from miniredis.modules.search.base.errors import index_not_found
+from miniredis.modules.search.base.errors import LACKS_DOCUMENTS, index_not_found
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.index_access import demand_access
 from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.scheduler import QuerySteps, RunningQuery, SlicedQuery
+from miniredis.modules.search.index.scope import Scope
+from miniredis.resp.errors import error
 
 
 class _IndexRead(RunningQuery):
@@ -18,7 +20,7 @@ class _IndexRead(RunningQuery):
 
     def __init__(
         self, catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes], open_: Callable[[Entry], SlicedQuery],
-        timeout_ms: int, missing: bytes, may_lack_documents: bool,
+        timeout_ms: int, missing: bytes, may_lack_documents: bool, scope: Scope, fails_if_partial: bool,
     ) -> None:  # fmt: skip
         super().__init__(catalog.engine, ctx, timeout_ms)
         self._catalog = catalog
@@ -28,6 +30,8 @@ class _IndexRead(RunningQuery):
         self._missing = missing
         self._may_lack_documents = may_lack_documents
         self._client_patterns = catalog.client_patterns
+        self._scope = scope
+        self._fails_if_partial = fails_if_partial
 
     def find_lock(self) -> ReadLock:
         catalog = self._catalog
@@ -46,22 +50,34 @@ class _IndexRead(RunningQuery):
     def begin(self) -> None:
         if not self._may_lack_documents:
             self._entry.deadlines.demand_all_read()
+        scope = self._scope
+        scope.lacks_documents = len(self._entry.current_index.damaged) > 0
+        if scope.lacks_documents and self._fails_if_partial:
+            raise error(LACKS_DOCUMENTS)
+        if scope.narrow is not None:
+            scope.narrow(scope)
+        if not scope.is_limited and self._entry.current_index.slot_marks:
+            self._entry.current_index.slot_marks = []
         self.index_name = self._entry.definition.name
         self.start(self._open(self._entry))
 
 
 def read_index(
     catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes], open_: Callable[[Entry], SlicedQuery],
-    timeout_ms: int, missing: bytes = b"", may_lack_documents: bool = False,
+    timeout_ms: int, missing: bytes = b"", may_lack_documents: bool = False, scope: Scope | None = None,
+    fails_if_partial: bool = False,
 ) -> object:  # fmt: skip
     """Run a query on the index that the first argument names.  Returns the reply, or a Deferred if it takes long.
 
     `open_` is called when the index has all changes, and again if the query must begin again.  Unless
     `may_lack_documents`, the reply is an error while the disk fails to deliver a document.  If the index is dropped
-    meanwhile, the error ends with the words `missing`.
+    meanwhile, the error ends with the words `missing`.  The `scope` is brought up to date before each `open_`.
     """
     entry.retry_unread()
-    read = _IndexRead(catalog, entry, ctx, argv, open_, timeout_ms, missing, may_lack_documents)
+    scope = scope or catalog.new_scope()
+    read = _IndexRead(
+        catalog, entry, ctx, argv, open_, timeout_ms, missing, may_lack_documents, scope, fails_if_partial
+    )
     return catalog.engine.reads.run(read, entry.lock)
 
 

@@ -141,4 +141,6 @@ def run_query(
 ) -> object:  # fmt: skip
     """`read_index` for a query with these texts."""
     opener = open_ if _are_short(texts) else partial(open_query, request=request, texts=texts, open_=open_)
-    return read_index(catalog, entry, ctx, argv, opener, request.timeout_ms)
+    scope, fails = catalog.new_scope(), request.fails_on_timeout
+    request.scope = scope
+    return read_index(catalog, entry, ctx, argv, opener, request.timeout_ms, scope=scope, fails_if_partial=fails)

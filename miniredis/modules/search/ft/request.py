@@ -14,6 +14,7 @@ from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.execution.scoring import SCORERS
 from miniredis.modules.search.ft.highlight import Highlight
 from miniredis.modules.search.index.definition import LANGUAGES, ArgumentReader
+from miniredis.modules.search.index.scope import Scope
 from miniredis.modules.search.query.attributes import UNITS, checked_circle
 from miniredis.modules.search_directives import (
     CURSOR_IDLE,
@@ -96,6 +97,8 @@ class SearchRequest:
     descends = False
     #: Times each part of the query, for FT.PROFILE.
     clock_ns: Callable[[], int] | None = None
+    #: The documents that the query sees; set when it runs on an index.
+    scope: Scope | None = None
     highlight: Highlight | None = None
     #: FORMAT EXPAND: replies contain JSON values as lists and maps.
     expands = False

@@ -9,7 +9,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.analysis.tokenizer import stemmer_for
-from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
+from miniredis.modules.search.base.errors import LACKS_DOCUMENTS, TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.sorted_runs import skip_some
 from miniredis.modules.search.base.values import NULL, Null, not_a_number, number_text, text_of
@@ -52,6 +52,7 @@ def options_of(request: SearchRequest, definition: Definition) -> Options:
     options.max_expansions = request.max_expansions
     options.min_affix = request.min_affix
     options.tanh_factor = request.tanh_factor
+    options.scope = request.scope
     if request.in_fields is not None:
         options.mask = 0
         for name in request.in_fields:
@@ -63,12 +64,11 @@ def options_of(request: SearchRequest, definition: Definition) -> Options:
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Search(SlicedQuery):
-    """One FT.SEARCH."""
+    """One FT.SEARCH.  `by_name`: order equal matches by key, not by the time of indexing."""
 
-    #: Whether to order equal matches by key; otherwise by the time of indexing.
-    ranks_by_name = False
-
-    def __init__(self, catalog: Catalog, entry: Entry, request: SearchRequest, query: bytes, resp: int) -> None:
+    def __init__(
+        self, catalog: Catalog, entry: Entry, request: SearchRequest, query: bytes, resp: int, by_name: bool = False
+    ) -> None:
         demand_expandable(request, entry.definition, resp)
         self._catalog = catalog
         self._definition = entry.definition
@@ -112,7 +112,7 @@ class Search(SlicedQuery):
             request.offset + request.count if request.count else 0,
             order,
             request.explains_scores,
-            self.ranks_by_name,
+            by_name,
         )
 
     def _find_sort_field(self) -> Field | None:
@@ -236,6 +236,8 @@ class Search(SlicedQuery):
     def reply(self) -> object:
         if self.matches.options.has_more_expansions:
             self._warnings.append(Status(TOO_MANY_EXPANSIONS))
+        if self.matches.options.lacks_documents():
+            self._warnings.append(Status(LACKS_DOCUMENTS))
         return self._reply.whole(self._total, self._warnings)
 
     def is_long(self) -> bool:

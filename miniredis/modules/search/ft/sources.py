@@ -334,7 +334,7 @@ def source_to_index(database: Database, definition: Definition, key: bytes) -> S
     # A hash remembers that it has lent a vector, which a flat one that is only peeked at would forget.
     lends = len(definition.shared_fields) > 0 and not definition.on_json
     value = database.table.get(key) if lends and database.table.address(key) is None else database.table.peek(key)
-    if value is None or database.is_foreign(key) or (database.table.expiring() > 0 and database.is_expired(key)):
+    if value is None or (database.table.expiring() > 0 and database.is_expired(key)):
         return None
     if definition.on_json:
         return _json_source(database, key, value, 1)
@@ -358,7 +358,7 @@ def _has_expired(value: HashValue, now_ms: int) -> bool:
 
 def source_to_return(database: Database, definition: Definition, key: bytes, dialect: int) -> Source | None:
     """The document at a key, for a reply; None if there is none of the index's type."""
-    value = None if database.is_foreign(key) else database.peek(key)
+    value = database.peek(key)
     if definition.on_json:
         return _json_source(database, key, value, dialect)
     if not isinstance(value, HashValue):

@@ -38,6 +38,7 @@ from miniredis.modules.search.index.geoshape import NoShape, Shapes
 from miniredis.modules.search.index.lexicon import MAX_TEXT_BYTES, TEXTS, Text, discard, native
 from miniredis.modules.search.index.numeric import NumericIndex
 from miniredis.modules.search.index.postings import make_detail, stored_bytes
+from miniredis.modules.search.index.scope import SlotMarks
 from miniredis.modules.search.index.shared_values import LONGEST_SHARED, shared, shared_tuple
 from miniredis.modules.search.index.terms import Terms
 from miniredis.modules.search.index.vector import VectorField
@@ -89,6 +90,10 @@ class SearchIndex:
         #: Stands for the index, and its `documents.changes` when it was last saved.
         self.identity = object()
         self.saved_changes: int = 0
+        #: For queries that leave out the documents of some slots.
+        self.slot_marks: list[SlotMarks] = []
+        #: The keys with a prefix of the index that it lacks because their values cannot be read.
+        self.damaged: set[bytes] = set()
         self.failures: int = 0
         self.last_failure: bytes = b"N/A"
         self.last_failure_key: bytes = b"N/A"

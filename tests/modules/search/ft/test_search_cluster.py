@@ -330,7 +330,7 @@ def test_results_of_other_shards_are_returned_if_one_times_out(searching: Search
         for command in (search, grouping):
             assert searching.ask(*command, node=0) == b"-SEARCH_TIMEOUT Timeout limit was reached\r\n"
     finally:
-        searching.links.silent.clear()
+        searching.links.thaw()
         searching.nodes[0].call("CONFIG", "SET", "search-on-timeout", "return")
 
 

@@ -39,7 +39,7 @@ AGGREGATE_SYNTAX: Final = (
 )
 def ft_aggregate(ctx: Context, argv: list[bytes]) -> object:
     shards = shards_of(ctx, argv)
-    if shards:
+    if shards is not None:
         demand_waiting(ctx, argv)
         return reply_in_slices(catalog_of(ctx).engine, merged_aggregation(ctx, shards, argv), 0, ctx)
     return aggregate_reply(catalog_of(ctx), readable_index(ctx, argv), ctx, argv)

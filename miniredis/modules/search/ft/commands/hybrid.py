@@ -26,7 +26,7 @@ from miniredis.modules.search.ft.commands.hybrid_explaining import explained_fus
 from miniredis.modules.search.ft.commands.hybrid_plan import EXPLAINED, HybridPlan
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest, parse_hybrid
 from miniredis.modules.search.ft.coordinator.search_merging import shared_options
-from miniredis.modules.search.ft.coordinator.shards import Shard, demand_waiting, shards_of
+from miniredis.modules.search.ft.coordinator.shards import Shards, demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.indexing.indexer import Entry
@@ -246,7 +246,7 @@ def shard_hybrid(ctx: Context, argv: list[bytes]) -> object:
     )
 
 
-def merged_hybrid(ctx: Context, shards: list[Shard], argv: list[bytes], request: HybridRequest) -> Hybrid:
+def merged_hybrid(ctx: Context, shards: Shards, argv: list[bytes], request: HybridRequest) -> Hybrid:
     """Run FT.HYBRID over all shards, for a client."""
     catalog = catalog_of(ctx)
     entry = readable_index(ctx, argv)
@@ -254,7 +254,7 @@ def merged_hybrid(ctx: Context, shards: list[Shard], argv: list[bytes], request:
         catalog.cursors.demand_room(entry.definition, 2)
     demand_waiting(ctx, argv)
     words = [*argv, *shared_options(request)]
-    branches = ClusterBranches(shards, request, words, lambda: shard_hybrid(ctx, words))
+    branches = ClusterBranches(shards, request, words, shard_hybrid)
     return Hybrid(catalog, entry, request, branches, ctx.server.random, ctx.resp)
 
 

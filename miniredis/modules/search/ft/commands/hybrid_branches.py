@@ -5,13 +5,21 @@ from __future__ import annotations
 from operator import itemgetter
 from typing import Any, Final
 
-from twisted.internet.defer import Deferred, DeferredList
+from twisted.internet.defer import Deferred
 
+from miniredis.cluster.queries.gathering import Gathered
 from miniredis.modules.search.aggregation.wire_values import rows_from_wire
 from miniredis.modules.search.base.ast import Node, VectorQuery, special_nodes
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.display_values import with_display
-from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, parameter_not_found, search_error
+from miniredis.modules.search.base.errors import (
+    LACKS_DOCUMENTS,
+    TIMED_OUT,
+    TOO_MANY_EXPANSIONS,
+    Code,
+    parameter_not_found,
+    search_error,
+)
 from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.schema import VectorOptions
 from miniredis.modules.search.base.sorted_runs import sort_in_steps
@@ -20,10 +28,9 @@ from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.execution.top_k import Hit, Order, TopK
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
-from miniredis.modules.search.ft.coordinator.requests import READ
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s
 from miniredis.modules.search.ft.coordinator.shard_rows import placed_rows
-from miniredis.modules.search.ft.coordinator.shards import Here, Shard
+from miniredis.modules.search.ft.coordinator.shards import Here, Shards
 from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import query_tree
 from miniredis.modules.search.ft.searching import options_of
@@ -151,6 +158,8 @@ class LocalBranches(Branches):
                 self.warnings.append(TIMED_OUT + origin)
             elif matches.options.has_more_expansions:
                 self.warnings.append(TOO_MANY_EXPANSIONS + origin)
+        if self.text_matches.options.lacks_documents():
+            self.warnings.append(LACKS_DOCUMENTS)
         yield from _read(self._text_ranking, self.texts)
         yield from _read(self._vector_ranking, self.vectors)
 
@@ -204,26 +213,21 @@ def _read(ranking: TopK, found: list[BranchHit]) -> Steps:
 class ClusterBranches(Branches):
     """Searches all shards.  `here` runs the request on this node."""
 
-    def __init__(self, shards: list[Shard], request: HybridRequest, words: list[bytes], here: Here) -> None:
+    def __init__(self, shards: Shards, request: HybridRequest, words: list[bytes], here: Here) -> None:
         super().__init__()
         self._request = request
         self._answers = Answers(request)
-        self._results: list[tuple[bool, object]] = []
+        self._gathered = Gathered()
         #: The row of each document, with the names of the shard's columns if LOAD * added some.
         self._rows: dict[bytes, tuple[list[bytes] | None, Row]] = {}
-        self.pending = Deferred()
-        patience = patience_s(request.timeout_ms)
-        asked = [shard.ask([READ, *words], here, patience) for shard in shards]
-        DeferredList(asked, consumeErrors=True).addCallback(self._answered, self.pending)
+        self.pending = shards.ask(words, here, patience_s(request.timeout_ms)).addCallback(self._answered)
 
-    def _answered(self, results: list[tuple[bool, object]], waiting: Deferred[None]) -> None:
-        self._results = results
-        waiting.callback(None)
+    def _answered(self, gathered: Gathered) -> None:
+        self._gathered = gathered
 
     def search(self) -> Steps:
         answers = self._answers
-        replies = [reply for _, result in self._results if (reply := answers.take(result)) is not None]
-        answers.demand_some()
+        replies = answers.take_some(self._gathered)
         parts: list[Any] = []
         for parts_of_shard, names, warnings in replies:
             for first in range(0, len(parts_of_shard), MATCHES_AT_ONCE):

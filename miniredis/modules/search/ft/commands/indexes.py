@@ -34,7 +34,7 @@ from miniredis.modules.search.ft.commands.suggestion_commands import SuggestionV
 from miniredis.modules.search.ft.commands.word_commands import words
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards, on_all_primaries
 from miniredis.modules.search.ft.coordinator.convergence import convergence_of
-from miniredis.modules.search.ft.coordinator.info_merging import merged_info
+from miniredis.modules.search.ft.coordinator.info_merging import merged_info, only_count
 from miniredis.modules.search.ft.coordinator.shards import shards_of
 from miniredis.modules.search.ft.formatting import short_text
 from miniredis.modules.search.ft.index_access import catalog_of, demand_access, find_alias, find_index, readable_index
@@ -100,6 +100,7 @@ def _create(ctx: Context, argv: list[bytes]) -> object:
     entry = catalog.add(definition)
     if not definition.skip_initial_scan:
         catalog.indexer.fill(entry)
+        entry.awaits_scan = catalog.is_merging  # the other shards have had the index for long
     ctx.dirty(1)
     return OK
 
@@ -218,7 +219,7 @@ def _watch(server: ModuleServer, entry: Entry) -> None:
 
 def _drop(ctx: Context, entry: Entry, deletes: bool) -> object:
     catalog = catalog_of(ctx)
-    keys = entry.index.documents.keys() if deletes else []
+    keys = ctx.keyspace.databases[0].without_foreign(entry.index.documents.keys()) if deletes else []
     name = entry.definition.name
     catalog.drop(entry)
     ctx.dirty(1)
@@ -388,20 +389,20 @@ def ft_alias_list(ctx: Context, argv: list[bytes]) -> object:
     syntax="index",
     acl="only search",
 )
-@of_all_shards(merged_info)
+@of_all_shards(merged_info, repeated=only_count)
 def ft_info(ctx: Context, argv: list[bytes]) -> object:
     catalog = catalog_of(ctx)
     missing = b"Unknown index name"
     entry = readable_index(ctx, argv, missing)
     resp = ctx.resp
+    scope = catalog.new_scope()
     if shards_of(ctx, argv):
-        entry.finish()  # the merge of all shards needs the reply now
-        return info_reply(entry, catalog.cursors, resp)
+        return info_reply(entry, catalog.cursors, resp, scope)  # the merge of all shards takes only its form
 
     def open_(found: Entry) -> ShortQuery:
-        return ShortQuery(info_reply(found, catalog.cursors, resp))
+        return ShortQuery(info_reply(found, catalog.cursors, resp, scope))
 
-    return read_index(catalog, entry, ctx, argv, open_, 0, missing, may_lack_documents=True)
+    return read_index(catalog, entry, ctx, argv, open_, 0, missing, may_lack_documents=True, scope=scope)
 
 
 @indexes.command(

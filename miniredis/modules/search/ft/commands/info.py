@@ -9,6 +9,7 @@ from miniredis.modules.search.ft.formatting import format_score, short_text
 from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.result_cursors import ResultCursors
 from miniredis.modules.search.index.memory import IndexSizes
+from miniredis.modules.search.index.scope import Scope
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.resp.replies import Double, MapReply, Status
 
@@ -32,7 +33,7 @@ class _Fields:
         return MapReply(self.flat)
 
 
-def info_reply(entry: Entry, open_cursors: ResultCursors, resp: int) -> MapReply:
+def info_reply(entry: Entry, open_cursors: ResultCursors, resp: int, scope: Scope) -> MapReply:
     """The reply of FT.INFO for an index."""
     definition = entry.definition
     index = entry.current_index
@@ -44,7 +45,7 @@ def info_reply(entry: Entry, open_cursors: ResultCursors, resp: int) -> MapReply
     fields.add(b"index_options", _options(definition))
     fields.add(b"index_definition", _definition(definition))
     fields.add(b"attributes", [_attribute(field, definition.on_json, resp) for field in definition.fields])
-    fields.add(b"num_docs", documents)
+    fields.add(b"num_docs", scope.count(index.documents, index.slot_marks))
     fields.add(b"max_doc_id", index.documents.last_number)
     fields.add(b"num_terms", index.terms.size())
     fields.add(b"num_records", records)

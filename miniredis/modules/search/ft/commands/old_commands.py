@@ -194,7 +194,7 @@ def ft_del(ctx: Context, argv: list[bytes]) -> object:
 def _document(ctx: Context, entry: Entry, key: bytes) -> object:
     """The fields of a hash that the index has, or has yet to look at."""
     value = _hash_at(ctx, key)
-    if value is None or not entry.definition.covers(key):
+    if value is None or not entry.definition.covers(key) or ctx.db.is_foreign(key):
         return None
     is_complete = not (entry.is_behind() or entry.is_scanning() or entry.deadlines.read_error)
     if is_complete and entry.current_index.documents.find(key) is None:

@@ -6,8 +6,9 @@ from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from typing import Final
 
-from twisted.internet.defer import Deferred, DeferredList
+from twisted.internet.defer import Deferred
 
+from miniredis.cluster.queries.gathering import Gathered, gather_unchecked
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
@@ -20,9 +21,9 @@ from miniredis.modules.search.ft.commands.hybrid_branches import LocalBranches
 from miniredis.modules.search.ft.commands.hybrid_request import parse_hybrid
 from miniredis.modules.search.ft.coordinator.aggregate_merging import merged_aggregation
 from miniredis.modules.search.ft.coordinator.broadcast import parsed
-from miniredis.modules.search.ft.coordinator.requests import ANSWER_S, READ
+from miniredis.modules.search.ft.coordinator.requests import ANSWER_S
 from miniredis.modules.search.ft.coordinator.search_merging import merged_search
-from miniredis.modules.search.ft.coordinator.shards import Shard, demand_waiting, shards_of
+from miniredis.modules.search.ft.coordinator.shards import SearchQuestion, Shards, demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import format_score, short_text
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.indexing.indexer import Entry
@@ -190,18 +191,16 @@ class ProfiledMerging(ProfiledQuery):
     """The profile of a query in a cluster.  `asked`: the replies of all shards, which contain their profiles."""
 
     def __init__(
-        self, query: SlicedQuery, asked: list[Deferred[object]], resp: int, times: ProfileTimes, command: bytes
+        self, query: SlicedQuery, asked: Deferred[Gathered], resp: int, times: ProfileTimes, command: bytes
     ) -> None:
         super().__init__(query, [], resp, times, is_limited=False)
         self._join = _hybrid_with_profile if command == b"FT.HYBRID" else _with_profile
-        self._asked: Deferred[None] = Deferred()
-        self._replies: list[tuple[bool, object]] = []
+        self._replies: list[object] = []
         self._merged_ns = 0
-        DeferredList(asked, consumeErrors=True).addCallback(self._answered, self._asked)
+        self._asked: Deferred[None] = asked.addCallback(self._answered)
 
-    def _answered(self, replies: list[tuple[bool, object]], waiting: Deferred[None]) -> None:
-        self._replies = replies
-        waiting.callback(None)
+    def _answered(self, gathered: Gathered) -> None:
+        self._replies = [answer.reply for answer in gathered.answers]
 
     def run(self) -> QuerySteps:
         yield from self.query.run()
@@ -211,7 +210,7 @@ class ProfiledMerging(ProfiledQuery):
     def reply(self) -> object:
         reply = self.query.reply()
         shards: list[object] = []
-        for _, answer in self._replies:
+        for answer in self._replies:
             if isinstance(answer, MapReply):
                 profile = answer.flat[-1]
                 # A node of an older release sends its profile without a list of shards.
@@ -274,7 +273,7 @@ def ft_profile(ctx: Context, argv: list[bytes]) -> object:
     return reply_in_slices(catalog_of(ctx).engine, _profiled_merging(ctx, shards, argv, command), 0, ctx)
 
 
-def _profiled_merging(ctx: Context, shards: list[Shard], argv: list[bytes], command: list[bytes]) -> SlicedQuery:
+def _profiled_merging(ctx: Context, shards: Shards, argv: list[bytes], command: list[bytes]) -> SlicedQuery:
     """Profile a query over all shards; each of them runs it once more for its own profile."""
     times = _start_clock(ctx)
     if command[0] == b"FT.HYBRID":
@@ -286,7 +285,7 @@ def _profiled_merging(ctx: Context, shards: list[Shard], argv: list[bytes], comm
     else:
         query = merged_aggregation(ctx, shards, command)
 
-    def here() -> object:
+    def here(ctx: Context, argv: list[bytes]) -> object:
         resp = ctx.resp
         ctx.resp = 3
         try:
@@ -295,7 +294,7 @@ def _profiled_merging(ctx: Context, shards: list[Shard], argv: list[bytes], comm
             ctx.resp = resp
         return reply.addCallback(parsed) if isinstance(reply, Deferred) else parsed(reply)
 
-    asked = [shard.ask([READ, *argv], here, ANSWER_S) for shard in shards]
+    asked = gather_unchecked(SearchQuestion(shards, argv, here, ANSWER_S))
     return ProfiledMerging(query, asked, ctx.resp, times, command[0])
 
 

@@ -22,6 +22,9 @@ from miniredis.modules.search.ft.query_parsing import build_tree, parser_for
 from miniredis.modules.search.ft.request import QueryDefaults, SearchRequest, parse_request
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.searching import search_reply
+from miniredis.modules.search.index.doc_table import DocTable
+from miniredis.modules.search.index.postings import PostingReader
+from miniredis.modules.search.index.scope import Scope
 from miniredis.modules.search.query.explain import Explanation
 from miniredis.resp.drawn import PIECE_ITEMS, ListedReply
 from miniredis.resp.errors import ReplyError
@@ -53,7 +56,7 @@ SEARCH_SYNTAX: Final = (
 )
 def ft_search(ctx: Context, argv: list[bytes]) -> object:
     shards = shards_of(ctx, argv) if engine_of(ctx).parts.find(Cluster) else None  # `shards_of` is not compiled
-    if shards:
+    if shards is not None:
         demand_waiting(ctx, argv)
         return reply_in_slices(catalog_of(ctx).engine, merged_search(ctx, shards, argv), 0, ctx)
     return search_reply(catalog_of(ctx), readable_index(ctx, argv), ctx, argv)
@@ -129,7 +132,7 @@ def encoded_in_pieces(code: CommandCode) -> CommandCode:
         reply = code(ctx, argv)
         if not isinstance(reply, SetReply) or len(reply.members) <= PIECE_ITEMS or not ctx.may_block:
             return reply
-        if catalog_of(ctx).answers_node:
+        if catalog_of(ctx).answers_node or catalog_of(ctx).answers_share:
             return reply
         return ListedReply(
             b"%s%d\r\n" % (b"*" if ctx.resp == 2 else b"~", len(reply.members)), reply.members, b"", ctx.resp
@@ -155,14 +158,34 @@ def _all_tags(ctx: Context, argv: list[bytes], own: object, replies: list[object
 def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
     missing = b"Unknown Index name"
     entry = readable_index(ctx, argv, missing)
-    return read_index(catalog_of(ctx), entry, ctx, argv, lambda found: ShortQuery(_tags_of(found, argv[2])), 0, missing)
+    catalog = catalog_of(ctx)
+    scope = catalog.new_scope()
+
+    def open_(found: Entry) -> ShortQuery:
+        return ShortQuery(_tags_of(found, argv[2], scope))
+
+    return read_index(catalog, entry, ctx, argv, open_, 0, missing, scope=scope)
 
 
-def _tags_of(entry: Entry, name: bytes) -> SetReply:
+def _tags_of(entry: Entry, name: bytes, scope: Scope) -> SetReply:
     field = entry.definition.field(name)
     if field is None:
         raise search_error(Code.ATTR_BAD, b"No such field")
     if field.kind is not FieldType.TAG:
         raise search_error(Code.ATTR_BAD, b"Not a tag field")
-    tags = entry.current_index.tags[field.number]
-    return SetReply([tag for tag in tags.vocabulary.terms() if tags.present(tag) is not None])
+    index = entry.current_index
+    tags = index.tags[field.number]
+    marks = scope.marks_at_once(index.documents, index.slot_marks) if scope.is_limited else None
+    found: list[object] = []
+    for tag in tags.vocabulary.terms():
+        postings = tags.present(tag)
+        if postings is not None and (marks is None or _has_marked(PostingReader(postings), marks, index.documents)):
+            found.append(tag)
+    return SetReply(found)
+
+
+def _has_marked(reader: PostingReader, marks: bytearray, documents: DocTable) -> bool:
+    number = reader.seek(1)
+    while number >= 0 and not (marks[number] and documents.alive[number]):
+        number = reader.seek(number + 1)
+    return number >= 0

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from twisted.internet.defer import Deferred
 
+from miniredis.cluster.cluster import Cluster
+from miniredis.cluster.queries.shares import COLLECT, SHARE, Share, parse_order, with_report
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import WRITE, Command, CommandCode, CommandGroup
@@ -17,6 +20,7 @@ from miniredis.modules.search.ft.coordinator.aggregate_merging import shard_aggr
 from miniredis.modules.search.ft.coordinator.broadcast import VERSION
 from miniredis.modules.search.ft.coordinator.convergence import MERGE, NO_DEFINITIONS, SUMMARY, convergence_of
 from miniredis.modules.search.ft.coordinator.requests import CHANGE, PATTERNS, READ
+from miniredis.modules.search.ft.coordinator.scopes import run_for_share
 from miniredis.modules.search.ft.coordinator.search_merging import shard_search
 from miniredis.modules.search.ft.coordinator.versions import DICTIONARY, KINDS, ROW_WORDS, Rows, Versions, name_of
 from miniredis.modules.search.ft.index_access import catalog_of, demand_access, find_index
@@ -88,6 +92,24 @@ def _run_for_node(
     acl="search",
 )
 def ft_shard(ctx: Context, argv: list[bytes]) -> object:
+    cluster = engine_of(ctx).parts.find(Cluster)
+    if cluster is not None and argv[1] == COLLECT and len(argv) == 3:
+        return cluster.mailboxes.collect(session_of(ctx), argv[2])
+    if cluster is not None and argv[1] == SHARE:
+        mailbox, order, words = parse_order(argv)
+        share = Share(cluster.world, order)
+        reply = _read(ctx, [argv[0], *words], share)
+        reply = (
+            reply.addCallback(partial(with_report, share)) if isinstance(reply, Deferred) else with_report(share, reply)
+        )
+        return cluster.mailboxes.deliver(session_of(ctx), mailbox, reply)
+    if cluster is not None and not cluster.world.has_copy():
+        raise ReplyError(b"MASTERDOWN This replica has no copy of its shard yet")
+    return _read(ctx, argv, None)
+
+
+def _read(ctx: Context, argv: list[bytes], share: Share | None) -> object:
+    """The encoded reply, or a Deferred.  Nodes up to release 0.6 send no order, and so have no `share`."""
     patterns, argv = _split_rights(argv)
     catalog = catalog_of(ctx)
     if argv == [SUMMARY] and (convergence := convergence_of(catalog)) is not None:
@@ -96,12 +118,13 @@ def ft_shard(ctx: Context, argv: list[bytes]) -> object:
             return []  # no error: a node whose masteruser lacks that right then sends all its definitions
         return [word for pair in convergence.versions.summary().items() for word in pair]
     command = _parse_request(ctx, argv, writes=False)
-    if not catalog.had_any and not catalog.dictionaries:
+    if not catalog.had_any and not catalog.dictionaries and (share is None or share.visible):
         raise ReplyError(NO_DEFINITIONS + b" This node has joined after the indexes were made")
+    run = partial(_run_for_node, ctx, command, PARTS.get(command.full_name, command.run), argv, patterns)
     resp = ctx.resp
     ctx.resp = 3
     try:
-        reply = _run_for_node(ctx, command, PARTS.get(command.full_name, command.run), argv, patterns)
+        reply = run() if share is None else run_for_share(catalog, share, argv, run)
     finally:
         ctx.resp = resp
     return reply.addCallback(_written) if isinstance(reply, Deferred) else _written(reply)

@@ -221,7 +221,7 @@ def _merged_corrections(ctx: Context, argv: list[bytes], own: object, replies: l
     "[DIALECT dialect]",
     acl="only search",
 )
-@of_all_shards(_merged_corrections, (b"FULLSCOREINFO",))
+@of_all_shards(_merged_corrections, (b"FULLSCOREINFO",), repeated=lambda reply: None)
 def ft_spellcheck(ctx: Context, argv: list[bytes]) -> object:
     missing = b"Unknown Index name"
     entry = readable_index(ctx, argv, missing)

@@ -19,14 +19,15 @@ from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
 from miniredis.modules.search.ft.aggregating import CursorRead, make_aggregation, next_page, open_plan
+from miniredis.modules.search.ft.coordinator.scopes import MISSED
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, cut_mark, patience_s, shared_options
-from miniredis.modules.search.ft.coordinator.shard_rows import ROWS_A_REQUEST, ClusterReader, ShardReader, ShardRows
-from miniredis.modules.search.ft.coordinator.shards import Shard
+from miniredis.modules.search.ft.coordinator.shard_rows import ROWS_A_REQUEST, ClusterReader, ShardRows
+from miniredis.modules.search.ft.coordinator.shards import SearchQuestion, Shards
 from miniredis.modules.search.ft.index_access import catalog_of, cursor_number, readable_cursor, readable_index
 from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query, run_query
 from miniredis.modules.search.ft.request import demand_expandable
-from miniredis.modules.search.ft.result_cursors import OpenCursor
+from miniredis.modules.search.ft.result_cursors import OpenCursor, ResultCursors
 from miniredis.modules.search.ft.row_loading import Load
 from miniredis.modules.search.ft.scheduler import SlicedQuery
 
@@ -37,7 +38,11 @@ SHARD_ROWS_IDLE_MS: Final = 300_000
 
 
 class ShardAggregation(CursorRead):
-    """Some rows of this shard, for the node that merges them."""
+    """Some rows of this shard, for the node that merges them.  It adds to the `notes` of its share."""
+
+    def __init__(self, cursors: ResultCursors, cursor: OpenCursor, resp: int, notes: list[object]) -> None:
+        super().__init__(cursors, cursor, ROWS_A_REQUEST, resp)
+        self._notes = notes
 
     def _take(self, rows: list[Row]) -> None:
         self.rows += rows_to_wire(rows)
@@ -50,20 +55,22 @@ class ShardAggregation(CursorRead):
         names = self._columns.names if self._columns.has_everything else None
         failure = None if pipeline.failure is None else pipeline.failure.message
         cut = cut_mark(len(self.warnings) > 0, pipeline.has_more_expansions())
+        if pipeline.is_done() and pipeline.missed_keys():
+            self._notes.append([MISSED, *pipeline.missed_keys()])
         return [names, self.rows, pipeline.total, failure, cut, self._keep_or_free()]
 
 
 def shard_aggregation(ctx: Context, argv: list[bytes]) -> object:
     """Run FT.AGGREGATE or FT.CURSOR for another node."""
     catalog = catalog_of(ctx)
-    resp = ctx.resp
+    resp, notes = ctx.resp, catalog.share_notes
     if argv[0].upper() == b"FT.CURSOR":
         # This node reads its own part for a query that was checked already.
         number = readable_cursor(ctx, argv) if catalog.answers_node else cursor_number(argv)
         if argv[1].upper() == b"DEL":
             return catalog.cursors.drop(number)
         known = catalog.cursors.take(number)
-        return next_page(catalog, ctx, ShardAggregation(catalog.cursors, known, ROWS_A_REQUEST, resp))
+        return next_page(catalog, ctx, ShardAggregation(catalog.cursors, known, resp, notes))
     entry = readable_index(ctx, argv)
     request = parse_aggregation(argv, catalog_of(ctx).defaults)
     catalog.admit_query(entry, request.dialect)
@@ -74,15 +81,15 @@ def shard_aggregation(ctx: Context, argv: list[bytes]) -> object:
         steps = division.steps_of_shard()
         pipeline = Pipeline(MatchedRows(matches, plan.columns), steps)
         cursor = OpenCursor(pipeline, division.columns, entry.definition, request)
-        if not request.has_cursor and not any(step.keeps_rows for step in steps):
-            pipeline.read_ahead()  # the client gets one reply, so all rows of this shard must be of one moment
+        if (not request.has_cursor or nearest >= 0) and not any(step.keeps_rows for step in steps):
+            pipeline.read_ahead()  # the other node needs all rows for one reply, so they must be of one moment
         cursor.idle_ms = SHARD_CURSOR_IDLE_MS if request.has_cursor else SHARD_ROWS_IDLE_MS
-        return ShardAggregation(catalog.cursors, cursor, ROWS_A_REQUEST, resp)
+        return ShardAggregation(catalog.cursors, cursor, resp, notes)
 
     return run_query(catalog, entry, ctx, argv, request, [argv[2]], open_)
 
 
-def merged_aggregation(ctx: Context, shards: list[Shard], argv: list[bytes]) -> SlicedQuery:
+def merged_aggregation(ctx: Context, shards: Shards, argv: list[bytes]) -> SlicedQuery:
     """Run FT.AGGREGATE over all shards, for a client."""
     entry = readable_index(ctx, argv)
     request = parse_aggregation(argv, catalog_of(ctx).defaults)
@@ -91,7 +98,7 @@ def merged_aggregation(ctx: Context, shards: list[Shard], argv: list[bytes]) -> 
 
 
 def _open_merging(
-    ctx: Context, shards: list[Shard], argv: list[bytes], entry: Entry, request: AggregateRequest
+    ctx: Context, shards: Shards, argv: list[bytes], entry: Entry, request: AggregateRequest
 ) -> SlicedQuery:
     catalog = catalog_of(ctx)
     plan, _, nearest = open_plan(catalog, entry, request, argv[2], ctx.server.random)
@@ -101,10 +108,9 @@ def _open_merging(
     source = ShardRows(division.columns, division.counts_rows())
     steps = division.steps_of_merging()
     words = [*argv, *shared_options(request)]
-    patience = patience_s(request.timeout_ms)
-    readers = [ShardReader(shard, words, shard_aggregation, ctx, patience) for shard in shards]
+    question = SearchQuestion(shards, words, shard_aggregation, patience_s(request.timeout_ms))
     keeps_rows = any(step.keeps_rows for step in steps)
-    remote_rows = ClusterReader(readers, source, Answers(request), keeps_rows)
+    remote_rows = ClusterReader(question, source, Answers(request), keeps_rows)
     pipeline = Pipeline(source, steps)
     if request.has_cursor:
         cursor = OpenCursor(pipeline, plan.last_columns, entry.definition, request)

@@ -10,18 +10,18 @@ from twisted.python.failure import Failure
 
 from miniredis.cluster.migration.moving import NotConnected, NotSent
 from miniredis.cluster.protocol.node import FAIL, ClusterNode
+from miniredis.cluster.queries.gathering import Gathered
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode
 from miniredis.modules.search.ft.coordinator.convergence import Convergence, convergence_of
 from miniredis.modules.search.ft.coordinator.requests import (
     ANSWER_S,
     CHANGE,
-    READ,
     ask_for_client,
     client_rights,
     is_unknown,
 )
-from miniredis.modules.search.ft.coordinator.shards import NoAnswer, demand_waiting, other_primaries, shards_of
+from miniredis.modules.search.ft.coordinator.shards import demand_waiting, other_primaries, shards_of
 from miniredis.modules.search.ft.coordinator.versions import ALIAS, DICTIONARY, Versions
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.resp.drawn import DrawnReply
@@ -124,44 +124,49 @@ async def _send_change(
 def _demand_silence(failure: object) -> None:
     """Ignore errors of nodes that do not answer; raise any other exception."""
     assert isinstance(failure, Failure)
-    if not failure.check(NotConnected, NotSent, NoAnswer):
+    if not failure.check(NotConnected, NotSent):
         failure.raiseException()
 
 
-def of_all_shards(merge: Merge, more: tuple[bytes, ...] = ()) -> Callable[[CommandCode], CommandCode]:
-    """Make a reading command run on all shards, with the words `more` added; `merge` makes one reply of theirs."""
+def of_all_shards(
+    merge: Merge, more: tuple[bytes, ...] = (), repeated: Callable[[object], object] = lambda reply: reply
+) -> Callable[[CommandCode], CommandCode]:
+    """Make a reading command run on all shards, with the words `more` added; `merge` makes one reply of theirs.
+
+    While slots move, a node may answer several times.  `repeated` returns what counts of its later replies, if any.
+    """
 
     def decorate(code: CommandCode) -> CommandCode:
-        def spread(ctx: Context, argv: list[bytes]) -> object:
-            own = code(ctx, argv)
-            shards = shards_of(ctx, argv)
-            if not shards:
-                return own
-            demand_waiting(ctx, argv)
-            resp = ctx.resp
-            words = [*argv, *more]
-            ctx.resp = 3
+        def here(ctx: Context, words: list[bytes]) -> object:
+            resp, ctx.resp = ctx.resp, 3
             try:
                 reply = code(ctx, words)
             finally:
                 ctx.resp = resp
-            # A command that runs in steps returns a Deferred; `merge` then does not use its own reply.
-            here = reply.addCallback(parsed) if isinstance(reply, Deferred) else parsed(reply)
-            asked = [shard.ask([READ, *words], lambda: here, ANSWER_S) for shard in shards]
+            return reply.addCallback(parsed) if isinstance(reply, Deferred) else parsed(reply)
 
-            def join(results: list[tuple[bool, object]]) -> object:
-                for succeeded, failure in results:
-                    if not succeeded:
-                        _demand_silence(failure)
-                replies = [reply for succeeded, reply in results if succeeded]
-                for reply in replies:
-                    if isinstance(reply, ReplyError):
-                        return reply
-                if len(replies) < len(results):
+        def spread(ctx: Context, argv: list[bytes]) -> object:
+            # A command that runs in steps returns a Deferred; `merge` then does not use its own reply.
+            own = code(ctx, argv)
+            shards = shards_of(ctx, argv)
+            if shards is None:
+                return own
+            demand_waiting(ctx, argv)
+
+            def join(gathered: Gathered) -> object:
+                if gathered.error is not None:
+                    return gathered.error
+                if gathered.lacks_shard or gathered.silent is not None:
                     return ReplyError(b"CLUSTERDOWN a shard does not answer")
+                replies: list[object] = []
+                nodes: set[ClusterNode] = set()
+                for answer in gathered.answers:
+                    reply = repeated(answer.reply) if answer.node in nodes else answer.reply
+                    nodes.add(answer.node)
+                    replies += [] if reply is None else [reply]
                 return merge(ctx, argv, own, replies)
 
-            return DeferredList(asked, consumeErrors=True).addCallback(join)
+            return shards.ask([*argv, *more], here, ANSWER_S).addCallback(join)
 
         return spread
 

@@ -6,6 +6,7 @@ or taken over.  It sends the items that differ, and the other node merges them (
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
 from twisted.internet.defer import Deferred
@@ -14,8 +15,10 @@ from twisted.python.failure import Failure
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.moving import NotConnected, NotSent
 from miniredis.cluster.protocol.node import ClusterNode
+from miniredis.cluster.queries.gathering import answers
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.coordinator.requests import ANSWER_S, CHANGE, READ, answers, ask_node, is_unknown
+from miniredis.modules.search.ft.coordinator.requests import ANSWER_S, CHANGE, READ, ask_node, is_unknown
+from miniredis.modules.search.ft.coordinator.scopes import limit_to_node
 from miniredis.modules.search.ft.coordinator.versions import Versions
 from miniredis.modules.search.ft.definitions import definition_commands
 from miniredis.resp.errors import ReplyError
@@ -41,6 +44,7 @@ class Convergence:
         self._next_ms: dict[ClusterNode, float] = {}
         self._tidied = -1
         catalog.on_flush = self._flushed
+        catalog.limit_scope = partial(limit_to_node, cluster)
         cluster.world.on_tick.append(self._tick)
         cluster.world.on_foreign_changed.append(catalog.indexer.slots_changed)
         catalog.engine.parts.add(self)

@@ -27,6 +27,12 @@ def merged_info(ctx: Context, argv: list[bytes], own: object, replies: list[obje
     return _merged(own, [reply for reply in replies if isinstance(reply, MapReply)])
 
 
+def only_count(reply: object) -> object:
+    """Only the number of documents depends on the slots that a node answers for."""
+    assert isinstance(reply, MapReply)
+    return MapReply([b"num_docs", _by_name(reply)[b"num_docs"]])
+
+
 def _merged(own: MapReply, others: list[MapReply]) -> MapReply:
     known = [_by_name(other) for other in others]
     flat: list[object] = []

@@ -1,4 +1,4 @@
-"""Requests of the search module to one other node."""
+"""Requests to one other node, each on a connection of its own: changes, and queries to a node up to release 0.6."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ from twisted.python.failure import Failure
 
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Target, TargetLinks
 from miniredis.cluster.migration.node_login import authentication
-from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, PFAIL, ClusterNode
+from miniredis.cluster.protocol.node import ClusterNode
+from miniredis.cluster.queries.shared_links import CONNECT_S, MAX_WAIT_S, TimedOut
 from miniredis.commands.context import Context
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
@@ -21,15 +22,8 @@ READ: Final = b"_FT.SHARD"
 CHANGE: Final = b"_FT.CHANGE"
 #: May follow them, with a count and that many pairs of access bits and a key pattern: the rights of the client.
 PATTERNS: Final = b"KEYPATTERNS"
-#: Timeouts for connecting, and for requests that need little time.
-CONNECT_S: Final = 2.0
+#: The timeout for requests that need little time.
 ANSWER_S: Final = 10.0
-#: The longest wait for a node that is alive.
-MAX_WAIT_S: Final = 3600.0
-
-
-class TimedOut(NotSent):
-    """The node has not replied in time."""
 
 
 def client_rights(ctx: Context, argv: list[bytes]) -> list[bytes]:
@@ -130,10 +124,6 @@ class _Probes:
     def _answered(self, result: object, node_id: bytes) -> None:
         for listener in self._listeners.pop(node_id):
             listener(not isinstance(result, Failure))
-
-
-def answers(node: ClusterNode) -> bool:
-    return not node.flags & (FAIL | PFAIL | HANDSHAKE | NOADDR)
 
 
 def is_unknown(reply: object, word: bytes) -> bool:

@@ -8,17 +8,19 @@ from functools import partial
 from itertools import chain, islice
 from typing import Any, Final
 
-from twisted.internet.defer import Deferred, DeferredList
-from twisted.python.failure import Failure
+from twisted.internet.defer import Deferred
 
+from miniredis.cluster.queries.gathering import Answer, Gathered
+from miniredis.cluster.queries.shared_links import MAX_WAIT_S
 from miniredis.commands.context import Context
 from miniredis.modules.search.base.ast import VectorQuery
-from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
+from miniredis.modules.search.base.errors import LACKS_DOCUMENTS, TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
 from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
 from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.execution.top_k import place_of
-from miniredis.modules.search.ft.coordinator.requests import MAX_WAIT_S, READ
-from miniredis.modules.search.ft.coordinator.shards import NoAnswer, Shard
+from miniredis.modules.search.ft.catalog import Catalog
+from miniredis.modules.search.ft.coordinator.scopes import DAMAGED
+from miniredis.modules.search.ft.coordinator.shards import Shards
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query, query_tree, run_query
@@ -27,7 +29,7 @@ from miniredis.modules.search.ft.result_cursors import PagedSearch
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery
 from miniredis.modules.search.ft.search_replies import ReplyHit, SearchReply, hit_from_wire
 from miniredis.modules.search.ft.searching import Search
-from miniredis.resp.errors import ReplyError
+from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.replies import Status
 
 #: The number of hits merged in one step.
@@ -46,14 +48,12 @@ def cut_mark(is_late: bool, has_more_expansions: bool) -> bool | None:
 class ShardSearch(Search):
     """The results of this shard, for the node that merges them."""
 
-    ranks_by_name = True
-
     def _show(self, hit: ReplyHit) -> None:
         self._hits.append(hit.to_wire())
 
-    def __init__(self, *arguments: Any) -> None:
+    def __init__(self, catalog: Catalog, entry: Entry, request: SearchRequest, query: bytes, resp: int) -> None:
         self._hits: list[object] = []
-        super().__init__(*arguments)
+        super().__init__(catalog, entry, request, query, resp, by_name=True)
 
     def is_long(self) -> bool:
         return False  # the caller decides how to encode it
@@ -91,24 +91,34 @@ class Answers:
 
     def __init__(self, request: SearchRequest) -> None:
         self._fails = request.fails_on_timeout
-        #: The number of replies received.
-        self.count = 0
         self.is_late = False
         self.is_missing = False
         self._has_more_expansions = False
+        self._lacks_documents = False
 
-    def take(self, result: object) -> Any:
-        """Check one reply; None if the shard did not answer.  Raises an error reply if the query fails for that."""
-        if isinstance(result, ReplyError):
-            raise result
-        if isinstance(result, Failure):
-            result.trap(NoAnswer)
-            silence = result.value
-            assert isinstance(silence, NoAnswer)
-            self.miss(silence.is_late)
-            return None
-        self.count += 1
-        return result
+    def take(self, gathered: Gathered) -> list[Any]:
+        """The replies of the shards.  Raises an error reply if the query fails for one of them, or for a gap."""
+        if gathered.error is not None:
+            raise gathered.error
+        if gathered.silent is not None:
+            self.miss(is_late=True)
+        if gathered.lacks_shard:
+            self.miss(is_late=False)
+        for answer in gathered.answers:
+            self._note_damage(answer)
+        return [answer.reply for answer in gathered.answers]
+
+    def take_some(self, gathered: Gathered) -> list[Any]:
+        replies = self.take(gathered)
+        if not replies:
+            raise ReplyError(b"CLUSTERDOWN No shard has answered")
+        return replies
+
+    def _note_damage(self, answer: Answer) -> None:
+        if [DAMAGED] in answer.notes:
+            self._lacks_documents = True
+            if self._fails:
+                raise error(LACKS_DOCUMENTS)
 
     def miss(self, is_late: bool) -> None:
         """Record that results are missing.  Raises an error reply if the configuration does not allow that."""
@@ -124,26 +134,21 @@ class Answers:
         elif cut:
             self.miss(is_late=True)
 
-    def demand_some(self) -> None:
-        if not self.count:
-            raise ReplyError(b"CLUSTERDOWN No shard has answered")
-
     def warnings(self) -> list[object]:
         facts = {TIMED_OUT: self.is_late, MISSING: self.is_missing, TOO_MANY_EXPANSIONS: self._has_more_expansions}
+        facts[LACKS_DOCUMENTS] = self._lacks_documents
         return [Status(text) for text, holds in facts.items() if holds]
 
 
 class MergedSearch(SlicedQuery):
     """FT.SEARCH over all shards.  `nearest`: how many documents a KNN query wants in total; -1 for other queries."""
 
-    def __init__(
-        self, ctx: Context, shards: list[Shard], request: SearchRequest, argv: list[bytes], nearest: int
-    ) -> None:
+    def __init__(self, ctx: Context, shards: Shards, request: SearchRequest, argv: list[bytes], nearest: int) -> None:
         self._request = request
         self._nearest = nearest
         self._reply = SearchReply(request, ctx.resp)
         self._answers = Answers(request)
-        self._results: list[tuple[bool, object]] = []
+        self._gathered = Gathered()
         #: The sorts that the hits of a KNN query have yet to pass: by distance, then as the request says.
         self._sorts: list[SortedRuns] = []
         self._total = 0
@@ -151,14 +156,11 @@ class MergedSearch(SlicedQuery):
         if nearest >= 0 and wanted:
             wanted = nearest
         words = [*argv, b"LIMIT", b"0", b"%d" % wanted, *shared_options(request)]
-        patience = patience_s(request.timeout_ms)
-        asked = [shard.ask([READ, *words], lambda: shard_search(ctx, words), patience) for shard in shards]
-        self._all_answered: Deferred[None] = Deferred()
-        DeferredList(asked, consumeErrors=True).addCallback(self._answered, self._all_answered)
+        asked = shards.ask(words, shard_search, patience_s(request.timeout_ms))
+        self._all_answered: Deferred[None] = asked.addCallback(self._answered)
 
-    def _answered(self, results: list[tuple[bool, object]], waiting: Deferred[None]) -> None:
-        self._results = results
-        waiting.callback(None)
+    def _answered(self, gathered: Gathered) -> None:
+        self._gathered = gathered
 
     def run(self) -> QuerySteps:
         """Merge the replies.  There is no timeout here: each shard checks its own."""
@@ -182,8 +184,7 @@ class MergedSearch(SlicedQuery):
 
     def _merge(self) -> Iterator[ReplyHit]:
         answers = self._answers
-        replies = [reply for _, result in self._results if (reply := answers.take(result)) is not None]
-        answers.demand_some()
+        replies = answers.take_some(self._gathered)
         lists: list[list[Any]] = []
         for total, parts, cut in replies:
             self._total += total
@@ -214,7 +215,7 @@ def _place(request: SearchRequest, hit: ReplyHit) -> Any:
     return place_of(hit.rank, request.descends, hit.key) if request.sort_by else (-hit.score, hit.key)
 
 
-def merged_search(ctx: Context, shards: list[Shard], argv: list[bytes]) -> SlicedQuery:
+def merged_search(ctx: Context, shards: Shards, argv: list[bytes]) -> SlicedQuery:
     """Run FT.SEARCH over all shards, for a client."""
     entry = readable_index(ctx, argv)
     request = parse_request(argv, catalog_of(ctx).defaults)

@@ -3,23 +3,29 @@
 from __future__ import annotations
 
 from collections import deque
-from typing import Any, Final
+from typing import Final
 
 from twisted.internet.defer import Deferred
+from twisted.python.failure import Failure
 
-from miniredis.commands.context import Context
+from miniredis.cluster.migration.moving import NotConnected, NotSent
+from miniredis.cluster.protocol.ranges import mask_of, ranges_of
+from miniredis.cluster.queries.gathering import Answer, Gathered, ask, gather
+from miniredis.cluster.queries.shares import Order, reply_for
+from miniredis.keyspace.slots import key_slot
 from miniredis.modules.search.aggregation.pipeline import RowSource
 from miniredis.modules.search.aggregation.wire_values import rows_from_wire
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.display_values import with_display
-from miniredis.modules.search.ft.coordinator.requests import READ
+from miniredis.modules.search.ft.coordinator.scopes import MISSED
 from miniredis.modules.search.ft.coordinator.search_merging import Answers
-from miniredis.modules.search.ft.coordinator.shards import Here, NoAnswer, Shard
+from miniredis.modules.search.ft.coordinator.shards import SearchQuestion
 from miniredis.modules.search.ft.result_cursors import RemoteRows
 from miniredis.resp.errors import ReplyError
 
 #: The number of rows that a shard sends in one reply.
 ROWS_A_REQUEST: Final = 1000
+BROKEN_OFF: Final = b"CLUSTERDOWN A shard has failed after a part of its rows"
 
 
 class ShardRows(RowSource):
@@ -40,100 +46,114 @@ class ShardRows(RowSource):
 
 
 class ShardReader:
-    """Reads the rows of one shard.  `here` runs a request on this node."""
+    """Reads the rows of one answer; its node keeps a cursor while it has more."""
 
-    def __init__(self, shard: Shard, words: list[bytes], here: Any, ctx: Context, patience_s: float) -> None:
-        self._shard = shard
-        self._index = words[1]
-        self._here = here
-        self._ctx = ctx
-        self._patience_s = patience_s
-        #: The last reply, until `take` is called.
-        self.result: object = None
-        self.has_result = False
+    def __init__(self, question: SearchQuestion, answer: Answer) -> None:
+        self._question = question
+        self._node = answer.node
+        #: The last answer, or the error in its place, until `take` is called.
+        self._result: Answer | ReplyError | None = answer
         self._waiting: Deferred[None] | None = None
         self._is_over = False
-        #: The shard's cursor, while it has more rows; and whether any reply was followed by another request.
-        self._cursor = 0
-        self.is_continued = False
-        self._ask(words).addBoth(self._receive)
 
-    def _ask(self, words: list[bytes]) -> Deferred[object]:
-        here: Here = lambda: self._here(self._ctx, words)  # noqa: E731  # a def would repeat the type
-        return self._shard.ask([READ, *words], here, self._patience_s)
+    def _ask(self, verb: bytes, cursor: int) -> Deferred[Answer | ReplyError]:
+        first = self._question
+        words = [b"FT.CURSOR", verb, first.argv[1], b"%d" % cursor]
+        question = SearchQuestion(first.shards, words, first.here, first.patience_s)
+        asked = Deferred.fromCoroutine(ask(question, self._node, Order(None), question.patience_s))
+        return asked.addErrback(self._failed)
 
-    def _receive(self, result: object) -> None:
-        self.result = result
-        self.has_result = True
-        self._cursor = result[-1] if isinstance(result, list) else 0
+    def _failed(self, failure: Failure) -> ReplyError:
+        if failure.check(NotConnected, NotSent):
+            return ReplyError(BROKEN_OFF)
+        return reply_for(failure, self._question.cluster.engine)
+
+    def _receive(self, result: Answer | ReplyError) -> None:
+        self._result = ReplyError(BROKEN_OFF) if isinstance(result, Answer) and result.reply is None else result
         if self._is_over:
-            self._forget_rest()
+            self.end()
         waiting, self._waiting = self._waiting, None
         if waiting is not None:
             waiting.callback(None)
 
-    def wait(self) -> Deferred[None]:
-        """A Deferred that fires when there is a reply."""
-        self._waiting = Deferred()
+    def wait(self) -> Deferred[None] | None:
+        """A Deferred that fires when there is an answer; None if there is one."""
+        self._waiting = Deferred() if self._result is None else None
         return self._waiting
 
-    def take(self) -> object:
-        """Return the last reply and forget it."""
-        self.has_result = False
-        result, self.result = self.result, None
+    def take(self) -> Answer:
+        """Return the last answer, and request the next one if there are more rows.  Raises an error reply."""
+        result, self._result = self._result, None
+        assert result is not None
+        if isinstance(result, ReplyError):
+            raise result
+        if cursor := result.reply[-1]:
+            self._ask(b"READ", cursor).addCallback(self._receive)
         return result
 
-    def request_next(self, cursor: int) -> bool:
-        """Request the next part; returns False if there is none."""
-        if cursor:
-            self._cursor, self.is_continued = 0, True
-            self._ask([b"FT.CURSOR", b"READ", self._index, b"%d" % cursor]).addBoth(self._receive)
-        return cursor != 0
-
     def end(self) -> None:
-        """Delete the shard's cursor: the remaining rows are not needed."""
+        """Delete the shard's cursor: the remaining rows are not needed.  If that fails, the cursor expires."""
         self._is_over = True
-        self._forget_rest()
-
-    def _forget_rest(self) -> None:
-        self.take()
-        cursor, self._cursor = self._cursor, 0
-        if cursor:
-            words = [b"FT.CURSOR", b"DEL", self._index, b"%d" % cursor]
-            self._ask(words).addErrback(lambda failure: failure.trap(NoAnswer) and None)
+        result, self._result = self._result, None
+        if isinstance(result, Answer) and result.reply[-1]:
+            self._ask(b"DEL", result.reply[-1])
 
 
 class ClusterReader(RemoteRows):
     """Reads the rows of all shards for one aggregation."""
 
-    def __init__(self, readers: list[ShardReader], source: ShardRows, answers: Answers, keeps_rows: bool) -> None:
-        self._readers = readers
+    def __init__(self, question: SearchQuestion, source: ShardRows, answers: Answers, keeps_rows: bool) -> None:
+        self._question = question
         self._source = source
         self._answers = answers
         self._keeps_rows = keeps_rows
-        self._at = 0
+        self._readers: deque[ShardReader] = deque()
+        #: The keys that left a shard before its cursor came to them.  Their present owners are asked at the end.
+        self._missed: list[bytes] = []
+        self._is_over = False
+        self._has_begun = False
+        #: The result of the last round, until it is checked; and whether one is on its way.
+        self._gathered: Gathered | None = None
+        self._is_gathering = True
+        self._waiting: Deferred[None] | None = None
+        question.on_discard = lambda answer: ShardReader(question, answer).end()
+        question.shards.gather(question).addCallback(self._receive)
+
+    def _receive(self, gathered: Gathered) -> None:
+        self._gathered, self._is_gathering = gathered, False
+        self._question.on_discard = None  # it refers to the question
+        self._readers.extend(ShardReader(self._question, answer) for answer in gathered.answers)
+        if self._is_over:
+            self.end()
+        waiting, self._waiting = self._waiting, None
+        if waiting is not None:
+            waiting.callback(None)
 
     def wait(self) -> Deferred[None] | None:
-        while not self._source.waiting and self._at < len(self._readers):
-            reader = self._readers[self._at]
-            if not reader.has_result:
-                return reader.wait()
-            if not self._take(reader, reader.take()):
-                self._at += 1
-                if self._at == len(self._readers):
-                    self._answers.demand_some()
+        while not self._source.waiting and not self._is_over:
+            if self._is_gathering:
+                self._waiting = Deferred()
+                return self._waiting
+            if self._gathered is not None:
+                gathered, self._gathered = self._gathered, None
+                (self._answers.take if self._has_begun else self._answers.take_some)(gathered)
+                self._has_begun = True
+            elif self._readers:
+                if (arrival := self._readers[0].wait()) is not None:
+                    return arrival
+                self._take(self._readers[0].take())
+            elif self._missed:
+                keys, self._missed, self._is_gathering = self._missed, [], True
+                gather(self._question, mask_of(ranges_of(set(map(key_slot, keys)))), keys).addCallback(self._receive)
+            else:
+                break
         return None
 
-    def _take(self, reader: ShardReader, result: object) -> bool:
-        """Process a reply of a shard; returns whether the shard has more rows."""
-        reply = self._answers.take(result)
-        if reply is None:
-            if reader.is_continued:
-                raise ReplyError(b"CLUSTERDOWN A shard has failed after a part of its rows")
-            return False
-        names, rows, total, failure, cut, cursor = reply
+    def _take(self, answer: Answer) -> None:
+        names, rows, total, failure, cut, cursor = answer.reply
         self._answers.note(cut)
         self._source.waiting.extend(placed_rows(self._source.columns, names, rows_from_wire(rows, with_display)))
+        self._missed += [key for note in answer.notes if note[0] == MISSED for key in note[1:]]
         if not self._source.counts_rows:
             self._source.counted += total
         if failure is not None:
@@ -141,16 +161,16 @@ class ClusterReader(RemoteRows):
                 raise ReplyError(failure)
             self.failure = ReplyError(failure)
             self.end()
-            return False
-        return reader.request_next(cursor)
+        elif not cursor:
+            self._readers.popleft()
 
     def warnings(self) -> list[object]:
         return self._answers.warnings()
 
     def end(self) -> None:
-        for reader in self._readers[self._at :]:
-            reader.end()
-        self._at = len(self._readers)
+        self._is_over = True
+        while self._readers:
+            self._readers.popleft().end()
 
 
 def placed_rows(columns: Columns, names: list[bytes] | None, rows: list[Row]) -> list[Row]:

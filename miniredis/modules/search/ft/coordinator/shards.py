@@ -1,6 +1,6 @@
-"""Send requests to the shards of a cluster: one node of each shard answers; if it does not, the next one is tried.
+"""Search commands as questions to the shards of a cluster; cluster/queries/gathering.py chooses the nodes.
 
-Outside a cluster, and with a single shard, no other node is needed.
+Outside a cluster, and on a node that has all slots, no other node is needed.
 """
 
 from __future__ import annotations
@@ -8,124 +8,96 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from twisted.internet.defer import Deferred, maybeDeferred
+from twisted.internet.defer import Deferred
 
 from miniredis.cluster.cluster import Cluster
-from miniredis.cluster.migration.moving import NotConnected, NotSent
 from miniredis.cluster.protocol.node import ClusterNode
+from miniredis.cluster.queries.gathering import Answer, Gathered, Question, answers, gather, has_all_slots
+from miniredis.cluster.queries.shares import Share
 from miniredis.commands.context import Context
 from miniredis.dispatch.contexts import engine_of
-from miniredis.dispatch.executor import Engine
 from miniredis.modules.search.base.errors import index_not_found
-from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.coordinator.convergence import NO_DEFINITIONS, convergence_of
-from miniredis.modules.search.ft.coordinator.requests import TimedOut, answers, ask_for_client, client_rights
+from miniredis.modules.search.ft.coordinator.requests import READ, ask_for_client, client_rights
+from miniredis.modules.search.ft.coordinator.scopes import run_for_share
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.ft.scheduler import note_timeout
 from miniredis.resp.errors import ReplyError
 
-#: Errors of nodes that cannot answer at the moment; another node of the shard may.
-TEMPORARY_ERRORS: Final = (b"LOADING", b"MASTERDOWN", b"CLUSTERDOWN", b"BUSY")
+LACKS_INDEX: Final = (NO_DEFINITIONS, index_not_found(b"").code())
 
-#: Runs a shard's request on this node.
-Here = Callable[[], object]
-
-
-class NoAnswer(Exception):
-    """No node of a shard has answered.  `is_late`: the timeout was reached."""
-
-    def __init__(self, is_late: bool) -> None:
-        super().__init__()
-        self.is_late = is_late
+#: Runs the request of a shard on this node.
+Here = Callable[[Context, list[bytes]], object]
 
 
-class Shard:
-    """One shard: `nodes` are tried in order.  After an answer, `nodes` contains only the node that sent it."""
+class Shards:
+    """The shards that one client's command asks."""
 
-    def __init__(
-        self, engine: Engine, catalog: Catalog, nodes: list[ClusterNode], is_here: bool, rights: list[bytes]
-    ) -> None:
-        self._rights = rights
-        self.engine = engine
-        self._catalog = catalog
-        self.nodes = nodes
-        self.is_here = is_here
+    def __init__(self, cluster: Cluster, ctx: Context, argv: list[bytes]) -> None:
+        self.cluster = cluster
+        self.ctx = ctx
+        self.catalog = catalog_of(ctx)
+        self.rights = client_rights(ctx, argv)
 
-    def ask(self, argv: list[bytes], here: Here, timeout_s: float) -> Deferred[object]:
-        """Request a reply, which may be an error reply.  Fails with `NoAnswer`."""
-        if self.is_here:
-            return maybeDeferred(here).addErrback(_as_reply)
-        return Deferred.fromCoroutine(self._ask(argv, timeout_s))
+    def ask(self, argv: list[bytes], here: Here, patience_s: float) -> Deferred[Gathered]:
+        return self.gather(SearchQuestion(self, argv, here, patience_s))
 
-    async def _ask(self, argv: list[bytes], timeout_s: float) -> object:
-        # A shorter silence is no failure: the node may be running another client's script.
-        timeout_s = max(timeout_s, self.engine.config.int("cluster-node-timeout") / 1000)
-        clock_ns = self.engine.time.monotonic_ns
-        end_ns = clock_ns() + int(timeout_s * 1e9)
-        reply: object = None
-        for node in self.nodes:
-            left_s = (end_ns - clock_ns()) / 1e9
-            if left_s <= 0:
-                break
-            try:
-                reply = await ask_with_definitions(self.engine, self._catalog, node, argv, left_s, self._rights)
-            except TimedOut:
-                note_timeout(self.engine, f"A query has stopped waiting for the silent node {node.id.decode()}")
-                raise NoAnswer(is_late=True) from None
-            except (NotConnected, NotSent):
-                continue
-            if not isinstance(reply, ReplyError) or reply.code() not in TEMPORARY_ERRORS:
-                self.nodes = [node]
-                return reply
-        if reply is None:
-            raise NoAnswer(clock_ns() >= end_ns)
-        return reply
+    def gather(self, question: Question) -> Deferred[Gathered]:
+        return gather(question).addCallback(self._count_timeout)
+
+    def _count_timeout(self, gathered: Gathered) -> Gathered:
+        if gathered.silent is not None:
+            text = f"A query has stopped waiting for the silent node {gathered.silent.id.decode()}"
+            note_timeout(self.cluster.engine, text)
+        return gathered
 
 
-def _as_reply(failure: object) -> object:
-    problem = getattr(failure, "value", None)
-    if isinstance(problem, ReplyError):
-        return problem
-    return failure
+class SearchQuestion(Question):
+    def __init__(self, shards: Shards, argv: list[bytes], here: Here, patience_s: float) -> None:
+        super().__init__(shards.cluster, READ, [*shards.rights, *argv], patience_s)
+        self.shards = shards
+        self.argv = argv
+        self.here = here
+        #: Frees what a node keeps for an answer.
+        self.on_discard: Callable[[Answer], None] | None = None
 
+    def answer_here(self, share: Share) -> object:
+        return run_for_share(self.shards.catalog, share, self.argv, lambda: self.here(self.shards.ctx, self.argv))
 
-async def ask_with_definitions(
-    engine: Engine, catalog: Catalog, node: ClusterNode, argv: list[bytes], timeout_s: float, rights: list[bytes]
-) -> object:
-    """Request a reply from a node; if it lacks the index, send it the definitions first."""
-    reply = await ask_for_client(engine, node, argv, timeout_s, rights)
-    if not isinstance(reply, ReplyError) or reply.code() not in (NO_DEFINITIONS, index_not_found(b"").code()):
-        return reply
-    convergence = convergence_of(catalog)
-    if convergence is not None and isinstance(refusal := await convergence.update(node), ReplyError):
-        return refusal
-    return await ask_for_client(engine, node, argv, timeout_s, rights)
+    async def answer_of_old(self, node: ClusterNode, patience_s: float) -> object:
+        return await ask_for_client(self.cluster.engine, node, [READ, *self.argv], patience_s, self.shards.rights)
+
+    async def prepare(self, node: ClusterNode, refusal: ReplyError) -> bool | ReplyError:
+        """Send the definitions to a primary that lacks the index."""
+        convergence = convergence_of(self.shards.catalog)
+        if refusal.code() not in LACKS_INDEX or convergence is None or node.is_replica:
+            return False
+        result = await convergence.update(node)
+        return result if isinstance(result, ReplyError) else True
+
+    def is_unprepared(self, refusal: ReplyError) -> bool:
+        return refusal.code() in LACKS_INDEX
+
+    def discard(self, answer: Answer) -> None:
+        if self.on_discard is not None:
+            self.on_discard(answer)
 
 
 def _cluster_of(ctx: Context) -> Cluster | None:
     """The cluster in which a command runs; None if it concerns this server only."""
     cluster = engine_of(ctx).parts.find(Cluster)
-    if cluster is None or ctx.client.is_replaying or catalog_of(ctx).answers_node:
+    if cluster is None or ctx.client.is_replaying:
         return None
-    return cluster
+    catalog = catalog_of(ctx)
+    return None if catalog.answers_node or catalog.answers_share else cluster
 
 
-def shards_of(ctx: Context, argv: list[bytes]) -> list[Shard]:
-    """All shards, in the same order on each node; empty if this server has all documents."""
+def shards_of(ctx: Context, argv: list[bytes]) -> Shards | None:
+    """None if this server has all documents, and is not about to give some away."""
     cluster = _cluster_of(ctx)
-    if cluster is None:
-        return []
-    view = cluster.view
-    primaries = sorted([node for node in view.nodes.values() if node.is_primary and node.slots], key=_id)
-    if [node for node in primaries if node is not view.myself.head()] == []:
-        return []
-    found: list[Shard] = []
-    rights = client_rights(ctx, argv)
-    for primary in primaries:
-        nodes = [primary, *sorted(primary.replicas, key=_id)]
-        is_here = view.myself in nodes
-        found.append(Shard(cluster.engine, catalog_of(ctx), [node for node in nodes if answers(node)], is_here, rights))
-    return found
+    if cluster is None or (has_all_slots(cluster) and not (ctx.may_block and cluster.migrations.exports())):
+        return None
+    return Shards(cluster, ctx, argv)
 
 
 def other_primaries(ctx: Context) -> list[ClusterNode]:
@@ -134,10 +106,6 @@ def other_primaries(ctx: Context) -> list[ClusterNode]:
     if cluster is None:
         return []
     return [node for node in cluster.view.peers() if node.is_primary and (node.slots or answers(node))]
-
-
-def _id(node: ClusterNode) -> bytes:
-    return node.id
 
 
 def demand_waiting(ctx: Context, argv: list[bytes]) -> None:

@@ -4,7 +4,8 @@ A write indexes only a slice of a long document.  Without this rule, the keys th
 more, and each query would wait for all of them.
 
 Whether a write leaves a long document is known only afterwards.  So a write waits if it has a long argument, or if the
-client's last write left one.  Others wait only behind a write to the same key, whose sender may have given it up.
+client's last write left one, or many keys.
+Others wait only behind a write to the same key, whose sender may have given it up.
 """
 
 from __future__ import annotations

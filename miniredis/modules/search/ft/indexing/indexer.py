@@ -1,10 +1,12 @@
 """Keep the indexes up to date with the keys.
 
-A write is indexed before the next command runs.  Three kinds of work take longer and run in time slices between
-commands: indexing a long document, scanning the existing keys for a new index, and cleaning postings.  The last two
-are the *upkeep*.  It cannot run during a long document, and so gets as many slices afterwards as that one took.
+A write is indexed before the next command runs.  Four kinds of work take longer and run in time slices between
+commands: indexing a long document, or the many keys of one command; scanning the existing keys for a new index; and
+cleaning postings.  The last two are the *upkeep*.  It cannot run during a long document, and so gets as many slices
+afterwards as that one took.
 
-While a long query holds the lock of an index, only cleaning goes on, which changes no result.
+While a long query holds the lock of an index, only work goes on that changes no result: cleaning, and in a cluster the
+changes of slots that are arriving or have left (index/scope.py).
 """
 
 from __future__ import annotations
@@ -17,8 +19,10 @@ from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.postponing.footprint import Call
 from miniredis.dispatch.postponing.read_locks import Phase, ReadLock
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.crc64 import crc64
 from miniredis.keyspace.key_prefixes import KeyPrefixes
+from miniredis.keyspace.slots import key_slot
 from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import NULL, parsed_number
@@ -46,6 +50,11 @@ COMPARED_AT_ONCE: Final = 64
 #: Backpressure: writers wait while the long documents in the queue of an index have this size.  A query waits for the
 #: whole queue, so it is short.
 MAX_INDEXING_BACKLOG: Final = 200_000
+#: A command with more keys than this gets one slice for them; the others are indexed between later commands.
+FEW_KEYS: Final = 16
+DAMAGED_DOCUMENTS: Final = ProblemKind(
+    "index_lacks_documents", "FT.INFO names the last such key: write it again, restore it from a backup, or DEL it."
+)
 #: Commands that can put a value of any type at a key.
 PLACING: Final = (b"rename", b"renamenx", b"copy", b"restore", b"restore-asking")
 
@@ -67,8 +76,10 @@ class Entry:
         self.backlog: int = 0
         #: The slices that the upkeep gets before the next of `changed_keys`.
         self.upkeep_slices: int = 0
-        #: Slots that the shard has gained or lost; their keys join `changed_keys` whenever that is empty.
-        self.changed_slots: set[int] = set()
+        #: How many of `changed_keys` a query awaits without holding up writers, since one command has left many.
+        self.bulk_keys: int = 0
+        #: Whether a query has done so.  Until one begins, no further keys count as such, or it could wait for ever.
+        self.has_awaited_bulk = False
         self.deadlines = Deadlines(definition)
         self.definition = definition
         self.filter = DocumentFilter(definition.filter) if definition.filter else None
@@ -134,8 +145,8 @@ class Entry:
         return self.restoring is not None or (self.awaits_scan and self.is_scanning())
 
     def is_crowded(self) -> bool:
-        """Whether writers of further long documents should wait."""
-        return self.backlog >= MAX_INDEXING_BACKLOG
+        """Whether writers of further long documents, or of many keys, should wait."""
+        return self.backlog >= MAX_INDEXING_BACKLOG or self.bulk_keys > 0
 
     def catch_up(self) -> None:
         """Index changes or existing keys for a slice of time."""
@@ -154,7 +165,7 @@ class Entry:
         self.changed_keys.clear()
         self.long_sizes.clear()
         self.backlog = 0
-        self.changed_slots.clear()
+        self.bulk_keys = 0
         self.deadlines = Deadlines(self.definition)
 
     def share_indexed(self) -> float:
@@ -184,7 +195,7 @@ class IndexLock(ReadLock):
         # Keys of other types may have the prefix too, above all the empty one.
         has_type = command.name.startswith(b"json.") if definition.on_json else command.group == "hash"
         may_add = has_type or command.name in PLACING or (call.is_script() and not definition.covers(b""))
-        for key in call.named_keys():
+        for key in call.db.without_foreign(call.named_keys()):
             if definition.covers(key) and (may_add or entry.current_index.documents.find(key) is not None):
                 return True
         return False
@@ -194,14 +205,21 @@ class IndexLock(ReadLock):
         if entry is None:
             return True
         entry.deadlines.begin_query(self._keyspace.clock.now_ms)
-        return not entry.is_incomplete()
+        if entry.is_incomplete():
+            return False
+        entry.has_awaited_bulk = False
+        return True
 
     def prepare(self, end_ns: int) -> None:
         if self.entry is not None:
             self.entry.catch_up_until(min(end_ns, self._indexer.slice_end_ns()))
 
     def is_loading(self) -> bool:
-        return self.entry is not None and self.entry.is_rebuilding()
+        entry = self.entry
+        if entry is not None and entry.bulk_keys > 0:
+            entry.has_awaited_bulk = True
+            return True
+        return entry is not None and entry.is_rebuilding()
 
     def keep_up(self, end_ns: int) -> bool:
         if self.entry is None or not self.entry.is_scanning():
@@ -267,7 +285,7 @@ class Indexer:
                 continue
             if entry.lock.phase is not Phase.IDLE and self._is_no_document(entry, key):
                 entry.deadlines.note(self.engine.keyspace.databases[0], key)  # this disturbs no query
-            elif entry.is_behind():
+            elif entry.is_behind() and not self._frees_memory(entry, key):
                 self._index_later(entry, key)
             else:
                 began_ns = self.engine.time.monotonic_ns()
@@ -275,9 +293,38 @@ class Indexer:
                 entry.indexing_ns += self.engine.time.monotonic_ns() - began_ns
             self.note_use(entry)
 
+    def _frees_memory(self, entry: Entry, key: bytes) -> bool:
+        """Whether a deleted key passes the many that wait: eviction must see at once what it has gained."""
+        is_gone = entry.long_document is None and not self.engine.keyspace.databases[0].table.contains(key)
+        return is_gone and len(entry.changed_keys) > FEW_KEYS
+
+    def keys_changed(self, keys: list[bytes]) -> None:
+        """Index the keys of one command; of many, those that a slice has time for, and the others later."""
+        end_ns = self.slice_end_ns() if len(keys) > FEW_KEYS else 0
+        for at, key in enumerate(keys):
+            if at >= FEW_KEYS and self.engine.time.monotonic_ns() >= end_ns:
+                self._leave_for_later(keys[at:])
+                return
+            self.key_changed(key)
+
+    def _leave_for_later(self, keys: list[bytes]) -> None:
+        entries: dict[Entry, None] = {}
+        for key in keys:
+            for entry in self.covering(key):
+                if entry.restoring is None:
+                    self._queue(entry, key)
+                    entries[entry] = None
+        for entry in entries:
+            self.note_use(entry)
+            if not entry.has_awaited_bulk:
+                entry.bulk_keys = len(entry.changed_keys)
+            self._held.note_long_document()
+            self._fill_later()
+
     def _is_no_document(self, entry: Entry, key: bytes) -> bool:
         """Whether a key is neither in the index nor fit for it, as one that had expired before its deletion."""
-        if entry.long_document is not None or entry.current_index.documents.find(key) is not None:
+        index = entry.current_index
+        if entry.long_document is not None or index.documents.find(key) is not None or key in index.damaged:
             return False
         database = self.engine.keyspace.databases[0]
         return database.table.address(key) is None and source_to_index(database, entry.definition, key) is None
@@ -287,7 +334,7 @@ class Indexer:
         for entry in self.covering(key):
             if entry.restoring is not None:
                 continue
-            entry.lock.changes += 1
+            self._disturb(entry, key)
             if not entry.deadlines.has_expired(database, key):
                 entry.deadlines.note(database, key)
                 self._note_change(entry)
@@ -310,6 +357,11 @@ class Indexer:
             is_same = is_same and (entry.filter is None or b"__key" not in entry.filter.names)
             if entry.is_scanning() or index.documents.listeners:  # a scan or a cursor may have passed one of the keys
                 is_same = False
+            if index.slot_marks and key_slot(old) != key_slot(new):  # the marks go by the number of the document
+                is_same = False
+            if index.damaged:
+                self._note_mended(entry, old)
+                self._note_mended(entry, new)
             entry.deadlines.note(self.engine.keyspace.databases[0], old)
             if is_same and index.documents.find(old) is not None and entry.definition.covers(new):
                 index.remove(new)
@@ -322,20 +374,14 @@ class Indexer:
             self._note_change(entry)
 
     def slots_changed(self, slots: set[int]) -> None:
-        """Index the keys of slots that have become this shard's, and remove those of others; queries wait for that."""
+        """Slots have become hidden or visible: running queries begin again, with another scope."""
         for entry in self.entries.values():
             entry.lock.changes += 1
-            entry.changed_slots.update(slots)
-            self._queue_slot(entry)
-            if entry.is_behind():
-                self._fill_later()
 
-    def _queue_slot(self, entry: Entry) -> None:
-        by_slot = self.engine.keyspace.databases[0].slots
-        while by_slot is not None and entry.changed_slots and not entry.changed_keys and entry.restoring is None:
-            slot = entry.changed_slots.pop()
-            for key in by_slot.some(slot, by_slot.count(slot)):
-                entry.changed_keys[key] = None
+    def _disturb(self, entry: Entry, key: bytes) -> None:
+        """Let running queries begin again, unless the key is the copy of another shard's, which none of them sees."""
+        if not self.engine.keyspace.databases[0].is_foreign(key):
+            entry.lock.changes += 1
 
     def _index_or_log(self, entry: Entry, key: bytes) -> None:
         """Index a key; a long document only in part."""
@@ -347,9 +393,11 @@ class Indexer:
 
     def _begin_to_index(self, entry: Entry, key: bytes) -> None:
         """Index a key.  Log any exception: the write has already happened, and its command must not fail."""
-        entry.lock.changes += 1
+        self._disturb(entry, key)
         try:
             entry.long_document = self._index_key(entry, key)
+            if entry.current_index.damaged:
+                self._note_mended(entry, key)
         except Exception as defect:
             self._drop_failed(entry, key, defect)
         self._note_change(entry)
@@ -360,16 +408,33 @@ class Indexer:
         if isinstance(defect, UnavailableValue):
             entry.deadlines.note_unread(key, defect)
         elif isinstance(defect, UnreadableValue):
-            entry.current_index.count_failure(defect.message, key)
-            warning = b"The index %b lacks a document: %b" % (entry.definition.name, defect.message)
-            self.engine.log("warning", warning.decode(errors="replace"))
+            self._note_damaged(entry, key, defect.message)
         else:
-            entry.current_index.count_failure(b"Internal error; see the log", key)
+            self._note_damaged(entry, key, b"Internal error; see the log")
             self.engine.log.defect(f"a document could not be indexed: {key!r}", defect)
+
+    def _note_damaged(self, entry: Entry, key: bytes, reason: bytes) -> None:
+        entry.current_index.count_failure(reason, key)
+        entry.current_index.damaged.add(key)
+        name = _name_of(entry)
+        cause = f"The index {name} lacks a document: {reason.decode(errors='replace')}"
+        self.engine.problems.enter(DAMAGED_DOCUMENTS, name, cause)
+
+    def _note_mended(self, entry: Entry, key: bytes) -> None:
+        entry.current_index.damaged.discard(key)
+        if not entry.current_index.damaged:
+            self.forget_damage(entry)
+
+    def forget_damage(self, entry: Entry) -> None:
+        self.engine.problems.remove(DAMAGED_DOCUMENTS, _name_of(entry))
 
     def _index_later(self, entry: Entry, key: bytes) -> None:
         """Index a key after a long document, and go on with that one, so that the number of waiting keys is limited."""
-        entry.lock.changes += 1
+        self._queue(entry, key)
+        self.catch_up(entry, self.slice_end_ns())
+
+    def _queue(self, entry: Entry, key: bytes) -> None:
+        self._disturb(entry, key)
         entry.changed_keys[key] = None
         entry.changed_keys.move_to_end(key)
         before, size = entry.long_sizes.pop(key, 0), self._size(entry.definition, key)
@@ -379,7 +444,6 @@ class Indexer:
             entry.backlog += size
             if not before:
                 self._held.note_long_document()
-        self.catch_up(entry, self.slice_end_ns())
 
     def _size(self, definition: Definition, key: bytes) -> int:
         try:
@@ -439,9 +503,9 @@ class Indexer:
         else:
             key, _ = entry.changed_keys.popitem(last=False)
             entry.backlog -= entry.long_sizes.pop(key, 0)
+            entry.bulk_keys = max(entry.bulk_keys - 1, 0)
         entry.is_long_from_scan = False
         entry.upkeep_slices = 0
-        self._queue_slot(entry)
         if entry.definition.covers(key):
             self._begin_to_index(entry, key)
 
@@ -494,7 +558,6 @@ class Indexer:
             if monotonic_ns() >= end_ns:
                 return
         entry.restoring = None
-        self._queue_slot(entry)
         self._note_change(entry)
         if entry.current_index.documents.size() < self.engine.keyspace.databases[0].size():
             self.rebuild([entry])
@@ -652,6 +715,10 @@ class Indexer:
             entry.changed_keys[key] = None
             entry.changed_keys.move_to_end(key, last=False)
             self.index_changes(entry, self.slice_end_ns())
+
+
+def _name_of(entry: Entry) -> str:
+    return entry.definition.name.decode(errors="replace")
 
 
 def _passes_filter(condition: DocumentFilter, definition: Definition, source: Source, key: bytes) -> bool:

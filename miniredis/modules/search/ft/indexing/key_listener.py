@@ -18,6 +18,10 @@ class IndexedKeys:
         """A key of database 0 was set, changed or deleted."""
         raise NotImplementedError
 
+    def keys_changed(self, keys: list[bytes]) -> None:
+        """The same for several keys of one command."""
+        raise NotImplementedError
+
     def expiry_changed(self, key: bytes) -> None:
         """A document of database 0 got another expiry, or lost it."""
         raise NotImplementedError
@@ -58,6 +62,7 @@ class KeyListener(EventSink):
                 self._indexed.key_changed(event.key)
             return
         seen: set[bytes] = set()
+        changed: list[bytes] = []
         for index in range(len(events)):
             event = events[index]
             # The event for the new name comes next.  Events of keys that no index covers may be missing: then the
@@ -65,10 +70,13 @@ class KeyListener(EventSink):
             if event.name == b"rename_from" and event.db_index == 0 and index + 1 < len(events):
                 renamed = events[index + 1].key
                 seen.add(renamed)
+                self._indexed.keys_changed(changed)
+                changed = []
                 self._indexed.key_renamed(event.key, renamed)
             elif event.modified and event.db_index == 0 and event.key not in seen and event.name not in UNSEEN:
                 seen.add(event.key)
-                self._indexed.key_changed(event.key)
+                changed.append(event.key)
         for key in effects.dropped:
             if key not in seen:
-                self._indexed.key_changed(key)
+                changed.append(key)
+        self._indexed.keys_changed(changed)

@@ -1,0 +1,396 @@
+"""Asks the nodes of a cluster until each slot is answered for exactly once.
+
+1. *No overlap.*  At any time a slot is ordered from one node only, and a node answers only for what was ordered.
+2. *No gap.*  A node answers for a slot only if it has all its keys at the moment that its answer sees.  It declines
+   the others and names their owners.  Declined slots are ordered again, from those owners or after a pause.
+3. *Moves by keys.*  The source answers for the keys that it still has, and lists them.  *Afterwards* the target answers
+   for the slot without the listed keys.  A key that was not listed had reached the target before.
+4. *Replicas* answer for a primary that fails or is silent.  Their copy is older but complete, so 1 to 3 hold.
+5. A shard is *down* if no replica has a copy, and its primary is silent for the node timeout or lost on the bus.  Only
+   then does the result have a gap.  If slots stay open for any other reason, the query fails.
+
+Nodes up to release 0.6 answer for whatever they have.  If one takes part, so do all others, and nothing is checked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable
+from typing import Any, Final
+
+from twisted.internet.defer import Deferred, DeferredList, maybeDeferred
+
+from miniredis.cluster.local_node import LocalNode
+from miniredis.cluster.migration.moving import NotConnected, NotSent
+from miniredis.cluster.ownership.record import format_mask
+from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, PFAIL, ClusterNode
+from miniredis.cluster.protocol.ranges import mask_of
+from miniredis.cluster.queries.shared_links import TimedOut
+from miniredis.cluster.queries.shares import ALL_SLOTS, Order, Share, mask_in, reply_for
+from miniredis.dispatch.gates import GATE_BUSY
+from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.resp.errors import ReplyError
+
+#: Errors of a node that cannot answer now.  If no other node of its shard can, the first kind ends the query at once.
+LASTING_ERRORS: Final = (b"LOADING", b"BUSY", b"TRYAGAIN")
+PASSING_ERRORS: Final = (b"MASTERDOWN", b"CLUSTERDOWN", b"UNCONFIRMED", b"NOREPLICAS", b"NOQUORUM")
+#: The error of a node that has closed the connection for lack of room.
+NO_ROOM: Final = b"ERR max number of clients"
+#: A node that is silent for so long is passed over if another node of its shard can answer.
+SHORT_PATIENCE_S: Final = 1.0
+#: The pause before slots are ordered again doubles from the first to the second.
+FIRST_PAUSE_S: Final = 0.002
+LONGEST_PAUSE_S: Final = 0.1
+
+SHARD_MISSING: Final = ProblemKind(
+    "shard_not_answering",
+    "Searches lack its documents or fail. Start a node of that shard; CLUSTER NODES shows them. If one runs, check "
+    "masterauth, tls-cluster, and maxclients and 'ulimit -n' on both nodes.",
+    expiry_ms=10_000,
+)
+
+
+class OldNode(Exception):
+    """The node does not know orders."""
+
+
+class Question:
+    """A query as the nodes get it: `command`, an order, and then `words`."""
+
+    def __init__(self, cluster: LocalNode, command: bytes, words: list[bytes], patience_s: float = 0.0) -> None:
+        self.cluster = cluster
+        self.command = command
+        self.words = words
+        # A shorter silence is no failure: the node may be running another client's script.
+        self.patience_s = max(patience_s, cluster.world.settings.node_timeout_ms / 1000)
+
+    def answer_here(self, share: Share) -> object:
+        """Returns the reply of this node, or a Deferred.  Raises an error reply."""
+        raise NotImplementedError
+
+    async def answer_of_old(self, node: ClusterNode, patience_s: float) -> object:
+        """The reply of a node that does not know orders.  Raises `OldNode` if it can give none."""
+        raise OldNode
+
+    async def prepare(self, node: ClusterNode, refusal: ReplyError) -> bool | ReplyError:
+        """Give a node what it lacks by its error reply; returns whether to ask it again, or another error."""
+        return False
+
+    def is_unprepared(self, refusal: ReplyError) -> bool:
+        """Whether a replica with this error reply lacks something that its primary has."""
+        return False
+
+    def discard(self, answer: Answer) -> None:
+        """Free what a node keeps for an answer that is not used."""
+
+
+class Answer:
+    """The reply of one node for some slots, and the notes of its command."""
+
+    def __init__(self, node: ClusterNode, reply: Any, report: list[Any] | None = None) -> None:
+        self.node = node
+        self.reply = reply
+        parts: list[Any] = report or [True, [], [], []]
+        self.has_copy, self.declined, self.leaving, self.notes = parts
+
+
+class Gathered:
+    """The result of a query: if `error` is set, the answers only need to be discarded."""
+
+    def __init__(self) -> None:
+        self.answers: list[Answer] = []
+        self.error: ReplyError | None = None
+        #: Whether a shard is down; and one that was waited for in vain, if any.
+        self.lacks_shard = False
+        self.silent: ClusterNode | None = None
+        #: Whether a node has no answer because its release is too old.
+        self.is_unsupported = False
+
+
+def answers(node: ClusterNode) -> bool:
+    return not node.flags & (FAIL | PFAIL | HANDSHAKE | NOADDR)
+
+
+def has_all_slots(cluster: LocalNode) -> bool:
+    """Whether this node can answer a query alone."""
+    world, view = cluster.world, cluster.view
+    head = view.myself.head()
+    if any(node.slots for node in view.primaries() if node is not head):
+        return False
+    return not head.slots or (world.whole == mask_of(head.ranges) and world.has_copy())
+
+
+def pause(cluster: LocalNode, delay_s: float) -> Awaitable[None]:
+    """Go on in a later turn of the reactor."""
+    later: Deferred[None] = Deferred()
+
+    def go_on() -> None:
+        cluster.engine.begin_turn()
+        later.callback(None)
+
+    cluster.engine.time.call_later(delay_s, go_on)
+    return later
+
+
+async def ask(question: Question, node: ClusterNode, order: Order, patience_s: float) -> Answer:
+    """Ask one node.  Raises its error reply, `NotConnected`, `NotSent` or `OldNode`."""
+    cluster = question.cluster
+    if node is cluster.view.myself:
+        share = Share(cluster.world, order)
+        if cluster.engine.admission.gates & GATE_BUSY:
+            share.refuse()
+        here = await maybeDeferred(question.answer_here, share) if share.visible else None
+        if isinstance(here, ReplyError):
+            raise here
+        return Answer(node, here, share.report())
+    for is_last in (False, True):
+        reply, is_old = await _send(question, node, order, patience_s)
+        if not isinstance(reply, ReplyError):
+            return Answer(node, reply) if is_old else Answer(node, reply[1], reply[0])
+        is_prepared = False if is_last else await question.prepare(node, reply)
+        if is_prepared is not True:
+            break
+    raise is_prepared if isinstance(is_prepared, ReplyError) else reply
+
+
+async def _send(question: Question, node: ClusterNode, order: Order, patience_s: float) -> tuple[Any, bool]:
+    """The reply of another node, and whether that is of an old release."""
+    links, command = question.cluster.query_links, question.command
+    if not links.is_old(node, command):
+        reply = await links.to(node).ask(command, [*order.words(), *question.words], patience_s)
+        if not isinstance(reply, ReplyError) or not reply.message.startswith(b"ERR unknown command"):
+            return reply, False
+        links.note_old(node, command)
+    if order.wanted is not None:
+        raise OldNode
+    return await question.answer_of_old(node, patience_s), True
+
+
+def gather(question: Question, slots: int = ALL_SLOTS, only: list[bytes] | None = None) -> Deferred[Gathered]:
+    """Ask for these slots, or `only` for these keys in them.  The Deferred never fails."""
+    return Gathering(question, slots, only).start()
+
+
+def gather_unchecked(question: Question) -> Deferred[Gathered]:
+    """Ask one node of each shard for whatever it has."""
+    return Gathering(question, ALL_SLOTS, None, is_checked=False).start()
+
+
+class Gathering:
+    """One query on its way."""
+
+    def __init__(self, question: Question, slots: int, only: list[bytes] | None, is_checked: bool = True) -> None:
+        self._question = question
+        self._cluster = question.cluster
+        self._view = question.cluster.view
+        self._only = only
+        links = question.cluster.query_links
+        has_old = only is None and any(links.is_old(node, question.command) for node in self._view.primaries())
+        self._is_checked = is_checked and not has_old
+        self._result = Gathered()
+        self._open = slots
+        self._skipped: list[bytes] = []
+        #: For the next round: the slots that nodes have named another node for, as their owner or as their target.
+        self._owners: dict[bytes, int] = {}
+        self._targets: dict[bytes, int] = {}
+        #: The slots that neither this node nor the last one that was asked knows an owner of.
+        self._unassigned = 0
+        #: Why slots were last left open, and the shard that failed then.
+        self._cause = ""
+        self._failed: ClusterNode | None = None
+        self._is_first_turn = True
+
+    def start(self) -> Deferred[Gathered]:
+        asked = Deferred.fromCoroutine(self._run())
+        self._is_first_turn = False
+        return asked.addErrback(self._fail).addCallback(lambda _: self._result)
+
+    def _fail(self, failure: Any) -> None:
+        self._result.error = self._result.error or reply_for(failure, self._cluster.engine)
+
+    async def _run(self) -> None:
+        world, result = self._cluster.world, self._result
+        all_slots, end_ms, pause_s = self._open, 0, 0.0
+        while True:
+            before, was_checked = self._open, self._is_checked
+            asked = [Deferred.fromCoroutine(self._ask_shard(*part)).addErrback(self._fail) for part in self._parts()]
+            await DeferredList(asked)
+            if result.error is not None or result.is_unsupported:
+                return
+            if was_checked and not self._is_checked:
+                self._begin_again(all_slots)
+            if not self._open:
+                return
+            end_ms = end_ms or world.now_ms() + self._limit_ms()
+            if world.now_ms() >= end_ms:
+                raise self._give_up()
+            pause_s = 0.0 if self._open != before else min(max(2 * pause_s, FIRST_PAUSE_S), LONGEST_PAUSE_S)
+            await pause(self._cluster, pause_s)
+
+    def _limit_ms(self) -> int:
+        """Long enough for a handover to be decided, and for the bus to notice a lost node."""
+        handover_ms = self._cluster.engine.config.int("cluster-slot-migration-write-pause-timeout")
+        return max(handover_ms, 2 * self._cluster.world.settings.node_timeout_ms)
+
+    def _begin_again(self, slots: int) -> None:
+        for answer in self._result.answers:
+            self._question.discard(answer)
+        self._result.answers = []
+        self._open, self._skipped, self._owners, self._targets = slots, [], {}, {}
+
+    def _give_up(self) -> ReplyError:
+        if self._failed is not None:
+            self._note_missing(self._failed)
+        slots = format_mask(self._open)[:200]
+        code = "TRYAGAIN" if self._failed is None else "CLUSTERDOWN"
+        return ReplyError(f"{code} No node has answered for the slots {slots}: {self._cause}".encode())
+
+    def _note_missing(self, primary: ClusterNode) -> None:
+        self._cluster.engine.problems.enter(SHARD_MISSING, _address(primary), f"A shard does not answer: {self._cause}")
+
+    # -- one round
+
+    def _parts(self) -> list[tuple[ClusterNode, int, int]]:
+        """Divide the open slots: each primary with its slots, and those of them that it is the named target of."""
+        view, left = self._view, self._open
+        primaries = sorted([node for node in view.primaries() if node.slots], key=_id)
+        parts: dict[ClusterNode, list[int]] = {}
+        for named in (self._targets, self._owners):
+            for node_id, slots in named.items():
+                node = self._present_primary(node_id)
+                if node is not None and (named is self._targets or answers(node)) and slots & left:
+                    part = parts.setdefault(node, [0, 0])
+                    part[0] |= slots & left
+                    part[1] |= slots & left if named is self._targets else 0
+                    left &= ~slots
+        self._owners, self._targets = {}, {}
+        for node in primaries:
+            if slots := left & mask_of(node.ranges):
+                parts.setdefault(node, [0, 0])[0] |= slots
+                left &= ~slots
+        self._unassigned = left
+        if left:  # another node may know their owner
+            other = next((node for node in primaries if node is not view.myself.head() and answers(node)), None)
+            if other is not None and self._is_checked:
+                parts.setdefault(other, [0, 0])[0] |= left
+            else:
+                self._give_up_unassigned(left)
+        return [(node, slots, rest) for node, (slots, rest) in parts.items()]
+
+    def _present_primary(self, node_id: bytes) -> ClusterNode | None:
+        """The node that another has named may have been replaced since."""
+        named = self._view.find(node_id)
+        if named is None or answers(named.head()):
+            return named and named.head()
+        heirs = [node for node in self._view.primaries() if node.shard_id == named.shard_id and answers(node)]
+        return heirs[0] if heirs and named.shard_id else named.head()
+
+    def _give_up_unassigned(self, slots: int) -> None:
+        """No client can read the keys of these slots.  That is a fault only if the cluster should have all slots."""
+        self._open &= ~slots
+        if self._cluster.world.settings.full_coverage:
+            self._result.lacks_shard = True
+            cause = "A shard does not answer: some slots have no owner"
+            self._cluster.engine.problems.enter(SHARD_MISSING, "", cause, "Run redis-cli --cluster fix.")
+
+    async def _ask_shard(self, primary: ClusterNode, slots: int, rest: int) -> None:
+        question, myself = self._question, self._view.myself
+        if not self._is_checked and any(each.node.head() is primary for each in self._result.answers):
+            self._open &= ~slots  # it has answered for whatever it has
+            return
+        nodes = [node for node in (primary, *sorted(primary.replicas, key=_id)) if answers(node) or node is myself]
+        if myself.primary is primary and self._cluster.world.is_in_step() and not rest:
+            nodes.sort(key=lambda node: node is not myself)
+        attempts = [(node, SHORT_PATIENCE_S if len(nodes) > 1 else question.patience_s) for node in nodes]
+        obstacle: Exception = NotConnected("the cluster bus has lost it")
+        has_copy = False
+        for node, patience_s in attempts:  # the list may grow
+            if has_copy and patience_s > SHORT_PATIENCE_S:
+                break
+            if node is myself and not self._is_first_turn:
+                await pause(self._cluster, 0)
+            order = Order(slots, rest & slots, self._skipped[:], self._only) if self._is_checked else Order(None)
+            try:
+                answer = await ask(question, node, order, patience_s)
+            except OldNode:
+                self._meet_old_node(order)
+                return
+            except (NotConnected, NotSent, ReplyError) as problem:
+                if isinstance(problem, ReplyError) and not self._may_pass(problem, node is not primary):
+                    raise
+                obstacle = problem if node is primary else obstacle
+                if node is primary and isinstance(problem, TimedOut) and patience_s < question.patience_s:
+                    attempts.append((node, question.patience_s))
+                continue
+            if node is myself and not self._is_first_turn:
+                self._cluster.engine.reads.deliver_removals()  # no command is running that would
+            slots = self._take(answer, slots, is_final=node is primary)
+            if not slots or node is primary:
+                self._cluster.engine.problems.remove(SHARD_MISSING, _address(primary))
+                return
+            has_copy = has_copy or answer.has_copy
+        self._note_failure(primary, slots, obstacle, has_copy)
+
+    def _may_pass(self, refusal: ReplyError, is_replica: bool) -> bool:
+        if refusal.code() in LASTING_ERRORS or refusal.code() in PASSING_ERRORS or refusal.message.startswith(NO_ROOM):
+            return True
+        return is_replica and self._question.is_unprepared(refusal)
+
+    def _meet_old_node(self, order: Order) -> None:
+        if self._only is not None:
+            raise ReplyError(b"TRYAGAIN Documents of the cursor have moved to a node of an earlier release")
+        self._result.is_unsupported |= order.wanted is None
+        self._is_checked = False
+
+    def _take(self, answer: Answer, slots: int, is_final: bool) -> int:
+        """Enter an answer; returns the slots that the node has declined.  Only the word of a primary `is_final`."""
+        declined = moving = 0
+        for text, owner_id in answer.declined:
+            these = mask_in(text) & slots
+            declined |= these
+            if is_final and owner_id:
+                self._owners[owner_id] = self._owners.get(owner_id, 0) | these
+            elif is_final and these & self._unassigned:
+                self._give_up_unassigned(these & self._unassigned)
+        for slot, target_id, keys in answer.leaving:
+            moving |= 1 << slot
+            self._targets[target_id] = self._targets.get(target_id, 0) | 1 << slot
+            self._skipped += keys
+        self._open &= ~slots | declined | moving
+        if answer.reply is not None:
+            self._result.answers.append(answer)
+        if declined or moving:
+            self._cause, self._failed = "they are moving to another shard, or their primary is changing", None
+        return declined
+
+    def _note_failure(self, primary: ClusterNode, slots: int, obstacle: Exception, has_copy: bool) -> None:
+        """No node of a shard has answered for these slots: give them up if it is down, else they stay open."""
+        if isinstance(obstacle, ReplyError) and obstacle.code() in LASTING_ERRORS and not has_copy:
+            raise obstacle
+        self._cause, self._failed = f"{_address(primary)}: {_reason(obstacle)}", primary
+        is_silent = isinstance(obstacle, TimedOut)
+        is_lost = not answers(primary) or (isinstance(obstacle, NotConnected) and not _is_linked(primary))
+        if (is_silent or is_lost) and not has_copy:
+            self._open &= ~slots
+            self._note_missing(primary)
+            if is_silent:
+                self._result.silent = primary
+            else:
+                self._result.lacks_shard = True
+
+
+def _reason(obstacle: Exception) -> str:
+    if isinstance(obstacle, ReplyError):
+        return obstacle.message.decode(errors="replace")
+    return "it is silent" if isinstance(obstacle, TimedOut) else str(obstacle) or "the connection has failed"
+
+
+def _is_linked(node: ClusterNode) -> bool:
+    return node.link is not None and node.link.is_up
+
+
+def _address(node: ClusterNode) -> str:
+    return f"{node.ip.decode()}:{node.port or node.tls_port}"
+
+
+def _id(node: ClusterNode) -> bytes:
+    return node.id

@@ -1,0 +1,88 @@
+"""Queries by labels in a cluster: each node sends a *row* for each of its series, and the asked node joins the rows.
+
+A row is a list that begins with the key.  cluster/queries/gathering.py makes sure that each series has one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from operator import itemgetter
+from typing import Any, Final
+
+from miniredis.cluster.cluster import Cluster
+from miniredis.cluster.protocol.node import ClusterNode
+from miniredis.cluster.queries.gathering import Gathered, Question, gather, has_all_slots
+from miniredis.cluster.queries.shares import Share, parse_order, with_report
+from miniredis.commands.context import Context
+from miniredis.dispatch.contexts import engine_of
+from miniredis.keyspace.slots import key_slot
+from miniredis.resp.encoder import encode_reply
+from miniredis.resp.errors import ReplyError, syntax_error
+from miniredis.resp.replies import Preencoded
+
+COMMAND: Final = b"_TS.SHARD"
+#: Returns the rows of this node.
+Rows = Callable[[], list[list[Any]]]
+
+
+def _rows_of_share(share: Share, rows: list[list[Any]]) -> list[list[Any]]:
+    skipped = set(share.order.skipped)
+    rows = [row for row in rows if share.visible >> key_slot(row[0]) & 1 and row[0] not in skipped]
+    share.settle(lambda slot: [row[0] for row in rows if key_slot(row[0]) == slot])
+    return rows
+
+
+class LabelQuestion(Question):
+    def __init__(self, cluster: Cluster, ctx: Context, argv: list[bytes], rows: Rows) -> None:
+        super().__init__(cluster, COMMAND, [b"%d" % ctx.resp, b"%d" % ctx.db.index, *argv])
+        self._rows = rows
+
+    def answer_here(self, share: Share) -> object:
+        return _rows_of_share(share, self._rows())
+
+    async def prepare(self, node: ClusterNode, refusal: ReplyError) -> bool | ReplyError:
+        """The user of replication may have no more rights than it needs for that: ask for those of a node."""
+        login = self.cluster.login.commands(node)[1:]
+        if refusal.code() != b"NOPERM" or not login:
+            return False
+        return not isinstance(await self.cluster.query_links.to(node).send(login[0], self.patience_s), ReplyError)
+
+
+def ask_shards(
+    ctx: Context, argv: list[bytes], rows: Rows, join: Callable[[list[list[Any]]], object], alone: Callable[[], object]
+) -> object:
+    """The reply that `join` makes of the rows of all shards.
+
+    `alone` answers for this node.  That is all that a transaction or a script gets, which cannot wait, and a cluster
+    with nodes of other servers or earlier releases.
+    """
+    cluster = engine_of(ctx).parts.get(Cluster)
+    if not ctx.may_block or has_all_slots(cluster):
+        return alone()
+
+    def gathered(result: Gathered) -> object:
+        if result.is_unsupported:
+            return alone()
+        if result.error is not None:
+            raise result.error
+        if result.lacks_shard or result.silent is not None:
+            raise ReplyError(b"CLUSTERDOWN A shard does not answer")
+        return join(sorted([row for answer in result.answers for row in answer.reply], key=itemgetter(0)))
+
+    return gather(LabelQuestion(cluster, ctx, argv, rows)).addCallback(gathered)
+
+
+def answer_order(ctx: Context, argv: list[bytes], rows: Callable[[Context, list[bytes]], Any]) -> object:
+    """Answer another node with the `rows` of its query.  Raises an error reply."""
+    _, order, words = parse_order(argv)
+    databases = ctx.keyspace.databases
+    if len(words) < 3 or words[0] not in (b"2", b"3") or not words[1].isdigit() or int(words[1]) >= len(databases):
+        raise syntax_error()
+    share = Share(engine_of(ctx).parts.get(Cluster).world, order)
+    usual = ctx.resp, ctx.db
+    ctx.resp, ctx.db = int(words[0]), databases[int(words[1])]
+    try:
+        found = _rows_of_share(share, rows(ctx, words[2:])) if share.visible else None
+    finally:
+        ctx.resp, ctx.db = usual
+    return with_report(share, Preencoded(encode_reply(found, 3)))
