@@ -294,6 +294,7 @@ bench: build/compiled/installed $(TEST_VENV)/complete
 	@PYTHONPATH=. $(PY) bench/vectors.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/search.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/search_clients.py --server '$(BENCHED)' --write docs $(ARGS)
+	@PYTHONPATH=. $(PY) bench/search_cluster.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/search_libraries.py --server '$(BENCHED)' --write docs $(ARGS)
 	@$(MAKE) targets ARGS=
 

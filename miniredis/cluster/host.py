@@ -23,6 +23,7 @@ from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_HELD_KEYS, GATE_LOADING
 from miniredis.dispatch.routing import Directory, Routing, cluster_down
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.notes import Notes
 from miniredis.keyspace.slots import (
     COMING,
@@ -49,6 +50,14 @@ NO_DATA_MS = 1 << 40
 #: The name of the note with the slot record.
 RECORD_NOTE = b"slots"
 NO_RECORD = SlotRecord()
+NO_ADDRESS = ProblemKind(
+    "primary_without_address",
+    "Check the primary's cluster-announce-ip and cluster-announce-port, or choose another with CLUSTER REPLICATE.",
+    grace_ms=5000,
+)
+BAD_RECORD = ProblemKind(
+    "slot_record_unreadable", "Upgrade this node, or let the shard's primary write the record again by moving a slot."
+)
 
 Connect = Callable[[ClusterNode], Link | None]
 Save = Callable[[bytes, bool], bool]
@@ -116,10 +125,22 @@ class EngineEnvironment(Environment):
         self.held.tick()
         self._repeat_forgetting()
         self._join_shard_of_record()
+        self._note_problems()
         if self._show_marks():
             self.routes_changed()
         for listener in list(self.on_tick):
             listener()
+
+    def _note_problems(self) -> None:
+        problems, primary = self.engine.problems, self.view.myself.primary if self.view is not None else None
+        if primary is not None and not (primary.ip and primary.port_by(self.engine.config.flag("tls-replication"))):
+            problems.enter(NO_ADDRESS, "", "This replica knows no address at which it could follow its primary")
+        else:
+            problems.remove(NO_ADDRESS)
+        if self.notes.texts.get(RECORD_NOTE) and not self.stored_record().shard_id:
+            problems.enter(BAD_RECORD, "", "The record of the shard's slots is invalid, so a handover may lose writes")
+        else:
+            problems.remove(BAD_RECORD)
 
     # -- the slot record
 

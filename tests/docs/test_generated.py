@@ -64,6 +64,7 @@ def test_a_part_of_the_bench_replaces_only_its_own_figures(figures: ModuleType) 
         ("search-reference.rst", "search.py"),
         ("search-reference.rst", "search_clients.py"),
         ("search-reference.rst", "vectors.py"),
+        ("benchmark.rst", "search_cluster.py"),
         ("persistence.rst", "persistence.py"),
         ("cluster-reference.rst", "slot_moves.py"),
         ("import.rst", "transfer.py"),

@@ -32,16 +32,19 @@ class NodeTarget(Target):
         links.opened.append(self)
 
     def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[Replies]:
+        self.links.before_request(self.node, commands[-1])
+        return self.ask_encoded(b"".join(map(encode_command, commands)), len(commands), timeout_s)
+
+    def ask_encoded(self, data: bytes, count: int, timeout_s: float) -> Deferred[Replies]:
         if self.node.is_down or self.node.port in self.links.refusing or self.has_ended:
             self.close()
             return fail(NotSent())
         deferred: Deferred[Replies] = Deferred()
-        self._asked.append((deferred, len(commands)))
+        self._asked.append((deferred, count))
         timer = self.node.engine.time.call_later(timeout_s, self.close)
         deferred.addBoth(lambda result: (timer.active() and timer.cancel(), result)[1])
         if self.node.port not in self.links.silent:
-            self.links.before_request(self.node, commands[-1])
-            self.client.send(b"".join([encode_command(argv) for argv in commands]))
+            self.client.send(data)
             self._read()
         return deferred
 

@@ -101,7 +101,12 @@ async def _compare_log(site, machine) -> None:
 
 
 def _compare_with_shards(site, machine, query: str, reply, data: dict) -> None:
-    if isinstance(reply, Error) or site.plan.features & {"flushes", "maxmemory", "maxdisk"}:
+    if "flushes" in site.plan.features:
+        return
+    if isinstance(reply, Error):
+        site.world.fail(f"A healthy cluster answers {query} on {machine} with {reply}")
+        return
+    if site.plan.features & {"maxmemory", "maxdisk"}:
         return
     expected = set()
     for primary in site.primaries():

@@ -109,6 +109,11 @@ class Ledger:
                 found = number
         return found
 
+    def is_steady(self, place, state: frozenset) -> bool:
+        """Whether a key has had this state ever since the last audit."""
+        history = self._histories.get(place, ())
+        return bool(history) and all(known == state for _, known in history)
+
     def note_migrated(self, place, state: frozenset) -> None:
         """MIGRATE sends the remaining time of a key, so its expiry shifts."""
 

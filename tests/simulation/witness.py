@@ -17,6 +17,7 @@ from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
 from simulation import choices
 from simulation.contents import DEFINITIONS, places_of
+from simulation.cover import check_cover, listing_of
 from simulation.excuses import OUTAGES, is_of_disk
 from simulation.mirror import Mirror, stored_in
 from simulation.plain import RUNNERS, Call, PlainEngine
@@ -68,7 +69,7 @@ class Witness:
         if name in choices.OF_ALL_KEYS:
             return not self.site.is_cluster and "events" not in self.site.plan.features
         if self.site.is_cluster and command.module and not command.key_specs:
-            return False  # it asks all shards
+            return False  # it asks all shards; see cover.py
         if name in (b"ft.search", b"ft.aggregate", b"ft.get", b"ft.mget") and self._new_indexes():
             return False
         is_about_server = command.group in choices.UNCOMPARED_GROUPS and name not in choices.COMPARED
@@ -167,6 +168,9 @@ class Witness:
         self.world.tell(f"{self.machine} {connection.name} db{session.context.db.index}", call.argv)
         if command.name in (b"watch", b"unwatch"):
             self._watched_at[connection] = None  # until the plain engine has the data
+        if self.site.is_cluster and listing_of(call.argv):
+            check = partial(check_cover, connection, request, session.context.db.index)
+            request.on_acknowledged.append(partial(self._checking, check))
         if not call.is_compared or not self.machine.is_ready:
             return partial(self._note_uncompared, connection, request, call)
         own = self._session_of(connection, session)

@@ -18,7 +18,7 @@ from twisted.python.failure import Failure
 
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.migration.migration import SYNCSLOTS
-from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
+from miniredis.cluster.migration.moving import Replies, Target, TargetLinks, with_cause
 from miniredis.cluster.migration.node_login import ANSWER_S
 from miniredis.cluster.migration.redis_fetch import RedisFetch
 from miniredis.cluster.migration.slot_import import ImportRequest
@@ -27,11 +27,15 @@ from miniredis.cluster.migration.target_format import QUESTIONS, kind_of
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.ranges import Ranges
 from miniredis.dispatch.environment import DelayedCall
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.resp.errors import ReplyError, error
 
 RETRY_S: Final = 1.0
 #: The number of ended tasks that are still shown.
 ARCHIVED: Final = 32
+IMPORT_FAILING: Final = ProblemKind(
+    "slot_import_failing", "It is tried again each second; CLUSTER MIGRATION CANCEL ALL ends it.", grace_ms=3000
+)
 
 
 class TaskState(Enum):
@@ -138,11 +142,11 @@ class ImportTask(ImportRequest):
         self._later(ANSWER_S, self._expire)
 
     def _broken(self, failure: Failure) -> None:
-        failure.trap(NotConnected, NotSent)
+        message = with_cause(b"The connection to the source broke", failure)
         self.cluster.engine.begin_turn()
         self._close()
         if self.state == TaskState.CONNECTING:
-            self.fail(b"The connection to the source broke")
+            self.fail(message)
 
     def _close(self) -> None:
         if self._link is not None:
@@ -165,6 +169,7 @@ class ImportTask(ImportRequest):
         self.state = TaskState.FAILED
         self.message = message
         self.retries += 1
+        self.cluster.engine.problems.enter(IMPORT_FAILING, "", message.decode(errors="replace"))
         self._later(RETRY_S, self.begin)
 
     def succeed(self) -> None:
@@ -190,6 +195,7 @@ class ImportTask(ImportRequest):
         self.is_over = True
         self.state = state
         self.ended_ms = self._now_ms()
+        self.cluster.engine.problems.remove(IMPORT_FAILING)
         self._stop_timer()
 
 

@@ -126,4 +126,6 @@ class QueueTransfer(CommandSink):
         if not is_there:
             raise ReplyError(b"ERR no such key")
         if self._is_cluster and self._database.kept.contains(key):  # other servers may lack the command
-            await self._ask([[b"ASKING"], [b"BLESS", b"SET", key, b"NO-EVICT"]])
+            _, reply = await self._ask([[b"ASKING"], [b"BLESS", b"SET", key, b"NO-EVICT"]])
+            if isinstance(reply, ReplyError) and reply.code() == b"OOM":
+                raise reply

@@ -70,9 +70,19 @@ class Migration:
             self.paused_ms = now_ms
         if self.is_over:
             self.ended_ms = now_ms
+        if state == MigrationState.FAILED:  # the command that began it has replied OK
+            text = b"The %s of the slots %s has failed: %s" % (
+                self.operation.lower(),
+                self._slots_text()[:200],
+                message,
+            )
+            self.cluster.engine.log("warning", text.decode(errors="replace"))
+
+    def _slots_text(self) -> bytes:
+        return b" ".join([format_range(first, last) for first, last in self.ranges])
 
     def describe(self) -> MapReply:
-        ranges = b" ".join([format_range(first, last) for first, last in self.ranges])
+        ranges = self._slots_text()
         return MapReply(
             [
                 b"name", self.name, b"operation", self.operation, b"slot_ranges", ranges,

@@ -52,6 +52,13 @@ class NotSent(Exception):
     """The connection was lost, or the reply timed out."""
 
 
+def with_cause(message: bytes, failure: Failure) -> bytes:
+    """Add why a connection has failed, if that is known.  Raises any other failure."""
+    failure.trap(NotConnected, NotSent)
+    cause = str(failure.value)
+    return message + b": " + cause.encode() if cause else message
+
+
 class Listener(ABC):
     """Receives the data of a connection on which both sides send without being asked."""
 
@@ -313,8 +320,13 @@ class Move:
         self.links.connect(request.host, request.port, request.timeout_s).addCallbacks(self._send, self._not_connected)
 
     def _not_connected(self, failure: Failure) -> None:
-        failure.trap(NotConnected)
+        self._log_failure(failure)
         self._end(ReplyError(b"IOERR error or timeout connecting to the client"))
+
+    def _log_failure(self, failure: Failure) -> None:
+        """The error reply is Redis's, which has no cause."""
+        message = with_cause(b"MIGRATE to %s:%d has failed" % (self.request.host, self.request.port), failure)
+        self.engine.log("notice", message.decode(errors="replace"))
 
     def _send(self, target: Target) -> None:
         request = self.request
@@ -391,6 +403,7 @@ class Move:
             # The reused connection may have been lost before the request: retry once with a new one.
             self._connect()
             return
+        self._log_failure(failure)
         self._finish(ReplyError(NOT_ANSWERED))
 
     def _answered(self, replies: Replies, target: Target) -> None:
@@ -433,7 +446,8 @@ class Move:
             transfer = QueueTransfer(engine, database, key, lambda commands: target.ask(commands, request.timeout_s))
             try:
                 self._moved += [key] if await transfer.run(max(target.form, 0), request.replaces) else []
-            except NotSent:
+            except NotSent as lost:
+                self._log_failure(Failure(lost))
                 self._finish(ReplyError(NOT_ANSWERED))
                 return
             except (FormatError, UnreadableValue) as problem:

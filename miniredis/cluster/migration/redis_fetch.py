@@ -13,7 +13,7 @@ from typing import Final
 from twisted.python.failure import Failure
 
 from miniredis.cluster.migration.migration import SYNCSLOTS
-from miniredis.cluster.migration.moving import Listener, NotConnected, NotSent, Replies, Target, TargetLinks
+from miniredis.cluster.migration.moving import Listener, Replies, Target, TargetLinks, with_cause
 from miniredis.cluster.migration.node_login import ANSWER_S
 from miniredis.cluster.migration.slot_import import Import, ImportRequest
 from miniredis.cluster.migration.slot_migration import Migrations
@@ -100,9 +100,8 @@ class RedisFetch:
         link.ask([[*SYNCSLOTS, *words]], ANSWER_S).addCallbacks(accepted, self._broken, callbackArgs=(link,))
 
     def _broken(self, failure: Failure) -> None:
-        failure.trap(NotConnected, NotSent)
         self.engine.begin_turn()
-        self.fail(b"The connection to the source broke")
+        self.fail(with_cause(b"The connection to the source broke", failure))
 
     def _is_refused(self, replies: Replies) -> bool:
         for reply in replies:

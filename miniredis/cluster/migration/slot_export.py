@@ -10,7 +10,7 @@ from twisted.python.failure import Failure
 
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.migration.migration import DEPOSED, SYNCSLOTS, Migration, MigrationState
-from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
+from miniredis.cluster.migration.moving import Replies, Target, TargetLinks, with_cause
 from miniredis.cluster.migration.node_login import ANSWER_S
 from miniredis.cluster.migration.slot_stream import SlotStream
 from miniredis.cluster.migration.target_format import QUESTIONS, format_of, kind_of, modules_of
@@ -107,6 +107,9 @@ class Export(Migration):
         elif isinstance(record, ReplyError) and not keeps_no_record(record) and not is_refused(record):
             self.fail(b"The target refused: " + record.message)
             return
+        elif isinstance(record, ReplyError) and is_refused(record):
+            cause = record.message.decode(errors="replace")
+            self.engine.log("warning", f"Slots move without a receipt of the target; check masterauth: {cause}")
         if self.kind == b"redis":
             self.stream.receiver.modules = modules_of(replies[1])
         if self.sender is not None:
@@ -256,9 +259,8 @@ class Export(Migration):
             self.fail(b"The target has failed or is no primary any more")
 
     def broken(self, failure: Failure) -> None:
-        failure.trap(NotConnected, NotSent)
         self.engine.begin_turn()
-        self.fail(b"The connection to the target broke")
+        self.fail(with_cause(b"The connection to the target broke", failure))
 
     def fail(self, message: bytes, state: MigrationState = MigrationState.FAILED) -> None:
         """End the export.  If the target may have taken the slots, its shard decides how (ownership/inquiries.py)."""
@@ -299,7 +301,11 @@ class Export(Migration):
         def cancel(_: None) -> Deferred[Replies]:
             return target.ask([[b"CLUSTER", b"MIGRATION", b"CANCEL", b"ID", self.name]], ANSWER_S)
 
-        def close(_: object) -> None:
+        def close(result: object) -> None:
+            if isinstance(result, Failure) or (isinstance(result, list) and isinstance(result[0], ReplyError)):
+                cause = result.getErrorMessage() if isinstance(result, Failure) else result[0].message.decode("latin-1")
+                remedy = "send it CLUSTER MIGRATION CANCEL ALL"
+                self.engine.log("warning", f"The target may try its import again ({cause}): {remedy}")
             self.is_cancelling = False
             target.close()
 

@@ -363,3 +363,12 @@ def test_a_damaged_document_counts_as_a_failure_of_its_index(begin):
     assert client.run("FT.SEARCH i word NOCONTENT") == b"*2\r\n:1\r\n$5\r\nsmall\r\n"
     assert b"its checksum is wrong" in client.run("FT.INFO i")
     assert server.said("The index i lacks a document")
+    client.run("HELLO 3")
+    for query in ("FT.SEARCH i word", "FT.AGGREGATE i word"):
+        assert b"+The index lacks documents whose values are damaged" in client.run(query)
+    assert [each.title() for each in server.engine.problems.listed()] == ["index_lacks_documents (i)"]
+    client.run("CONFIG SET search-on-timeout fail")
+    assert client.run("FT.SEARCH i word").startswith(b"-ERR The index lacks documents")
+    client.run("DEL large")
+    assert client.run("FT.SEARCH i word").endswith(b"+warning\r\n*0\r\n")
+    assert server.engine.problems.listed() == []

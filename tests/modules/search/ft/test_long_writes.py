@@ -13,7 +13,7 @@ from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.indexing.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import FEW_KEYS, Entry
 from miniredis.modules.search.index.cleaning import start_cleaning
 from miniredis.modules.search.index.long_documents import LongDocument
 from miniredis.resp.encoder import encode_command
@@ -425,3 +425,17 @@ def test_postings_are_cleaned_while_long_documents_keep_arriving(served: Served)
     entry = served.entry()
     entry.cleaning = start_cleaning(entry.current_index)
     assert stays_behind_until(served, lambda: entry.cleaning is None)
+
+
+def test_the_many_keys_of_one_command_are_indexed_between_others_and_without_the_lock(served: Served) -> None:
+    keys = [b"d:%d" % number for number in range(100)]
+    for key in keys:
+        served.client.call(b"HSET", key, b"n", b"1")
+    assert served.client.call(b"DEL", *keys[1:]) == b":99\r\n"
+    assert served.entry().current_index.documents.size() == 100 - FEW_KEYS
+    reader, writer = served.server.connect(), served.server.connect()
+    engine, replies = served.server.engine, []
+    engine.execute(reader.session, b"FT.SEARCH i * LIMIT 0 0".split()).addCallback(replies.append)
+    assert engine.execute(writer.session, b"HSET d:new n 1".split()) == 1
+    served.server.advance(1)
+    assert replies == [[2]]

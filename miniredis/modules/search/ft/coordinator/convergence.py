@@ -16,6 +16,7 @@ from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.moving import NotConnected, NotSent
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.queries.gathering import answers
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.coordinator.requests import ANSWER_S, CHANGE, READ, ask_node, is_unknown
 from miniredis.modules.search.ft.coordinator.scopes import limit_to_node
@@ -32,6 +33,11 @@ NO_DEFINITIONS: Final = b"NODEFINITIONS"
 #: The least time between two comparisons with one node, and after an error reply.
 INTERVAL_MS: Final = 1000
 REFUSED_MS: Final = 10_000
+DEFINITIONS_REFUSED: Final = ProblemKind(
+    "index_definitions_refused",
+    "Check masteruser and masterauth; that user needs +@search and access to the indexed keys.",
+    expiry_ms=2 * REFUSED_MS,
+)
 
 
 class Convergence:
@@ -86,8 +92,12 @@ class Convergence:
         world = self.cluster.world
         is_refused = isinstance(result, ReplyError) and result.code() in (b"ERR", b"NOPERM", b"NOAUTH", b"WRONGPASS")
         self._next_ms[node] = world.now_ms() + (REFUSED_MS if is_refused else INTERVAL_MS)
+        problems, address = self.catalog.engine.problems, f"{node.ip.decode()}:{node.port or node.tls_port}"
         if isinstance(result, bool):
             self._compared[node] = state
+            problems.remove(DEFINITIONS_REFUSED, address)
+        elif isinstance(result, ReplyError) and is_refused:
+            problems.enter(DEFINITIONS_REFUSED, address, result.message.decode(errors="replace"))
         elif isinstance(result, Failure) and not result.check(NotConnected, NotSent):
             world.log("warning", f"Definitions of indexes could not be sent: {result.getTraceback()}")
 

@@ -1,0 +1,319 @@
+"""A query in a cluster counts each document once, whatever moves or fails meanwhile, or says that it cannot."""
+
+from __future__ import annotations
+
+import re
+from struct import pack
+
+import pytest
+from twisted.internet.defer import Deferred
+
+from miniredis.cluster.queries.gathering import SHARD_MISSING
+from miniredis.cluster.queries.shared_links import CONNECTIONS_PER_NODE
+from miniredis.keyspace.slots import key_slot
+from miniredis.modules.search.ft.catalog import Catalog
+from miniredis.modules.search.ft.commands import shard_commands
+from miniredis.modules.search.ft.coordinator import scopes
+from miniredis.testing.faults import ERROR, FaultRule
+from modules.searching_cluster import SearchingCluster
+from replication.synchronous.machines import Client, Restart
+
+from cluster.harness import alone
+from cluster.ownership.simulation import Shards, node_id
+
+OK = b"+OK\r\n"
+#: Tags of a slot of the first node, which moves; of another one there; and of slots of the other nodes.
+TAGS = (b"{b}", b"{f}", b"{c}", b"{a}")
+SLOT = key_slot(TAGS[0])
+VECTOR = b"PARAMS 2 q " + pack("2f", 3.3, 1.1) + b" DIALECT 2"
+QUERIES = [
+    b"FT.SEARCH i * SORTBY n LIMIT 0 99",
+    b"FT.SEARCH i word|-@tag:{t1} SORTBY n DESC NOCONTENT",
+    b"FT.SEARCH i word LIMIT 0 0 SCORER BM25STD.NORM",
+    b"FT.SEARCH i *=>[KNN\t7\t@v\t$q] SORTBY __v_score RETURN 1 n " + VECTOR,
+    b"FT.SEARCH i @n:[2\t30]=>[KNN\t7\t@v\t$q] SORTBY __v_score NOCONTENT " + VECTOR,
+    b"FT.AGGREGATE i * GROUPBY 1 @tag REDUCE COUNT 0 AS c REDUCE SUM 1 @n AS s SORTBY 1 @tag",
+    b"FT.HYBRID i SEARCH @n:[0\t0] VSIM @v $q KNN 2 K 9 " + VECTOR,
+    b"FT.TAGVALS i tag",
+    b"FT.MGET i {b}d0 {b}d4 {b}d8 {c}d2",
+    b"FT.INFO i",
+    b"TS.MRANGE - + WITHLABELS FILTER kind=x",
+    b"TS.MREVRANGE - + AGGREGATION avg 2 FILTER kind=x GROUPBY half REDUCE sum",
+    b"TS.MGET FILTER kind=x",
+    b"TS.QUERYINDEX kind=x",
+    b"TS.QUERYLABELS VALUES own",
+]
+pytestmark = pytest.mark.medium
+
+
+def comparable(query, reply):
+    if query.startswith(b"FT.INFO"):
+        return re.search(rb"num_docs\r\n:\d+", reply)[0]
+    return reply.split(b"execution_time")[0]
+
+
+class Library(SearchingCluster):
+    """40 documents and 12 series.  The slot of the first tag moves from `source` to `target`."""
+
+    def __init__(self):
+        super().__init__()
+        self.source, self.target, self.third = self.nodes
+        create = b"FT.CREATE i SCHEMA t TEXT tag TAG n NUMERIC SORTABLE v VECTOR HNSW 6 TYPE FLOAT32 DIM 2"
+        words = [*create.split(), b"DISTANCE_METRIC", b"L2"]
+        assert self.ask(*words) == self.single.call(*words) == OK
+        for number in range(40):
+            fields = [b"t", b"word", b"tag", b"t%d" % (number % 8), b"n", b"%d" % number, b"v", pack("2f", number, 0)]
+            self.write(b"HSET", b"%bd%d" % (TAGS[number % 4], number), *fields)
+        for number in range(12):
+            labels = b"LABELS kind x half %d own %d" % (number // 6, number)
+            for time in range(3):
+                self.write(*(b"TS.ADD %bs%d %d %d.1 %b" % (TAGS[number % 4], number, time, number, labels)).split())
+
+    def check(self, node=-1, resp=2, queries=QUERIES):
+        for query in queries:
+            words = query.split(b" ")
+            reply, expected = self.ask(*words, node=node, resp=resp), self.expected(*words, resp=resp)
+            assert not expected.startswith(b"-"), expected
+            assert comparable(query, reply) == comparable(query, expected), query
+
+    def check_everywhere(self):
+        for node in range(3):
+            self.check(node, resp=2 + node % 2)
+
+    def keys(self):
+        return sorted(self.source.world.indexes[0].some(SLOT, 99))
+
+    def open_slot(self):
+        assert self.target.call("CLUSTER", "SETSLOT", SLOT, "IMPORTING", self.source.id) == OK
+        assert self.source.call("CLUSTER", "SETSLOT", SLOT, "MIGRATING", self.target.id) == OK
+
+    def migrate(self, keys, *options):
+        words = ["MIGRATE", "127.0.0.1", self.target.port, "", 0, 1000, "REPLACE", *options, "KEYS", *keys]
+        assert self.source.call(*words) == OK
+
+    def close_slot(self, *nodes):
+        for node in nodes:
+            assert node.call("CLUSTER", "SETSLOT", SLOT, "NODE", self.target.id) == OK
+
+    def move_at_once(self, first=SLOT, last=SLOT):
+        assert self.source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, last, "NODE", self.target.id) == OK
+
+    def indexed(self, node):
+        return node.engine.parts.get(Catalog).entries[b"i"].current_index.documents.size()
+
+
+@pytest.fixture(params=["keys", "marks"])
+def library(request, monkeypatch):
+    """A scope either names keys, or marks the documents by their slots."""
+    if request.param == "marks":
+        monkeypatch.setattr(scopes, "FEW_KEYS", -1)
+    made = Library()
+    yield made
+    assert not any("Traceback" in node.logged() for node in made.nodes)
+
+
+def test_each_step_of_a_move_by_keys_gives_the_replies_of_one_server(library):
+    library.check_everywhere()
+    library.open_slot()
+    library.migrate(library.keys()[::3], "COPY")  # as between RESTORE and DEL
+    library.check_everywhere()
+    library.migrate(library.keys()[::2])
+    library.check_everywhere()
+    library.migrate(library.keys())
+    for node in (library.target, library.source):
+        library.close_slot(node)
+        library.check_everywhere()
+    assert [node.engine.problems.listed() for node in library.nodes] == [[], [], []]
+
+
+@pytest.mark.parametrize("query", [QUERIES[0], QUERIES[5], QUERIES[10]])
+def test_keys_that_move_between_the_answers_of_two_nodes_count_once(library, query):
+    library.open_slot()
+
+    def move_one(node, argv):
+        if argv[0].endswith(b".SHARD") and library.keys():
+            library.migrate(library.keys()[:1])
+
+    library.links.before_request = move_one
+    while library.keys():
+        library.check(2, queries=[query])
+
+
+def test_a_slot_that_the_target_does_not_import_is_the_sources(library):
+    assert library.source.call("CLUSTER", "SETSLOT", SLOT, "MIGRATING", library.target.id) == OK
+    library.check(2)
+
+
+def test_the_target_indexes_copies_before_the_handover_and_no_query_sees_them(library):
+    library.source.cluster.ownership.when_committed = lambda done: waiting.append(done)
+    library.source.world.drop_keys = lambda slots: None  # as if there were many to delete
+    waiting, client = [], library.third.server.connect()
+    library.move_at_once(0, 5000)
+    library.joined.run(0.3)
+    assert [library.indexed(node) for node in library.nodes] == [20, 30, 10]
+    assert library.target.call("_FT.SHARD", "FT.SEARCH", "i", "*", "LIMIT", 0, 0).startswith(b"*3\r\n:10\r\n")
+    assert client.call(*b"FT.SEARCH i * LIMIT 0 0".split()) == b""  # nobody knows yet who will own the slots
+    waiting.pop()(True)
+    del library.source.cluster.ownership.when_committed
+    library.check_everywhere()
+    assert client.received() == b"*1\r\n:40\r\n"
+    assert library.indexed(library.source) == 20
+
+
+def test_a_node_that_has_not_heard_of_a_move_asks_the_new_owner(library):
+    library.third.is_down = True  # only for the bus: no other node asks it
+    library.move_at_once()
+    library.joined.run(0.3)
+    library.check(2)
+    assert library.third.view.owners[SLOT].id == library.source.id
+
+
+@pytest.mark.parametrize("way", ["at once", "by keys"])
+def test_a_cursor_returns_the_documents_that_move_before_their_turn(library, monkeypatch, way):
+    monkeypatch.setattr("miniredis.modules.search.ft.coordinator.aggregate_merging.ROWS_A_REQUEST", 2)
+    client = library.third.server.connect()
+    replies = [library.ask(*b"FT.AGGREGATE i * LOAD 1 @__key WITHCURSOR COUNT 1".split(), client=client)]
+    if way == "at once":
+        library.move_at_once()
+        library.joined.run(0.5)
+    else:
+        library.open_slot()
+        library.migrate(library.keys()[3:])
+    assert library.indexed(library.source) < 15
+    while (cursor := replies[-1].split(b"\r\n")[-2][1:]) != b"0":
+        replies.append(library.ask(b"FT.CURSOR", b"READ", b"i", cursor, b"COUNT", b"7", client=client))
+    assert sorted(map(int, re.findall(rb"}d(\d+)", b"".join(replies)))) == list(range(40))
+    assert [node.engine.parts.get(Catalog).cursors.count() for node in library.nodes] == [0, 0, 0]
+
+
+def test_a_shard_that_runs_but_cannot_be_reached_is_an_error_and_a_problem():
+    library = Library()
+    library.links.refusing.add(library.target.port)
+    for query in (QUERIES[0], QUERIES[5], QUERIES[10]):
+        reply = library.ask(*query.split(), node=0)
+        assert reply.startswith(b"-CLUSTERDOWN No node has answered for the slots 5461-10921: 127.0.0.1:7002"), reply
+    assert library.source.engine.problems.find(SHARD_MISSING, "127.0.0.1:7002")
+    library.links.refusing.clear()
+    library.check(0)
+    assert library.source.engine.problems.listed() == []
+
+
+def test_a_shard_that_is_down_is_a_warning_and_a_problem():
+    library = Library()
+    library.target.is_down = True
+    assert library.ask(*QUERIES[0].split(), node=0, resp=3).endswith(b"+A shard does not answer\r\n")
+    assert library.source.engine.problems.find(SHARD_MISSING, "127.0.0.1:7002")
+    assert library.ask(*QUERIES[10].split(), node=0) == b"-CLUSTERDOWN A shard does not answer\r\n"
+
+
+def test_a_few_links_carry_all_queries_and_a_slow_one_holds_up_no_other(monkeypatch):
+    library = Library()
+    reserved = []
+    library.source.engine.storage.reserve_descriptors = lambda count: not reserved.append(count)
+    library.joined.add().call("CLUSTER", "MEET", "127.0.0.1", library.source.port)
+    library.joined.run(1)
+    assert sum(reserved) >= CONNECTIONS_PER_NODE
+    slow, search = [], shard_commands.PARTS[b"ft.search"]
+
+    def hold_back(ctx, argv):
+        reply = search(ctx, argv)
+        if argv[2] != b"word":
+            return reply
+        slow.append(Deferred())
+        return slow[-1].addCallback(lambda _: reply)
+
+    monkeypatch.setitem(shard_commands.PARTS, b"ft.search", hold_back)
+    del library.links.opened[:]
+    clients = [library.source.server.connect() for _ in range(30)]
+    assert {client.call(*b"FT.SEARCH i word LIMIT 0 0".split()) for client in clients} == {b""}
+    library.joined.run(5)  # longer than the node timeout
+    library.check(0, queries=QUERIES[:2])
+    for each in reversed(slow):
+        each.callback(None)
+    library.joined.run(0.2)
+    assert {client.received() for client in clients} == {b"*1\r\n:40\r\n"}
+    assert len([each for each in library.links.opened if each.node is library.target]) <= CONNECTIONS_PER_NODE
+
+
+def test_with_a_node_of_an_earlier_release_each_shard_answers_for_whatever_it_has():
+    library = Library()
+    library.open_slot()
+    library.migrate(library.keys()[::2])
+
+    def refuse_orders(node, argv):
+        if node is library.source and argv[1:2] == [b"SLOTS"]:
+            FaultRule(node.engine).add(ERROR, b"ERR unknown command 'SLOTS'", argv[0].decode(), None, 1, 1)
+
+    library.links.before_request = refuse_orders
+    for node in (1, 2):
+        library.check(node, queries=QUERIES[:10])
+    assert library.ask(b"TS.QUERYINDEX", b"kind=x", node=2) == library.third.call(
+        "_TS.SHARD", "TS.QUERYINDEX", "kind=x"
+    )
+
+
+def test_series_of_other_shards_need_the_rights_of_the_client():
+    library = Library()
+    library.third.call("ACL", "SETUSER", "few", "on", "nopass", "~{a}*", "~{c}s2", "+@all")
+    client = library.third.server.connect()
+    client.call(b"AUTH", b"few", b"x")
+    for query in QUERIES[10:14]:
+        assert library.ask(*query.split(), client=client).startswith(b"-NOPERM")
+    assert re.findall(rb"\n(\d+)\r", library.ask(*QUERIES[14].split(), client=client)) == [b"11", b"2", b"3", b"7"]
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        *("_FT.SHARD COLLECT box", "_FT.SHARD SLOTS box", "_FT.SHARD SLOTS box 9-1 0 0 0 FT._LIST"),
+        *("_FT.SHARD SLOTS box 1 1 5 0 FT._LIST", "_FT.SHARD SLOTS box 1 1 -1 0 FT._LIST", "_TS.SHARD GET k"),
+        *("_TS.SHARD SLOTS box 1 1 0 0 4 0 TS.QUERYINDEX a=b", "_TS.SHARD SLOTS box 1 1 0 0 2 99 TS.QUERYINDEX a=b"),
+    ],
+)
+def test_malformed_orders_are_refused(words):
+    node = alone()
+    assert node.call(*words.split()).startswith(b"-ERR")
+    assert "Traceback" not in node.logged()
+
+
+# -- with replicas
+
+
+def shards_with_documents(**options):
+    world = Shards(min_sync_replicas="0", cluster_node_timeout="20000", **options)
+    assert Client(world.primary(0)).call("FT.CREATE i SCHEMA n NUMERIC") == OK
+    for shard, slot in ((0, 0), (1, 2)):
+        tag = next(f"{{{number}}}" for number in range(99_999) if key_slot(b"%d" % number) == slot)
+        for number in range(5):
+            assert Client(world.primary(shard)).call(f"HSET {tag}{number} n 1") == b":1\r\n"
+    world.run(0.2)
+    return world
+
+
+def count_at(server):
+    return Client(server).call("FT.SEARCH i * LIMIT 0 0")
+
+
+@pytest.mark.parametrize("fault", ["frozen", "crashed"])
+def test_a_replica_answers_for_a_primary_long_before_its_failover(fault):
+    world = shards_with_documents()
+    asked, lost = world.primary(0), world.primary(1)
+    assert count_at(asked) == b"*1\r\n:10\r\n"
+    if fault == "frozen":
+        lost.is_paused = True
+    else:
+        lost.end(Restart.CRASH)
+    began_s = world.clock.seconds()
+    assert [count_at(asked) for _ in range(5)] == [b"*1\r\n:10\r\n"] * 5
+    assert world.clock.seconds() - began_s < 3
+    assert asked.engine.problems.find(SHARD_MISSING, f"127.0.0.1:{lost.number}") is None
+
+
+def test_a_node_that_has_given_its_last_slot_away_answers_for_nobody_until_it_has_a_copy():
+    world = shards_with_documents(cluster_allow_replica_migration="yes", repl_diskless_sync_delay="5")
+    leaving, heir = world.primary(1), world.primary(0)
+    assert leaving.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 2, 2, "NODE", node_id(heir.number)) == OK
+    world.step_until(lambda: leaving.engine.role.is_replica)
+    assert not world.cluster(leaving).world.has_copy()
+    assert Client(leaving).call("_FT.SHARD FT.SEARCH i *").startswith(b"-MASTERDOWN")
+    assert [count_at(server) for server in (leaving, heir)] == [b"*1\r\n:10\r\n"] * 2
