@@ -34,6 +34,10 @@ REQUEST_BYTES: Final = 1 << 20
 REQUEST_COMMANDS: Final = 2000
 #: Writes are paused for this many last bytes, unless slot-migration-max-failover-repl-bytes says otherwise.
 LAST_BYTES: Final = 64 << 10
+#: A target that indexes documents can take long for few bytes.  After a request that took longer than this, the
+#: changes since then are sent without a pause, up to so many times.
+SLOW_REQUEST_MS: Final = 20
+MAX_CATCH_UPS: Final = 5
 #: The snapshot gets so many slices of 1 ms for a request: the longer it takes, the more writes must run on both nodes.
 SLICES: Final = 4
 
@@ -91,6 +95,9 @@ class MiniredisSender(SlotSender):
         super().__init__(export)
         self.link = link
         self._unanswered = 0
+        self._asked_ms = 0
+        self._was_slow = False
+        self._catch_ups = 0
 
     def step(self) -> float | None:
         export = self.export
@@ -99,12 +106,19 @@ class MiniredisSender(SlotSender):
         if libraries := export.new_libraries():
             self.link.ask(libraries, ANSWER_S).addCallbacks(self._loaded, export.broken)
             return None
+        if self._must_catch_up():
+            self._catch_ups += 1
+            return self._send_next()
         if self.is_nearly_done() and (export.paused_ms < 0 or not self.engine.pause.is_on()):
             export.pause()
         if self.stream.has_at_most(0):
             export.grant(export.send_finish)
             return None
         return self._send_next()
+
+    def _must_catch_up(self) -> bool:
+        is_due = self._was_slow and self._catch_ups < MAX_CATCH_UPS and self.export.paused_ms < 0
+        return is_due and self.is_nearly_done() and not self.stream.has_at_most(0)
 
     def _has_room(self) -> bool:
         return self._unanswered < self.link.max_requests and not self.stream.has_all_keys
@@ -114,6 +128,7 @@ class MiniredisSender(SlotSender):
         if count == 0:
             return IDLE_S
         self._unanswered += 1
+        self._asked_ms = self.export.cluster.world.now_ms()
         self.link.ask_encoded(data, count, ANSWER_S).addCallbacks(self._answered, self.export.broken)
         return 0 if self._has_room() else None
 
@@ -123,6 +138,7 @@ class MiniredisSender(SlotSender):
 
     def _answered(self, replies: Replies) -> None:
         self._unanswered -= 1
+        self._was_slow = self.export.cluster.world.now_ms() - self._asked_ms > SLOW_REQUEST_MS
         if self.export.is_accepted(replies) and self._next is None:
             self.proceed()
 
