@@ -5,6 +5,7 @@ import shutil
 from pathlib import Path
 
 from miniredis.keyspace.segments import store
+from miniredis.modules.search.ft.catalog import Catalog
 from simulation.backups import loaded_by, spare_machine
 from simulation.choices import value_of
 from simulation.contents import DEFINITIONS, NEVER, places_of, states_of
@@ -101,8 +102,9 @@ async def _compare_log(site, machine) -> None:
 
 
 def _compare_with_shards(site, machine, query: str, reply, data: dict) -> None:
-    if "flushes" in site.plan.features:
-        return
+    catalog = machine.engine.parts.find(Catalog)
+    if "flushes" in site.plan.features or catalog is None or catalog.find(query.split()[1].encode()) is None:
+        return  # a node without files may have lost the index
     if isinstance(reply, Error):
         site.world.fail(f"A healthy cluster answers {query} on {machine} with {reply}")
         return

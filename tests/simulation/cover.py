@@ -6,7 +6,6 @@ so a key that has not changed since is in the reply if and only if it matches, w
 
 import re
 
-from miniredis.cluster.queries.gathering import SHARD_MISSING
 from simulation.choices import value_of
 from simulation.contents import DEFINITIONS, NEVER
 from simulation.excuses import OUTAGES
@@ -31,7 +30,7 @@ def keys_in(reply) -> list[bytes]:
     return [reply] if isinstance(reply, bytes) and KEY.fullmatch(reply) else []
 
 
-def check_cover(connection, request, database: int) -> None:
+def check_cover(connection, request, database: int, began_s: float) -> None:
     site, world, machine = connection.site, connection.world, connection.machine
     listing, found = listing_of(request.argv), keys_in(request.reply)
     asked = f"{connection.name} sends {shown(request.argv)} to {machine}"
@@ -44,8 +43,7 @@ def check_cover(connection, request, database: int) -> None:
         or (is_search and "flushes" in site.plan.features)
     ):
         return
-    problems = connection.witness.engine.problems.listed()
-    lacks_shard = any(each.kind is SHARD_MISSING for each in problems) and (request.causes | world.causes) & OUTAGES
+    lacks_shard = connection.witness.lacked_shard_s >= began_s and (request.causes | world.causes) & OUTAGES
     database = 0 if is_search else database
     for primary in [each for each in site.primaries() if each.is_ready]:
         witness = primary.witness

@@ -34,7 +34,6 @@ TEXTS = {
     b"appendonly is disabled": {Cause.STORAGE},
 }
 DISK_TEXTS = (b"Input/output error", b"Too many open files", b"No space left")
-DEFINITION_TEXTS = (b"Index already exists", b"Alias ", b"Duplicate field", b"Unknown index name")
 REFUSED_TRANSACTION = b"EXECABORT Transaction discarded because of: "
 
 
@@ -49,11 +48,11 @@ def _is_slowed_replica(machine) -> bool:
     return is_behind and {"hot-memory", "tiny"} <= machine.site.plan.features
 
 
-def _is_about_definitions(error: Error, request) -> bool:
-    """In a cluster the plain engine does not know which indexes and aliases there are, so their errors may be right."""
+def _is_about_definitions(error: Error, request, site) -> bool:
+    """In a cluster the plain engine does not follow the definitions of indexes, so it cannot judge their changes."""
     if not request.argv[0].startswith(b"FT.") or request.expected is not None:
         return False
-    return error.code == "NODEFINITIONS" or any(text in error for text in DEFINITION_TEXTS)
+    return error.code == "NODEFINITIONS" or not site.is_read(request.argv)
 
 
 def is_explained(error: Error, request, connection) -> bool:
@@ -73,7 +72,7 @@ def is_explained(error: Error, request, connection) -> bool:
         return True  # clients ask any node while a slot has no owner, and a script without flags begins on a replica
     if error.code == "NOSCRIPT":
         return True  # the cache of scripts promises nothing
-    if connection.site.is_cluster and request.has_run and _is_about_definitions(error, request):
+    if connection.site.is_cluster and request.has_run and _is_about_definitions(error, request, connection.site):
         return True
     if error.code == "OOM":
         return Cause.DISK in causes or connection.witness.room.may_refuse()

@@ -8,6 +8,7 @@ from functools import partial
 
 from twisted.internet.defer import Deferred
 
+from miniredis.cluster.queries.gathering import SHARD_MISSING
 from miniredis.commands.context import NOT_READY
 from miniredis.commands.declaration import BLOCKING, DENYOOM, WRITE
 from miniredis.datatypes.streams.streams import StreamValue
@@ -47,6 +48,8 @@ class Witness:
         self._blocked: dict = {}
         self._sliced: dict = {}
         self._calls: list[Call | None] = []
+        #: When the server last said that its queries lack a shard.
+        self.lacked_shard_s = -1.0
         self._wrap_commands()
 
     def _wrap_commands(self) -> None:
@@ -135,6 +138,8 @@ class Witness:
                 self.world.fail(f"A check of {self.machine} has failed\n{traceback.format_exc()}")
 
     def after_turn(self) -> None:
+        if self.site.is_cluster and any(each.kind is SHARD_MISSING for each in self.engine.problems.listed()):
+            self.lacked_shard_s = self.world.now
         self.room.watch()
         self._follow_unblocked()
         self.mirror.follow()
@@ -169,7 +174,7 @@ class Witness:
         if command.name in (b"watch", b"unwatch"):
             self._watched_at[connection] = None  # until the plain engine has the data
         if self.site.is_cluster and listing_of(call.argv):
-            check = partial(check_cover, connection, request, session.context.db.index)
+            check = partial(check_cover, connection, request, session.context.db.index, self.world.now)
             request.on_acknowledged.append(partial(self._checking, check))
         if not call.is_compared or not self.machine.is_ready:
             return partial(self._note_uncompared, connection, request, call)

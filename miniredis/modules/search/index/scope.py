@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.keyspace.slots import SLOTS, key_slot
 from miniredis.modules.search.index.doc_table import PAGE, DocTable
+from miniredis.resp.bytework import key_slot
 
+SLOTS: Final = 16384
 #: An index keeps the marks of so many sets of slots.
 MAX_KEPT_MARKS: Final = 3
 _DIGITS_TO_MARKS: Final = bytes.maketrans(b"01", b"\1\0")
