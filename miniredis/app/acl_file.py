@@ -31,7 +31,7 @@ def keep_users_in_file(acl: AccessControl, path: str, has_user_lines: bool, disk
         raise ConfigError("", 0, b"", BOTH)
     acl.file_name = path.encode("utf-8", "surrogateescape")
     acl.read_file = lambda: read_users(path)
-    acl.write_file = lambda text: (disk or Disk()).replace(path, text, is_private=True, is_shared=True)
+    acl.write_file = lambda text: (disk or Disk()).save_state(path, text, is_private=True, is_shared=True)
     try:
         acl.load_text(acl.read_file())
     except OSError as problem:

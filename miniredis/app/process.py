@@ -203,7 +203,7 @@ class ServerProcess(OrderedService):
     def _rewrite_config(self, with_defaults: bool = False) -> None:
         path = self.start.config_file
         text = rewrite(read_file(path), self.config, find_files, with_defaults)
-        self.server.disk.replace(path, text, is_shared=True)
+        self.server.disk.save_state(path, text, is_shared=True)
 
     def _choose_port(self) -> None:
         """With port-file, and no port configured, choose a free port."""

@@ -1,4 +1,4 @@
-"""nodes.conf on disk: replaced atomically, and locked by one process at a time."""
+"""nodes.conf on disk: replaced atomically where that is possible, and locked by one process at a time."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from contextlib import suppress
 from miniredis import operating_system
 from miniredis.config.saved_text import plain_text
 from miniredis.data_folder import names
-from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.disk import NOT_REPLACEABLE, Disk
 
 
 class NodesFileInUse(Exception):
@@ -26,9 +26,15 @@ class NodesFile:
     def lock(self) -> None:
         """Lock the file.  Raises `NodesFileInUse` or `OSError`.
 
-        The lock is a second file, since each save replaces the first.
+        The lock is a second file, since each save replaces the first.  In a read-only folder nothing is replaced.
         """
-        self._lock = operating_system.open_file(self.path + ".lock", os.O_CREAT | os.O_RDWR)
+        try:
+            self._lock = operating_system.open_file(self.path + ".lock", os.O_CREAT | os.O_RDWR)
+        except OSError as refusal:
+            if refusal.errno not in NOT_REPLACEABLE or not self._disk.is_file(self.path):
+                raise
+            has_lock_file = self._disk.exists(self.path + ".lock")
+            self._lock = self._disk.open_read(self.path + ".lock" if has_lock_file else self.path)
         with suppress(OSError):
             if operating_system.try_lock(self._lock):
                 return
@@ -54,11 +60,17 @@ class NodesFile:
             return b""
 
     def save(self, text: bytes, sync: bool) -> None:
-        """Replace the file atomically.  Without `sync` a power cut may bring the old one back.  Raises `OSError`."""
+        """Save the file.  Without `sync` a power cut may bring the old one back.  Raises `OSError`."""
         if sync:
-            self._disk.replace(self.path, text)
+            self._disk.save_state(self.path, text)
             return
         temporary = self.path + names.TEMPORARY
-        with self._disk.synced_file(temporary, like=self.path) as write:  # or the name could outlast the bytes
-            write(text)
-        self._disk.rename(temporary, self.path)
+        with self._disk.overwriting_if_refused(self.path, text):
+            with self._disk.synced_file(temporary, like=self.path) as write:  # or the name could outlast the bytes
+                write(text)
+            try:
+                self._disk.rename(temporary, self.path)
+            except OSError:
+                with suppress(OSError):
+                    self._disk.unlink(temporary)
+                raise

@@ -5,6 +5,7 @@ All methods raise OSError.  `replace` returns after both the file and its name h
 
 from __future__ import annotations
 
+import errno
 import os
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -18,6 +19,8 @@ InThread = Callable[[Callable[[], None], Callable[[OSError | None], None]], None
 PART_BYTES: Final = 1 << 16
 #: One call of the system reads less than 2 GB.
 MAX_READ_BYTES: Final = 1 << 30
+#: The errors for a file that cannot be replaced but may be writable: it is a mount point, or its folder is read-only.
+NOT_REPLACEABLE: Final = (errno.EBUSY, errno.EXDEV, errno.EACCES, errno.EPERM, errno.EROFS)
 
 
 class Disk:
@@ -232,6 +235,21 @@ class Disk:
             with suppress(OSError):
                 self.unlink(temporary)
             raise
+
+    def save_state(self, path: str, text: bytes, is_private: bool = False, is_shared: bool = False) -> None:
+        """As `replace`, for a small file of lines that an operator may have mounted alone, such as sentinel.conf."""
+        with self.overwriting_if_refused(path, text):
+            self.replace(path, text, is_private=is_private, is_shared=is_shared)
+
+    @contextmanager
+    def overwriting_if_refused(self, path: str, text: bytes) -> Iterator[None]:
+        """Write `text` in place if the block fails because the file cannot be replaced.  The file keeps its mode."""
+        try:
+            yield
+        except OSError as refusal:
+            if refusal.errno not in NOT_REPLACEABLE or not self.is_file(path):
+                raise
+            operating_system.overwrite_text(path, text)
 
     def put_in_place(self, temporary: str, path: str) -> None:
         """Give a synced file or directory its name, and wait until that is on disk."""

@@ -133,6 +133,37 @@ def replace_file(old: str, new: str) -> None:
         os.replace(old, new)
 
 
+def overwrite_text(path: str, text: bytes) -> None:
+    """Write a small file in place, and sync it.  Its readers must ignore empty lines at its end.
+
+    The file is never empty or cut short.  It first grows by empty lines, so a full disk is met while the old text is
+    whole.  One call then writes the new text, with empty lines up to the old size.  Only a crash within that call, or a
+    power cut before the sync, can mix pages of both texts.
+    """
+    descriptor = open_file(path, os.O_RDWR)
+    try:
+        old = read_at(descriptor, os.fstat(descriptor).st_size, 0)
+        try:
+            if len(text) > len(old):
+                _write_synced(descriptor, len(old), b"\n" * (len(text) - len(old)))
+            _write_synced(descriptor, 0, text.ljust(len(old), b"\n"))
+        except OSError:
+            with suppress(OSError):  # the first error has the reason
+                os.ftruncate(descriptor, len(old))
+                _write_synced(descriptor, 0, old)
+            raise
+        os.ftruncate(descriptor, len(text))
+    finally:
+        os.close(descriptor)
+
+
+def _write_synced(descriptor: int, offset: int, data: bytes) -> None:
+    os.lseek(descriptor, offset, os.SEEK_SET)
+    while data:
+        data = data[os.write(descriptor, data) :]
+    sync_data(descriptor)
+
+
 def remove_file(path: str) -> None:
     if sys.platform == "win32":
         win32.patiently(lambda: os.unlink(path))
