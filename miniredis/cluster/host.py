@@ -69,8 +69,7 @@ class EngineEnvironment(Environment):
         self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))
         #: Whether a full sync with the current primary was ever completed.
         self._was_synced = False
-        #: The node that we follow, and whether the start with the primary of nodes.conf is over.
-        self._followed: ClusterNode | None = None
+        #: Whether the start with the primary of nodes.conf is over.
         self.has_begun = False
         self._dropping: list[int] = []
         self._dropper = engine.scheduler.job("deleting the keys of lost slots")
@@ -219,9 +218,6 @@ class EngineEnvironment(Environment):
             return
         port = node.port_by(self.engine.config.flag("tls-replication"))
         if port and node.ip:
-            if self.has_begun and node is not self._followed:
-                replication.allow_other_group()
-            self._followed = node
             replication.follow(node.ip.decode(), port)
 
     def keep_following(self, node: ClusterNode) -> None:
@@ -236,6 +232,10 @@ class EngineEnvironment(Environment):
 
     def prepare_promotion(self) -> bool:
         return self.engine.role.replication is None or self.engine.role.replication.prepare_promotion()
+
+    def change_shard(self) -> None:
+        if self.engine.role.replication is not None:
+            self.engine.role.replication.allow_other_group()
 
     def leave_shard(self) -> None:
         for name in list(self.notes.texts):
@@ -254,17 +254,20 @@ class EngineEnvironment(Environment):
             for node_id, _ in view.forgotten():
                 replication.forget_node(node_id, b"", [])
 
-    def promote(self) -> None:
-        self._followed = None
+    def promotion_refusal(self) -> str:
+        return "" if self.engine.role.replication is None else self.engine.role.replication.promotion_refusal()
+
+    def promote(self, *, keeps_data: bool = True) -> str:
+        if self.engine.role.replication is None:
+            self.engine.role.is_replica = False
+            return ""
+        return self.engine.role.replication.promote(keeps_data=keeps_data)
+
+    def took_over(self) -> None:
         self.promotion_epoch = self.view.current_epoch if self.view is not None else 0
         self._role_changes += 1
         self.drop_keys(sorted(set[int]().union(*self.announced.values())))
         self.announced.clear()
-        replication = self.engine.role.replication
-        if replication is None:
-            self.engine.role.is_replica = False
-        elif replication.is_following():
-            replication.promote()
 
     def offset(self) -> int:
         replication = self.engine.role.replication

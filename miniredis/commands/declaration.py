@@ -61,6 +61,7 @@ MAY_REPLICATE: Final = 1 << 20  # not a write command, but its effects are repli
 SENTINEL_ONLY: Final = 1 << 21
 TOUCHES_ARBITRARY_KEYS: Final = 1 << 22
 PROTECTED: Final = 1 << 23  # a directive says which clients may run it
+PROMOTES: Final = 1 << 28  # may make a replica a primary
 
 FLAG_BITS: Final[dict[str, int]] = {
     "write": WRITE,
@@ -90,6 +91,7 @@ HIDDEN_FLAG_BITS: Final[dict[str, int]] = {
     "sentinel_only": SENTINEL_ONLY,
     "touches_arbitrary_keys": TOUCHES_ARBITRARY_KEYS,
     "protected": PROTECTED,
+    "promotes": PROMOTES,
 }
 
 #: All ACL categories, in the order in which ACL CAT lists them.

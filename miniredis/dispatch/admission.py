@@ -18,6 +18,7 @@ from miniredis.commands.declaration import (
     MAY_REPLICATE,
     NO_AUTH,
     NO_MULTI,
+    PROMOTES,
     PROTECTED,
     READONLY,
     SCRIPT_RUNNER,
@@ -52,6 +53,7 @@ from miniredis.dispatch.gates import (
     GATE_SLOT_READS,
     GATE_SNAPSHOT,
     GATE_STALE,
+    GATE_STREAM_WAITS,
     GATE_SUBSCRIBED,
     GATE_SYNC,
     GATE_TRACKING,
@@ -67,7 +69,7 @@ from miniredis.resp.replies import QUEUED
 
 #: Commands that run at once even within MULTI.
 NEVER_QUEUED: Final = {b"exec", b"discard", b"multi", b"watch", b"quit", b"reset"}
-
+STALE_DATA: Final = b"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
 
 #: Gates of the server's state that refuse some or all commands.
 REFUSING: Final = GATE_WRITES_REFUSED | GATE_REPLICA | GATE_STALE | GATE_LOADING
@@ -95,6 +97,8 @@ class Admission:
         self.disk_rule = Rule()
         #: The rule of GATE_CLUSTER again, for access without a dict look-up.
         self.slot_rule = Rule()
+        #: The error of GATE_STALE.
+        self.stale_refusal: bytes = STALE_DATA
         #: For each slot OURS if this node owns and serves all of it: commands with one such key skip the slot rule.
         self.served_slots = bytearray(SLOTS)
         #: WRITE and DENYOOM as the script of a command declares them; None in a server without Lua.
@@ -125,7 +129,7 @@ class Admission:
             raise ReplyError(b"READONLY You can't write against a read only replica.")
         # A takeover fetches its data from a member without a primary; PSYNC itself refuses all others.
         if gates & GATE_STALE and not flags & STALE and not (gates & GATE_SYNC and command.name == b"psync"):
-            raise ReplyError(b"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
+            raise ReplyError(self.stale_refusal)
         if gates & GATE_LOADING and not flags & LOADING:
             raise loading()
 
@@ -173,6 +177,9 @@ class Admission:
             self.acl_rule.apply(session, command, argv)
         if gates & GATE_PRIMARY_LINK:
             return self.disk_rule.apply(session, command, argv) if gates & GATE_DISK else None
+        if gates & GATE_STREAM_WAITS and (flags & PROMOTES or gates & GATE_MULTI):
+            self.rules[GATE_STREAM_WAITS].apply(session, command, argv)
+            gates = self.gates | session.gates
         was_asking = session.asking
         if gates & GATE_CLUSTER:
             redirection = self.rules[GATE_CLUSTER].apply(session, command, argv)

@@ -29,7 +29,7 @@ GATE_MEMORY: Final = 1 << 17  # maxmemory or maxmemory-clients is set
 GATE_PAUSED: Final = 1 << 18  # CLIENT PAUSE
 GATE_BUSY: Final = 1 << 19  # a script has exceeded its time limit
 GATE_REPLICA: Final = 1 << 20  # this server is a replica and refuses writes
-GATE_STALE: Final = 1 << 21  # the link to the primary is down and stale data is not served
+GATE_STALE: Final = 1 << 21  # the link to the primary is down, and the data must not be served
 GATE_WRITES_REFUSED: Final = 1 << 22  # persistence fails, or there are too few replicas
 GATE_CLUSTER: Final = 1 << 23
 GATE_HELD_KEYS: Final = 1 << 24  # MIGRATE is sending keys to another server
@@ -42,5 +42,6 @@ GATE_INDEXING: Final = 1 << 30  # long documents wait for a search index: furthe
 GATE_READ_LOCKS: Final = 1 << 31  # a long read is running: writes to its data have to wait
 GATE_READ_BUDGET: Final = 1 << 32  # many clients search: further searches may have to wait for a later turn
 GATE_SLOT_EXPORT: Final = 1 << 33  # the target of a slot migration is behind: writes to those slots have to wait
+GATE_STREAM_WAITS: Final = 1 << 34  # commands of our primary are received but not applied: a promotion needs them
 #: Gates that are set while searches wait for the scheduler.
 SLICED_READS: Final = GATE_READ_LOCKS | GATE_READ_BUDGET

@@ -10,6 +10,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.environment import EngineLog
+from miniredis.dispatch.postponing.footprint import Call
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.replies import MapReply
 
@@ -124,6 +125,10 @@ class StorageHooks:
         self.on_data_replaced: list[Callable[[list[bytes]], None]] = []
         #: Called when data may have changed in a way that the log and the replicas were not told.
         self.on_unlogged_change: list[Callable[[], None]] = []
+        #: Whether memory has a part of a transaction of our primary, which no file may get.
+        self.is_torn = False
+        #: Reads from the disk what a command begins with, while GATE_DISK is set.  Raises UnreadableValue.
+        self.read_values: Callable[[Call], None] | None = None
         #: Called after FLUSHALL, before its reply.
         self.on_flush_all: list[Callable[[], None]] = []
         #: Whether writes should wait until the disk has taken earlier ones.

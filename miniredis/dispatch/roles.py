@@ -72,8 +72,16 @@ class Replication:
         """Become a replica of this server, also if we follow another one; the synchronisation replaces our data."""
         raise NotImplementedError
 
-    def promote(self) -> None:
-        """Become a primary and keep the data; replicas of the old primary can resynchronise partially with us."""
+    def promote(self, *, keeps_data: bool = True) -> str:
+        """The one way to become a primary; returns why this server stays a replica, if it does.
+
+        It first applies what it has received.  Replicas of the old primary can resynchronise partially with us.  A
+        caller that deletes the data afterwards says so, and is never refused.
+        """
+        raise NotImplementedError
+
+    def promotion_refusal(self) -> str:
+        """Why the data of this replica must not become that of a primary; empty if it may."""
         raise NotImplementedError
 
     def prepare_promotion(self) -> bool:
@@ -86,6 +94,10 @@ class Replication:
 
     def allow_other_group(self) -> None:
         """Let the data of the next primary replace ours, even if that belongs to another min-sync-replicas group."""
+        raise NotImplementedError
+
+    def may_have_last_copy(self) -> bool:
+        """Whether this server is cut off from its min-sync-replicas group, and has data of that group."""
         raise NotImplementedError
 
     def forget_node(self, node_id: bytes, host: bytes, ports: list[int]) -> None:

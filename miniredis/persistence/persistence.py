@@ -108,11 +108,17 @@ class Persistence:
     def may_write(self) -> bool:
         if self.engine.panic.has_begun:
             return False
-        return not self._is_stopped and self.startup.loading is None and not self.engine.admission.gates & GATE_LOADING
+        return not self._is_stopped and self.startup.loading is None and self._is_data_whole()
+
+    def _is_data_whole(self) -> bool:
+        """Whether memory has a state that the data once had; only such a state may replace the files."""
+        return not self.engine.admission.gates & GATE_LOADING and not self.engine.storage.is_torn
 
     def poll(self) -> None:
         """Called ten times per second."""
         if not self.may_write():
+            if self.engine.storage.is_torn and self.log is not None and not self._is_stopped:
+                self.log.tick()  # the writes before the torn transaction still need their sync
             return
         self._watch_files()
         if self.log is not None:
@@ -268,13 +274,15 @@ class Persistence:
         if self.live.is_writing_first_base() and not self._end_first_base():
             self.engine.log("warning", "Writing initial AOF, can't exit. SHUTDOWN FORCE stops without it.")
             return False
+        if self.engine.storage.is_torn and self.log is None and save is not False:
+            self.snapshots.keep_copy()  # the RDB file stays as it is, and lacks the writes since
         run_stop_steps(self.engine, self.writer_stop_steps())
         if self.startup.loading is not None:
             self.startup.loading.close()
             return True
         is_whole = self._close_gap()
         is_logged = self._flush_log() and is_whole
-        if self.engine.admission.gates & GATE_LOADING:
+        if not self._is_data_whole():
             return is_logged
         config = self.engine.config
         # If the log lacks writes, or was given up, only a snapshot can keep them.
@@ -310,7 +318,7 @@ class Persistence:
 
     def _is_log_lost(self) -> bool:
         self._check_all_files(len(self.checkpoints.store.segments))
-        return self.live.state() is LogState.LOST and not self.engine.admission.gates & GATE_LOADING
+        return self.live.state() is LogState.LOST and self._is_data_whole()
 
     def writer_stop_steps(self) -> list[StopStep]:
         """The steps that end all writers in the background."""
@@ -341,15 +349,14 @@ class Persistence:
         if self.log is not None:
             self.log.close()
 
+    def _needs_first_base(self) -> bool:
+        return self.live.is_writing_first_base() and not self.rewriter.is_running() and self._is_data_whole()
+
     def _end_first_base(self) -> bool:
         """Put the first base in place if its child has ended, else schedule a child; True if the log is whole."""
         self.rewriter.poll()
         self.rewriter.settle()
-        if (
-            self.live.is_writing_first_base()
-            and not self.rewriter.is_running()
-            and not self.engine.admission.gates & GATE_LOADING
-        ):
+        if self._needs_first_base():
             self.rewriter.schedule()
         return not self.live.is_writing_first_base()
 
@@ -360,11 +367,7 @@ class Persistence:
         try:
             if self._is_log_lost():
                 self._renew_log()
-            if (
-                self.live.is_writing_first_base()
-                and not self.rewriter.is_running()
-                and not self.engine.admission.gates & GATE_LOADING
-            ):
+            if self._needs_first_base():
                 run_stop_steps(self.engine, self.writer_stop_steps())
                 self.rewriter.begin()
             if self.live.is_writing_first_base():

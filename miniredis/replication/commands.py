@@ -31,7 +31,7 @@ from miniredis.resp.replies import NO_REPLY, OK, Status
 group = CommandGroup("server")
 
 LONGEST_ADDRESS = 255
-ROLE_COMMAND = "admin noscript stale no_async_loading"
+ROLE_COMMAND = "admin noscript stale no_async_loading promotes"
 
 
 def replication_of(ctx: Context) -> ServerReplication:
@@ -217,7 +217,7 @@ def sync(ctx: Context, argv: list[bytes]) -> object:
 @group.command(
     "PSYNC",
     arity=-3,
-    flags="admin noscript no_async_loading no_multi",
+    flags="admin noscript no_async_loading no_multi promotes",
     since="2.8.0",
     summary="Used by replicas: starts replication, from an offset if possible.",
     syntax="replicationid offset",
@@ -236,7 +236,8 @@ def psync(ctx: Context, argv: list[bytes]) -> object:
             raise error(b"PSYNC FAILOVER replid must match my replid.")
         if replication.group is not None:
             replication.group.accept_handover(parse_int(argv[2]) - 1)
-        replication.promote()
+        if refusal := replication.promote():
+            raise error(b"PSYNC FAILOVER refused: " + refusal.encode())
         engine.log("notice", f"MASTER MODE enabled (failover request from client {session.id})")
     takeover = replication.group.takeover if replication.group is not None else None
     if takeover is not None and takeover.hold(replication.primary.introduce(session), parse_int(argv[2]) - 1):

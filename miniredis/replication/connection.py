@@ -20,6 +20,7 @@ from enum import Enum
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.gates import GATE_STREAM_WAITS
 from miniredis.formats.aof import encode_command
 from miniredis.replication.handshake import Handshake
 from miniredis.replication.history import History
@@ -110,6 +111,7 @@ class PrimaryConnection(ConnectionUser):
         #: Callbacks for the other parts of replication.
         self.on_link_changed: Callable[[], None] = lambda: None
         self.on_new_history: Callable[[], None] = lambda: None  # our replicas must synchronise again
+        self.on_torn: Callable[[], None] = lambda: None
         self.on_renamed: Callable[[], None] = lambda: None
         self.on_replaced: Callable[[dict[bytes, bytes], list[bytes]], None] = _take_nothing
         self.durable_offset: Callable[[], int] = _unknown
@@ -197,11 +199,16 @@ class PrimaryConnection(ConnectionUser):
         stream = self.stream
         if stream is not None:
             self.stream = None
+            self.engine.admission.gates &= ~GATE_STREAM_WAITS
             self.db_index = stream.db_index()
             self.engine.disconnect(stream.session)
         self.handshake = None
         self._header.clear()
         self._is_paused = False
+
+    def apply_received(self) -> None:
+        """Apply every whole command and transaction that was received, whatever the stream waits for."""
+        raise NotImplementedError
 
     def retry(self, why: str) -> None:
         """Log a problem, close the connection and try again."""
@@ -237,6 +244,7 @@ class PrimaryConnection(ConnectionUser):
                 LinkState.TRANSFER: "Timeout receiving bulk data from MASTER... If the problem persists try to set the "
                 "'repl-timeout' parameter in redis.conf to a larger value.",
             }.get(self.state, "Timeout connecting to the MASTER...")
+            self.apply_received()
             self.retry(what)
             return
         if now_ms - self._last_ack_ms >= 1000:
@@ -271,6 +279,10 @@ class PrimaryConnection(ConnectionUser):
     def link_lost(self, reason: str) -> None:
         self._link = None
         self.engine.begin_turn()
+        stream = self.stream
+        self.apply_received()  # the primary may be gone for good
+        if self.stream is not stream:
+            return
         text = f"Error condition on socket for SYNC: {reason}" if self.state == LinkState.CONNECTING else ""
         if self.state == LinkState.CONNECTED:
             text = "Connection with master lost."

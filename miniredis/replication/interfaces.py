@@ -51,6 +51,9 @@ class OutgoingConnection:
     def resume(self) -> None:
         raise NotImplementedError
 
+    def read_pending(self) -> None:
+        """Pass to the user now what the operating system has received, also while the connection is paused."""
+
 
 class Network:
     def connect(self, host: str, port: int, user: ConnectionUser, timeout_s: float) -> OutgoingConnection:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from twisted.internet import tcp
 from twisted.internet.protocol import connectionDone
 from twisted.python.failure import Failure
@@ -10,6 +12,9 @@ from miniredis.dispatch.executor import Engine
 from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection
 from miniredis.server.outgoing import OutgoingProtocol, Wrap, without_tls
 from miniredis.server.protocol import address_text
+
+#: The most reads of `read_pending`, of 64 kB each: more than a socket's buffer holds, since the primary may still send.
+PENDING_READS: Final = 512
 
 
 class TcpLink(OutgoingConnection, OutgoingProtocol):
@@ -20,6 +25,7 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
         self.user: ConnectionUser | None = user
         #: Whether `send` may bypass the buffer of the transport: there is no TLS, and nothing was ever left in it.
         self._is_direct = False
+        self._received_bytes = 0
 
     # -- events
 
@@ -36,6 +42,7 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
         user = self.user
         if user is None:
             return
+        self._received_bytes += len(data)
         try:
             user.link_received(data)
         except Exception as defect:
@@ -76,6 +83,14 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
     def resume(self) -> None:
         if self.connected:
             self.transport.resumeProducing()
+
+    def read_pending(self) -> None:
+        socket = self._connector.transport if self.connected else None  # below TLS
+        for _ in range(PENDING_READS) if isinstance(socket, tcp.Connection) else ():
+            before = self._received_bytes
+            # The reactor meets the end of the connection again, and reports it.
+            if not self.connected or socket.doRead() is not None or self._received_bytes == before:
+                return
 
 
 class TcpNetwork(Network):

@@ -6,7 +6,7 @@ from typing import Final
 
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.forkless import POLL_S, forkless_snapshots
-from miniredis.dispatch.gates import GATE_BUSY, GATE_SNAPSHOT
+from miniredis.dispatch.gates import GATE_BUSY, GATE_SNAPSHOT, GATE_STREAM_WAITS
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import is_first_release_sync
 from miniredis.replication.connection import LinkState, PrimaryConnection
@@ -152,7 +152,7 @@ class PrimaryLink(PrimaryConnection):
         databases = self.engine.keyspace.databases
         session.context.db = databases[self.db_index if self.db_index < len(databases) else 0]
         self.stream = PrimaryStream(self.engine, session, self.history.offset(), self.history.write, self._take_request)
-        self.stream.may_differ = self.may_differ
+        self.stream.may_differ, self.stream.on_torn = self.may_differ, self.on_torn
         self.handshake = None
         self._enter(LinkState.CONNECTED)
         self.acknowledge()
@@ -266,48 +266,62 @@ class PrimaryLink(PrimaryConnection):
 
     # -- the stream
 
-    def link_lost(self, reason: str) -> None:
+    def is_behind(self) -> bool:
+        """Whether whole commands were received that are not applied yet."""
+        return self.engine.admission.gates & GATE_STREAM_WAITS != 0
+
+    def apply_received(self) -> None:
+        """Long reads begin again.  Does nothing within a transaction or a script; see catch_up.py."""
         stream = self.stream
-        if stream is not None and stream.has_waited and stream.waiting_bytes() > 0:
-            # The primary may be gone for good, and a long read must not cost the writes that it has held up.
-            stream.waits_for_reads = False
-            self.engine.begin_turn()
-            self._apply(NO_END_NS)
+        if stream is None or not self.is_behind() or self.engine.delivery.is_in_block():
+            return
+        self._schedule(self._apply)  # so that new data is only queued
+        if self._link is not None:
+            self._link.read_pending()
         if self.stream is stream:
-            super().link_lost(reason)
+            stream.waits_for_reads = False
+            self._proceed(stream, NO_END_NS)
+            stream.waits_for_reads = True
 
     def _apply(self, end_ns: int) -> None:
         stream = self.stream
         if stream is None or self.state != LinkState.CONNECTED:
             return
-        if self.engine.admission.gates & GATE_BUSY:
+        gates = self.engine.admission.gates
+        if gates & GATE_BUSY:
             # The data must not change while a script runs, so the stream waits.
             self._schedule(self._apply, BUSY_WAIT_S)
-            return
-        is_full = self.engine.admission.gates & GATE_SNAPSHOT and forkless_snapshots(self.engine).is_full()
-        if is_full or self.engine.storage.is_behind():
+            self._note_waiting(stream)
+        elif (gates & GATE_SNAPSHOT and forkless_snapshots(self.engine).is_full()) or self.engine.storage.is_behind():
             # As the writes of clients, the stream waits for a snapshot that keeps too much old data, and for the disk.
             self._schedule(self._apply, POLL_S)
-            if stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
-                self._pause()
-            return
+            self._note_waiting(stream)
+        else:
+            self._proceed(stream, end_ns)
+
+    def _note_waiting(self, stream: PrimaryStream) -> None:
+        self.engine.admission.gates |= GATE_STREAM_WAITS
+        if stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
+            self._pause()
+
+    def _proceed(self, stream: PrimaryStream, end_ns: int) -> None:
         now_ns = self.engine.time.monotonic_ns
+        self.engine.admission.gates &= ~GATE_STREAM_WAITS
         try:
             while stream.proceed(COMMANDS_AT_ONCE):
                 if self.stream is not stream or self.state != LinkState.CONNECTED:
                     return
                 if now_ns() >= end_ns:
                     self._schedule(self._apply)
-                    if stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
-                        self._pause()
+                    self._note_waiting(stream)
                     break
             else:
                 if stream.session.waiting is None:
                     self._resume()
-                elif stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
-                    self._pause()
+                else:
+                    self._note_waiting(stream)
             if stream.failure:
-                # Our data does not equal any state of the primary's data any more.
+                # Our data lacks a command of this history, and only a full sync can mend its cause.
                 self.history.is_whole = False
                 self.put_off(
                     stream.failure, UNREADABLE_PAUSE_MS if stream.is_failure_of_disk else FAILED_COMMAND_PAUSE_MS

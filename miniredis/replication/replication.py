@@ -10,13 +10,15 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from miniredis.dispatch.admission import STALE_DATA
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA, GATE_STALE, GATE_SYNC
+from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA, GATE_STALE, GATE_STREAM_WAITS, GATE_SYNC
 from miniredis.dispatch.roles import FailoverState, ReplicaStatus, Replication
 from miniredis.formats.aof import POSITION_FIELD
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE, is_first_release_file
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
+from miniredis.replication.catch_up import CatchUp
 from miniredis.replication.failover import Failover
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import Network, SnapshotSource, Storage
@@ -33,6 +35,12 @@ if TYPE_CHECKING:
 
 UNBLOCKED: Final = b"UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 MARKS_KEPT: Final = 64
+TORN: Final = (
+    "This replica has only a part of a transaction of its primary. Wait for the next full sync. To use the data as it "
+    "is, set replica-ignore-command-errors to yes."
+)
+NEVER_SYNCHRONISED: Final = "This replica has never had its primary's data. To promote it, set min-sync-replicas to 0."
+STREAM_WAITS: Final = "This replica cannot apply the last writes of its primary within a script. Try again."
 
 
 class ServerReplication(Replication):
@@ -44,7 +52,7 @@ class ServerReplication(Replication):
         self.history: History = History(engine)
         self.primary: Primary = Primary(engine, self.history, snapshots)
         self.primary_link: PrimaryLink = PrimaryLink(engine, self.history, network, storage)
-        self.failover: Failover = Failover(engine, self.history, self.primary, self._offer_primary_role, self.promote)
+        self.failover: Failover = Failover(engine, self.history, self.primary, self._offer_primary_role, self._lead)
         self.local_writes: LocalWrites = LocalWrites(engine)
         self.waits: Waits = Waits(engine.blocking, engine.clients, engine.time)
         self.shutdown_wait: ShutdownWait = ShutdownWait(engine, self.history, self.primary)
@@ -66,12 +74,14 @@ class ServerReplication(Replication):
         primary_link = self.primary_link
         primary_link.on_link_changed = self._link_changed
         primary_link.on_new_history = self._new_history
+        primary_link.on_torn = self._tear
         primary_link.on_renamed = self.primary.cut_all
         primary_link.on_replaced = self._replaced
         primary_link.durable_offset = self.durable_offset
         primary_link.failover_refused = self.failover.refused
         primary_link.may_differ = self._may_differ
         primary_link.take_libraries = self._take_libraries
+        engine.admission.rules[GATE_STREAM_WAITS] = CatchUp(primary_link.apply_received)
         engine.role.replication = self
         engine.parts.add(self)
         engine.storage.on_unlogged_change.append(self._resynchronise_replicas)
@@ -80,6 +90,7 @@ class ServerReplication(Replication):
         config.follow(["repl-backlog-size"], self._resize)
         config.follow(["min-replicas-to-write", "min-replicas-max-lag"], self.primary.check_writes)
         config.on_change("min-sync-replicas", self._switch_group)
+        config.on_change("replica-ignore-command-errors", self._errors_ignored)
 
     def tick(self) -> None:
         """Run all periodic checks; called ten times a second."""
@@ -122,11 +133,14 @@ class ServerReplication(Replication):
         if self.group is not None:
             self.group.following()
         self.primary.cut_all()
-        for waiter in list(self.engine.clients.waiting.waiters.values()):
-            self.engine.blocking.release(waiter, ReplyError(UNBLOCKED))
+        self._unblock_all(UNBLOCKED)
         self.primary_link.connect()
         for listener in self.on_role_changed:
             listener()
+
+    def _unblock_all(self, message: bytes) -> None:
+        for waiter in list(self.engine.clients.waiting.waiters.values()):
+            self.engine.blocking.release(waiter, ReplyError(message))
 
     def _become_replica(self, host: str, port: int) -> None:
         engine = self.engine
@@ -138,7 +152,23 @@ class ServerReplication(Replication):
         self._choose_gates()
         self.primary.check_writes()
 
-    def promote(self) -> None:
+    def promote(self, *, keeps_data: bool = True) -> str:
+        if keeps_data and self.engine.role.is_replica:
+            self.primary_link.apply_received()
+            if refusal := STREAM_WAITS if self.primary_link.is_behind() else self.promotion_refusal():
+                return refusal
+        elif not keeps_data:
+            self._accept_torn_data()
+        self._lead()
+        return ""
+
+    def promotion_refusal(self) -> str:
+        if self.engine.storage.is_torn:
+            return TORN
+        return "" if self.group is None or self.group.has_had_data() else NEVER_SYNCHRONISED
+
+    def _lead(self) -> None:
+        """Take the role of a primary: after the checks of `promote`, or to undo a short time as a replica."""
         engine = self.engine
         if not engine.role.is_replica:
             return
@@ -229,17 +259,17 @@ class ServerReplication(Replication):
             self.history.part()  # the ID tells replicas that commits are no longer announced
 
     def prepare_promotion(self) -> bool:
+        self.primary_link.apply_received()
         return self.group is None or self.group.prepare_promotion()
 
     def request_promotion(self, done: Callable[[str], None]) -> None:
         """REPLICAOF NO ONE on a replica; `done` is called now or later, with the reason if it stays a replica."""
         group, config = self.group, self.engine.config
-        if group is None or (not group.ledger.group and group.prepare_promotion()):
-            self.promote()
+        if group is None or not group.ledger.group:
+            if refusal := self.promote():
+                raise error(refusal.encode())
             done("")
             return
-        if not group.ledger.group:
-            raise error(b"This replica has never had its primary's data. To promote it, set min-sync-replicas to 0.")
 
         def ended(problem: str) -> None:
             host, port = self.primary_address()
@@ -261,9 +291,15 @@ class ServerReplication(Replication):
         if self.group is not None:
             self.group.ledger.is_leaving = True
 
+    def may_have_last_copy(self) -> bool:
+        group = self.group
+        if group is None or group.ledger.roster is None:
+            return False
+        return not group.is_serving() and not self.primary_link.is_up()
+
     def follow_on_order(self, host: str, port: int) -> None:
-        """REPLICAOF.  A member that is cut off from its group may have the last copy, and so keeps its data."""
-        if self.group is not None and (self.group.is_serving() or self.primary_link.is_up()):
+        """REPLICAOF.  A member that is cut off from its group keeps its data."""
+        if not self.may_have_last_copy():
             self.allow_other_group()
         self.follow(host, port)
 
@@ -302,7 +338,7 @@ class ServerReplication(Replication):
             self.primary_link.follow(*own)
             self._choose_gates()
         elif own is not None:
-            self.promote()
+            self._lead()
 
     # -- the link and the data
 
@@ -317,8 +353,25 @@ class ServerReplication(Replication):
             is_stale = not self.primary_link.is_up() and self._own_primary is None
             if is_stale and not config.flag("replica-serve-stale-data"):
                 gates |= GATE_STALE
-        engine.admission.gates = gates
+        engine.admission.gates = gates | (GATE_STALE if engine.storage.is_torn else 0)
+        engine.admission.stale_refusal = b"MASTERDOWN " + TORN.encode() if engine.storage.is_torn else STALE_DATA
         self.local_writes.configure()
+
+    def _tear(self) -> None:
+        """A transaction of the primary has failed halfway."""
+        self.engine.storage.is_torn = True
+        self._choose_gates()
+        self._unblock_all(self.engine.admission.stale_refusal)
+
+    def _errors_ignored(self) -> None:
+        if self.engine.config.flag("replica-ignore-command-errors"):
+            self._accept_torn_data()
+
+    def _accept_torn_data(self) -> None:
+        if self.engine.storage.is_torn:
+            self.engine.storage.is_torn = False
+            self._choose_gates()
+            self.engine.failed_writes.resynchronise("A part of a transaction of the primary is kept")
 
     def _may_differ(self) -> bool:
         return self.local_writes.exist or self.engine.keyspace.is_writable_replica
@@ -349,6 +402,7 @@ class ServerReplication(Replication):
 
     def _replaced(self, aux: dict[bytes, bytes], functions: list[bytes]) -> None:
         engine = self.engine
+        engine.storage.is_torn = False
         self._marks = []
         self.local_writes.forget()
         engine.effects.clear()

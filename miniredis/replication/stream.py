@@ -3,6 +3,10 @@
 `applied` is the offset after the last completed command.  Within MULTI no command is complete, so after a lost
 connection the replica continues from before MULTI.  The applied bytes are sent unchanged to our own replicas, so that
 offsets are the same everywhere.
+
+A command that fails here stops the stream.  So before a transaction begins, its commands are looked up and their values
+are read from the disk.  If it fails halfway all the same, the data is *torn*: the log does not get that part, and no
+client may read it.
 """
 
 from __future__ import annotations
@@ -10,14 +14,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.commands.declaration import WRITE
+from miniredis.commands.declaration import WRITE, Command
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.dispatch.acl.own_commands import begin_replay, look_up_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import REPLY_OFF, QueuedCommand, Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.gates import GATE_READ_LOCKS, GATE_WRITES_REFUSED
-from miniredis.dispatch.postponing.footprint import calls_of_block
+from miniredis.dispatch.gates import GATE_DISK, GATE_READ_LOCKS, GATE_WRITES_REFUSED
+from miniredis.dispatch.postponing.footprint import Call, calls_of_block
 from miniredis.dispatch.postponing.queues import PostponedRequest
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.first_release import with_default_arguments
@@ -75,9 +79,10 @@ class PrimaryStream:
         self.is_failure_of_disk = False
         #: Whether the server ends because the disk fails: further commands must not be applied.
         self.is_stopped = False
-        #: Whether a write waits for a long read of its data, as those of clients do, and whether one ever has.
+        #: Called when a transaction has failed after a change, before blocked clients could see that.
+        self.on_torn: Callable[[], None] | None = None
+        #: Whether a write waits for a long read of its data, as those of clients do.
         self.waits_for_reads = True
-        self.has_waited = False
         self._warned_ms: int = NEVER_MS
         self._pending: list[bytes] = []  # received, but not sent to our replicas yet
         self._block: list[list[bytes]] | None = None
@@ -172,16 +177,25 @@ class PrimaryStream:
     def _postpones(self, argv: list[bytes]) -> bool:
         """Postpone a command, or the EXEC of the open transaction, if it writes what a long read is reading."""
         engine, session = self.engine, self.session
-        block: list[QueuedCommand] = []
-        for words in self._block or [argv]:
-            command = look_up_for(session, engine.commands, words)
-            if command is not None and command.min_arguments <= len(words) <= command.max_arguments:
-                block.append(QueuedCommand(command, words))
-        queue = engine.reads.queue_for(session, calls_of_block(session, block)) if self.waits_for_reads else None
+        queue = engine.reads.queue_for(session, self._calls_of(self._block or [argv])) if self.waits_for_reads else None
         if queue is not None:
-            self.has_waited = True
             engine.replying.postpone(session, argv, queue)
         return queue is not None
+
+    def _look_up(self, argv: list[bytes]) -> Command | None:
+        """None if the engine would reject the request."""
+        command = self.engine.commands.by_name.get(argv[0])
+        if command is None or command.subcommands is not None:
+            command = look_up_for(self.session, self.engine.commands, argv)
+        return command if command is not None and command.min_arguments <= len(argv) <= command.max_arguments else None
+
+    def _calls_of(self, block: list[list[bytes]]) -> list[Call]:
+        queued: list[QueuedCommand] = []
+        for argv in block:
+            command = self._look_up(argv)
+            if command is not None:
+                queued.append(QueuedCommand(command, argv))
+        return calls_of_block(self.session, queued)
 
     def _take_postponed(self) -> list[bytes] | None:
         """The postponed command, if it can run now."""
@@ -242,16 +256,43 @@ class PrimaryStream:
             self._note_failure(argv, reply, self.engine.effects.dirty != dirty)
 
     def _run_block(self, block: list[list[bytes]]) -> None:
-        self.engine.delivery.begin_block()
+        engine = self.engine
+        self._check_block(block)
+        if self.failure:
+            return
+        dirty = engine.effects.dirty
+        engine.delivery.begin_block()
         try:
             for argv in block:
                 self._run(argv)
                 if self.failure:
                     break
+            if self.failure and engine.effects.dirty != dirty:
+                engine.delivery.forget_block()
+                if self.on_torn is not None:
+                    self.on_torn()
         finally:
-            self.engine.delivery.end_block()
+            engine.delivery.end_block()
             # No outer command exists that would clear the effects of the block.
-            self.engine.effects.clear()
+            engine.effects.clear()
+
+    def _check_block(self, block: list[list[bytes]]) -> None:
+        """Set `failure` if it is known before the first change that a command of the transaction would stop it."""
+        engine = self.engine
+        for argv in block if not self.session.replays_first_release else []:
+            if self._look_up(argv) is None and not self._may_fail(argv, is_explained=True):
+                self._run(argv)  # for the engine's error
+                return
+        read_values = engine.storage.read_values
+        if read_values is None or not engine.admission.gates & GATE_DISK:
+            return
+        for call in self._calls_of(block):
+            try:
+                read_values(call)
+            except UnreadableValue as problem:
+                if not self._may_fail(call.argv, is_explained=False):
+                    self._note_failure(call.argv, problem, has_changed=False)
+                    return
 
     def _replconf(self, argv: list[bytes], offset: int) -> None:
         if len(argv) == 3 and argv[1].lower() == b"getack":
@@ -266,21 +307,22 @@ class PrimaryStream:
         if not is_defect:  # the engine has counted that
             self.engine.stats.counters.unexpected_errors += 1
         # Earlier releases sent a command that was refused halfway as it was, for the changes before its error.
-        if not self._may_fail(argv) and (is_defect or not has_changed or isinstance(reply, UnreadableValue)):
+        is_of_disk = isinstance(reply, UnreadableValue)
+        if not self._may_fail(argv, is_explained=not is_of_disk) and (is_defect or not has_changed or is_of_disk):
             self.failure = f"the primary's command {name!r} fails here: {self.last_failure}"
-            self.is_failure_of_disk = isinstance(reply, UnreadableValue)
+            self.is_failure_of_disk = is_of_disk
         elif self.failed_commands <= FAILURES_LOGGED:
             self.engine.log(
                 "warning",
                 f"== CRITICAL == This replica cannot execute what its primary sent: '{name}': {self.last_failure}",
             )
 
-    def _may_fail(self, argv: list[bytes]) -> bool:
-        """Whether the stream continues after this command has failed."""
+    def _may_fail(self, argv: list[bytes], is_explained: bool) -> bool:
+        """Whether the stream continues after this command has failed; `is_explained`: other data could be the cause."""
         if self.engine.config.flag("replica-ignore-command-errors") or argv[0].upper() in MAY_FAIL:
             return True
         # The writes of clients explain a wrong type or a missing key, but not an unknown command.
-        return self.may_differ() and look_up_for(self.session, self.engine.commands, argv) is not None
+        return is_explained and self.may_differ() and look_up_for(self.session, self.engine.commands, argv) is not None
 
     def _forward(self) -> None:
         """Send the newly applied bytes to our replicas, in one piece."""

@@ -64,7 +64,7 @@ class Run:
             self.is_out_of_memory = True
         if flags & UNDECLARED:
             if gates & GATE_STALE:
-                raise ReplyError(b"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
+                raise ReplyError(engine.admission.stale_refusal)
             return
         if flags & NO_CLUSTER and engine.role.mode == b"cluster":
             raise error(b"Can not run script on cluster, 'no-cluster' flag is set.")

@@ -31,6 +31,7 @@ class MemoryReplication(Replication):
         self.link_up = True
         self.heard = 1 << 62
         self.down_since = -1
+        self.refusal = ""
 
     def follow(self, host: str, port: int) -> None:
         self.primary = (host, port)
@@ -50,8 +51,17 @@ class MemoryReplication(Replication):
     def group_fields(self) -> list[tuple[str, object]]:
         return []
 
-    def promote(self) -> None:
+    def may_have_last_copy(self) -> bool:
+        return False
+
+    def promotion_refusal(self) -> str:
+        return self.refusal
+
+    def promote(self, *, keeps_data: bool = True) -> str:
+        if keeps_data and self.refusal:
+            return self.refusal
         self.primary = ("", 0)
+        return ""
 
     def is_following(self) -> bool:
         return self.primary != ("", 0)

@@ -242,8 +242,9 @@ class World(Environment):
     def follow(self, node: ClusterNode) -> None:
         self.machine.follows = node.id
 
-    def promote(self) -> None:
+    def promote(self, *, keeps_data: bool = True) -> str:
         self.machine.follows = b""
+        return ""
 
     def offset(self) -> int:
         machine = self.machine

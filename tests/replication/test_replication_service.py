@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import select
 import socket
 import time
 from collections.abc import Callable, Iterator
@@ -232,6 +233,21 @@ def test_a_link_sends_at_once_and_keeps_the_order_when_the_kernel_is_full(reacto
             turn(reactor, has_all)
             assert received == b"".join(pieces)
         link.close()
+
+
+def test_a_paused_link_reads_what_the_system_has_received_on_demand(reactor: PollReactor):
+    user = User()
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        link = TcpNetwork(MemoryServer().engine, reactor).connect("127.0.0.1", listener.getsockname()[1], user, 5)
+        turn(reactor, lambda: user.reported == ["made"])
+        link.pause()
+        with listener.accept()[0] as peer:
+            peer.sendall(b"last words")
+        assert select.select([link.transport], [], [], 30)[0]
+        link.read_pending()
+        assert user.reported == ["made", "last words"]
+        link.resume()
+        turn(reactor, lambda: user.reported[-1].startswith("lost"))
 
 
 def test_a_closed_link_reports_nothing(reactor: PollReactor):

@@ -16,6 +16,10 @@ from miniredis.resp.replies import OK, Status
 
 group = CommandGroup("cluster")
 CHANGES: Final = "admin stale no_async_loading"
+LAST_COPY: Final = (
+    b"This replica is cut off from its min-sync-replicas group, and may have the last copy of the shard's data. "
+    b"SYNCGROUP LEAVE lets it give up its data."
+)
 
 
 @group.command(
@@ -83,10 +87,8 @@ def replicate(ctx: Context, argv: list[bytes]) -> object:
             raise syntax_error()
         if view.myself.is_replica:
             _keep_last_copy(ctx)
-            view.make_primary(view.myself)
             view.myself.shard_id = cluster.participant.membership.random_id()
-            view.world.leave_shard()
-            view.world.promote()
+            cluster.participant.leave_shard()
             _empty(ctx)
             cluster.participant.announce_to(view.peers())
             cluster.participant.settle()
@@ -100,6 +102,12 @@ def replicate(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"I can only replicate a master, not a replica.")
     if view.myself.is_primary and (view.myself.slots or ctx.keyspace.total_keys()):
         raise error(b"To set a master the node must be empty and without assigned slots.")
+    replication, head = cluster.engine.role.replication, view.myself.head()
+    if replication is None or not replication.may_have_last_copy():
+        if node is not head:
+            view.world.change_shard()  # a node that was reset may still have the ID of our shard
+    elif node.shard_id != view.myself.shard_id and head.slots and ctx.keyspace.total_keys():
+        raise error(LAST_COPY)
     cluster.participant.follow(node)
     cluster.participant.settle()
     return OK
@@ -123,7 +131,7 @@ def _empty(ctx: Context) -> None:
 
 @group.command(
     "CLUSTER FAILOVER",
-    flags=CHANGES,
+    flags=CHANGES + " promotes",
     since="3.0.0",
     summary="Makes this replica the primary of its shard.",
     syntax="[FORCE | TAKEOVER]",
@@ -145,10 +153,12 @@ def failover(ctx: Context, argv: list[bytes]) -> object:
     if not way and (primary.has_failed or primary.link is None or not primary.link.is_up):
         raise error(b"Master is down or failed, please use CLUSTER FAILOVER FORCE")
     if way == b"TAKEOVER":
+        if refusal := cluster.participant.take_over():
+            raise error(refusal.encode())
         cluster.engine.log("notice", "Taking over the primary (user request).")
-        view.raise_own_epoch()
-        cluster.participant.take_over()
         cluster.participant.settle()
+    elif way and (refusal := view.world.promotion_refusal()):
+        raise error(refusal.encode())
     else:
         cluster.engine.log("notice", f"{'Forced' if way else 'Manual'} failover user request accepted.")
         cluster.participant.start_manual_failover(way == b"FORCE")

@@ -139,7 +139,7 @@ class Orphans:
         found = suspects and suspects & (self._ours(replies) if is_primary else self._deserted(replies))
         slots, self._found = found & self._found, found
         self._pause_ms = FIRST_PAUSE_MS if found else min(2 * self._pause_ms, LONGEST_PAUSE_MS)
-        if not slots:
+        if not slots or (not is_primary and ownership.participant.take_over(is_deserted=True)):
             return
         self.world.log(
             "warning",
@@ -148,8 +148,6 @@ class Orphans:
         )
         if is_primary:
             ownership.adopt(slots)
-        else:
-            ownership.participant.replace_deserter()
 
     def _deserted(self, replies: dict[ClusterNode, object]) -> int:
         """The slots that this replica has had as a primary, unless a running node has newer data of them."""

@@ -32,6 +32,7 @@ class Obstacle(StrEnum):
 
     NONE = ""
     DATA_AGE = "data age"
+    UNFIT = "the data of this replica must not become that of a primary"
     WAITING_DELAY = "delay"
     EXPIRED = "expired"
     WAITING_VOTES = "votes"
@@ -146,6 +147,8 @@ class Election:
         oldest_ms = settings.ping_replica_period_s * 1000 + settings.node_timeout_ms * settings.validity_factor
         if settings.validity_factor and age_ms > oldest_ms and not is_manual:
             return self._blocked_by(Obstacle.DATA_AGE)
+        if world.promotion_refusal():  # the votes would be lost for the other replicas
+            return self._blocked_by(Obstacle.UNFIT)
         if self.starts_ms == 0 or now_ms - self.starts_ms > timeout_ms * 2:
             self._begin(now_ms, is_manual)
             return Action.ANNOUNCE
@@ -168,8 +171,6 @@ class Election:
         if len(self.voters) >= view.quorum():
             if not world.prepare_promotion():
                 return self._blocked_by(Obstacle.WAITING_MEMBERS)
-            world.log("notice", f"Failover election won: I'm the new primary, configEpoch set to {self.epoch}")
-            view.myself.config_epoch = max(view.myself.config_epoch, self.epoch)
             return Action.TAKE_OVER
         return self._blocked_by(Obstacle.WAITING_VOTES)
 
@@ -204,16 +205,3 @@ class Election:
             self._reason = reason
             self.view.world.log("notice", f"Currently unable to failover: {reason}")
         return Action.NONE
-
-
-def take_over(view: ClusterView) -> None:
-    """Take over the slots of our primary; config_epoch is already set."""
-    old = view.myself.primary
-    if view.myself.is_primary or old is None:
-        return
-    view.make_primary(view.myself)
-    view.world.promote()
-    for slot in list(old.slots):
-        view.assign(slot, view.myself)
-    view.save_later(sync=True)
-    view.must_update = view.routes_changed = True

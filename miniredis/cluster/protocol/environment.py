@@ -85,8 +85,19 @@ class Environment:
     def leave_shard(self) -> None:
         """Our data will no longer be that of our shard."""
 
-    def promote(self) -> None:
-        """Stop replicating."""
+    def change_shard(self) -> None:
+        """The data of the next primary may replace ours, although it is of another min-sync-replicas group."""
+
+    def promotion_refusal(self) -> str:
+        """Why our data must not become that of a primary; empty if it may."""
+        return ""
+
+    def promote(self, *, keeps_data: bool = True) -> str:
+        """Stop replicating; returns why the server stays a replica, if it does.  See `Replication.promote`."""
+        return ""
+
+    def took_over(self) -> None:
+        """We are a primary now, with a new epoch unless we have given up our data."""
 
     def offset(self) -> int:
         """The replication offset of the data."""

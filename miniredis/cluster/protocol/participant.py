@@ -7,7 +7,7 @@ The rules are those of Redis Cluster; their state machines are in modules of the
 from __future__ import annotations
 
 from miniredis.cluster.protocol.desertion import Desertion
-from miniredis.cluster.protocol.elections import Action, Election, Voter, take_over
+from miniredis.cluster.protocol.elections import Action, Election, Voter
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.heartbeats import TICKS_A_SECOND, Heartbeats
 from miniredis.cluster.protocol.messages import (
@@ -128,9 +128,8 @@ class Participant(Heartbeats):
         self._seek_election()
         if self.desertion.is_suspected():
             self.ping(self.myself.head())
-            if self.desertion.is_our_turn():
+            if self.desertion.is_our_turn() and not self.take_over(is_deserted=True):
                 self.world.log("warning", "Our primary has come back with an old state, as a replica: taking over.")
-                self.replace_deserter()
         elif self.myself.is_replica and self._ticks % TICKS_A_SECOND == 0:
             target = new_primary(view, now_ms)
             if target is not None:
@@ -155,25 +154,44 @@ class Participant(Heartbeats):
                 header.is_forced = self.manual.is_on()
                 self.broadcast(VoteRequest(header))
         elif wanted == Action.TAKE_OVER:
-            self.take_over()
+            epoch = self.election.epoch
+            if not self.take_over(epoch):
+                self.world.log("notice", f"Failover election won: I'm the new primary, configEpoch set to {epoch}")
 
-    def replace_deserter(self) -> None:
-        """Take over without an election, in a shard that has only replicas."""
-        view, head = self.view, self.myself.head()
-        for slot in [slot for slot, last in view.vacated.items() if last is head]:
-            view.assign(slot, head)
-        view.raise_own_epoch()
-        self.take_over()
+    def take_over(self, elected_epoch: int = 0, *, is_deserted: bool = False) -> str:
+        """Become the primary of our primary's slots, and inform all nodes; returns why not, if the server refuses.
 
-    def take_over(self) -> None:
-        """Become the primary of our primary's slots, and inform all nodes."""
-        take_over(self.view)
+        Without an election we take a new epoch by ourselves.  `is_deserted`: the shard has only replicas, so its slots
+        have no owner.
+        """
+        view, myself, old = self.view, self.myself, self.myself.head()
+        if refusal := self.world.promote():
+            return refusal
+        if elected_epoch:
+            myself.config_epoch = max(myself.config_epoch, elected_epoch)
+        else:
+            view.raise_own_epoch()
+        vacated = [slot for slot, last in view.vacated.items() if last is old] if is_deserted else []
+        view.make_primary(myself)
+        self.world.took_over()
+        for slot in [*old.slots, *vacated]:
+            view.assign(slot, myself)
+        view.save_later(sync=True)
         self.takeovers += 1
         self.view.update_state()
         self.save_now()
         self.announce_to(self.view.peers())
         self.manual.reset()
         self.election.restart()
+        return ""
+
+    def leave_shard(self) -> None:
+        """Become a primary of a new shard; the caller deletes the data of a replica."""
+        self.world.leave_shard()
+        if self.myself.is_replica:
+            self.view.make_primary(self.myself)
+            self.world.promote(keeps_data=False)
+            self.world.took_over()
 
     # -- after a frame, a tick or a command
 
@@ -233,11 +251,8 @@ class Participant(Heartbeats):
     def reset(self, is_hard: bool) -> None:
         """CLUSTER RESET: remove the other nodes; `is_hard`: also take a new name."""
         view = self.view
-        self.world.leave_shard()
+        self.leave_shard()
         self.membership.meets_all_until_ms = self.world.now_ms() + self.world.settings.blacklist_ms
-        if view.myself.is_replica:
-            view.make_primary(view.myself)
-            self.world.promote()
         for slot in range(len(view.owners)):
             view.unassign(slot)
         view.migrating_to.clear()

@@ -223,6 +223,19 @@ class DiskGate(Rule):
                 size += self._fetch_pages(fetch, call, key)
         return size
 
+    def read_values(self, call: Call) -> None:
+        """Read the cold values and first pages of a command now.  Raises UnreadableValue."""
+        table, backing, cache = call.db.table, call.db.table.backing, self._store.cache
+        if not isinstance(backing, TableBacking) or not reads_values(call.command, call.argv):
+            return
+        for key in call.named_keys():
+            address = table.address(key)
+            if address is not None:
+                backing.warm_up(table, key, address, None, is_use=False)
+            for page in _first_pages(table, key, call.command, call.argv):
+                if cache.blocks_of(page, keeps=True) is None:
+                    raise cache.error(key, "a page")
+
     def _read_later(self, fetch: _Fetch, looks: int) -> None:
         if looks > 0:
             self._engine.time.call_later(0, partial(self._look_again, fetch, looks - 1))

@@ -77,6 +77,7 @@ class Room(RoomPolicy):
         self._warned_ms: int = 0
         engine.admission.disk_rule = self.gate
         engine.storage.is_behind = self.gate.is_behind
+        engine.storage.read_values = self.gate.read_values
 
     # -- settings
 

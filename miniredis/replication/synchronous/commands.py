@@ -30,7 +30,7 @@ def _group_of(ctx: Context) -> SyncGroup:
 
 @group.command(
     "SYNCGROUP FORCE",
-    flags=FLAGS,
+    flags=FLAGS + " promotes",
     summary="Makes this server the primary without the missing members, and loses writes that only they have.",
     reply="status",
 )

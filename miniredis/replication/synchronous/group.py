@@ -34,6 +34,7 @@ operators only choose who tries to become the primary; the servers themselves de
 8. *Lost disks.*  A member's ID is stored with its promise, so a server that has forgotten one is a new server, at any
    address.  A primary without its state file takes itself for the founder of a new group; the first member that
    connects tells it better (admission.py).  A member takes another group's data only on an order (member_link.py).
+   A replica that has never had the data of a group is not promoted, since it would found an empty one.
    A primary that finds a running member with its own ID was started on a copied folder, and leaves (takeover.py).
 9. *Manual failovers.*  REPLICAOF NO ONE, SENTINEL FAILOVER and CLUSTER FAILOVER are takeovers.  FAILOVER passes the
    next term to a replica that has the whole stream; no takeover can lie between the two terms.
@@ -91,7 +92,7 @@ class Roles(Protocol):
 
     def node_id(self) -> bytes: ...
 
-    def promote(self) -> None: ...
+    def promote(self) -> str: ...
 
     def redirect(self, host: str, port: int) -> None: ...
 
@@ -169,6 +170,7 @@ class SyncGroup:
             self.ledger.left_group = self.ledger.group
         self.ledger.join(0, 0)
         self.ledger.save()
+        self.member_link.has_followed = False
 
     def tick(self) -> None:
         now_ms = self.primary.now_ms()
@@ -311,6 +313,7 @@ class SyncGroup:
         ledger = self.ledger
         if ledger.is_founding:
             ledger.join(0, 0)  # nobody has joined the group that we founded
+            self.member_link.has_followed = False
         elif ledger.group:
             ledger.is_unrivalled = False
             ledger.save()
@@ -352,10 +355,21 @@ class SyncGroup:
             raise error(b"PSYNC FAILOVER refused: the state cannot be saved.")
         self._handed_term = ledger.promised
 
-    def prepare_promotion(self) -> bool:
-        """Whether this replica may be promoted now; if not, begin or continue to prepare that."""
-        if not self.ledger.group:
+    def has_had_data(self) -> bool:
+        """Whether this replica has had the data of its primary's group, or knows the members that have it."""
+        ledger = self.ledger
+        if not ledger.group:
             return self.member_link.has_followed
+        if self.takeover is not None and self.takeover.phase == Phase.READY:
+            return True
+        if self.member_link.is_changing_shard():
+            return False
+        return ledger.roster is not None or ledger.held() is not None
+
+    def prepare_promotion(self) -> bool:
+        """Whether the takeover of this replica is complete; if not, begin or continue it."""
+        if not self.ledger.group:
+            return True
         self._wanted_until_ms = max(self._wanted_until_ms, self.primary.now_ms() + INTEREST_MS)
         if self.takeover is None and self.primary.now_ms() >= self._next_attempt_ms:
             self._attempt()
@@ -369,7 +383,12 @@ class SyncGroup:
         self._wanted_until_ms = self.primary.now_ms() + self.engine.config.int("sync-replication-timeout")
         self._next_attempt_ms = 0
         if self.takeover is not None and self.takeover.phase == Phase.READY:
-            self.roles.promote()
+            self._promote()
+
+    def _promote(self) -> None:
+        if refusal := self.roles.promote():
+            self.problem = refusal
+            self._cancel(refusal)
 
     def force(self, done: Callable[[str], None]) -> None:
         """Become the primary with the members that answer; `done` gets the reason if that fails."""
@@ -430,7 +449,7 @@ class SyncGroup:
             self.promoted()
         elif self._on_promotion or takeover.motive == Motive.OWN:
             self.problem = ""
-            self.roles.promote()
+            self._promote()
 
     def _drop_takeover(self) -> None:
         takeover, self.takeover = self.takeover, None

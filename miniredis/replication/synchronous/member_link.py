@@ -85,7 +85,7 @@ class MemberLink(LinkGuard):
         self.barrier = barrier
         #: Our term as a candidate while the link fetches a witness's data; otherwise 0.
         self.fetches_for = 0
-        #: Whether we have had the data of some primary since the start.
+        #: Whether we have had the data of some primary since the start, and have not given it up.
         self.has_followed = link.is_up()
         #: Whether we were told to follow the present address, and have not yet had data from there.
         self.is_sent = False
@@ -117,6 +117,13 @@ class MemberLink(LinkGuard):
         purpose = b"fetch" if self.fetches_for else b"member" if self._keeps_data else b"new"
         claim = b"sync:%06x:%d:%s" % (ledger.group, ledger.promised, purpose)
         return claim, b"%s:%s:%d" % (ledger.id or self._new_id, self._new_id, is_returning)
+
+    def is_changing_shard(self) -> bool:
+        """Whether we follow the primary of another shard, and still have the data and the group of our former one."""
+        roster = self.ledger.roster
+        if roster is None or not self.ledger.is_leaving or not self.engine.config.flag("cluster-enabled"):
+            return False
+        return join_address(self.link.host.encode(), self.link.port) not in roster.addresses.values()
 
     def refused(self, reply: bytes) -> None:
         self._twin_errors = self._twin_errors + 1 if TWIN in reply else 0

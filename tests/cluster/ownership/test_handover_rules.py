@@ -147,7 +147,7 @@ def test_the_target_never_hears_of_an_offer_that_was_not_committed(event):
         "unconfirmed": shard.barrier.reset,
         "cancelled": shard.cluster.migrations.cancel_all,
         "overruled": lambda: shard.cluster.orders.assign(0, shard.view.myself),
-        "deposed": shard.world.promote,
+        "deposed": shard.world.took_over,
         "failover": lambda: shard.node.participant.manual.begin(is_forced=False),
     }[event]()
     shard.commit()
@@ -213,7 +213,7 @@ def test_an_offer_to_a_node_without_a_record_ends_by_its_later_claims(reply):
 def test_an_answer_counts_only_for_the_term_and_the_offer_of_its_question():
     shard = Shard(OFFER)
     shard.ask()
-    shard.world.promote()
+    shard.world.took_over()
     shard.answer(theirs())
     assert shard.state() == "held"
     shard.ask()
@@ -310,7 +310,7 @@ def test_an_import_cannot_finish_after(event):
             node.heard_ms = 1
     {
         "inquiry": lambda: shard.call(*record_question([replace(OFFER, slots=0b100)])),
-        "deposed": shard.world.promote,
+        "deposed": shard.world.took_over,
         "failover": lambda: shard.node.participant.manual.begin(is_forced=False),
         "cut off": lambda: None,
         "flush": lambda: shard.call("FLUSHALL"),
@@ -372,7 +372,7 @@ def test_a_shard_stays_until_the_source_needs_its_receipt_no_more(reply):
 )
 def test_a_slot_is_given_up_only_for_a_claim_that_its_record_confirms(ours, reply, state):
     shard = Shard(*ours)
-    shard.world.promote()
+    shard.world.took_over()
     shard.other.heard_ms = 1 << 60
     shard.lose_on_the_bus()
     assert (shard.state(), shard.call("DBSIZE")) == ("kept", b":0\r\n")

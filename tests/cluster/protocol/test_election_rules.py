@@ -36,6 +36,7 @@ class Scene:
         self.now, self.age, self.received, self.is_prepared = NOW, 0, 50, True
         self.now_ms, self.data_age_ms, self.offset = lambda: self.now, lambda: self.age, lambda: self.received
         self.prepare_promotion, self.log = lambda: self.is_prepared, lambda level, text: None
+        self.refusal, self.promotion_refusal = "", lambda: self.refusal
         self.random = Stub(randrange=lambda end: 0)
         for path, value in changes.items():
             owner, _, attribute = path.rpartition("__")
@@ -99,6 +100,7 @@ def test_who_stands_for_election():
         ({"failed__slots": set(), "has_slot_record": lambda: True}, True, True),
         ({"failed__flags": PRIMARY}, False, True),
         ({"no_failover": True}, False, True),
+        ({"refusal": "It has no data."}, False, False),
         ({"no_failover_if_empty": True}, True, True),
         ({"no_failover_if_empty": True, "received": 0}, False, True),
         ({"received": 0, "now": 1}, True, True),
@@ -146,4 +148,4 @@ def test_a_candidate_wins_with_a_quorum_of_its_epoch_in_time():
     ]:
         scene.now = NOW + waited
         assert election.step(True) == action
-    assert scene.candidate.config_epoch == EPOCH + 1
+    assert election.epoch == EPOCH + 1
