@@ -21,6 +21,7 @@ from miniredis.app.programs.gencert import (
     make_certificate,
     make_dh_parameters,
 )
+from miniredis.server.outgoing import remedy_for
 from miniredis.server.tls_identity import has_name
 from server.tls_edge import Edge, make_files
 
@@ -126,8 +127,23 @@ def test_a_certificate_for_another_host_is_refused(
 ) -> None:
     links = Links(edges(elsewhere), edges(files))
     links.connect(host)
-    assert f"not for {host}" in links.client.made.reason
+    reason = links.client.made.reason
+    assert f"(common name 'elsewhere.example'; for 'elsewhere.example') is not for {host}" in reason
+    assert "tls-check-hostname no" in remedy_for(reason)
     assert links.client.made.heard == b""
+
+
+def test_both_sides_of_a_link_tell_whose_certificate_was_refused(
+    edges: Callable[..., Edge], files: Path, tmp_path: Path
+) -> None:
+    foreign = make_files(tmp_path)
+    distrusting = Links(edges(foreign), edges(files))
+    distrusted = Links(edges(files), edges(foreign, tls_ca_cert_file=str(files / "ca.crt")))
+    for links, refusing, refused in ((distrusting, "client", "server"), (distrusted, "server", "client")):
+        links.connect("localhost")
+        assert "is not trusted" in getattr(links, refusing).made.reason
+        assert "has refused our certificate" in getattr(links, refused).made.reason
+        assert "tls-ca-cert-file" in remedy_for(links.client.made.reason)
 
 
 def test_tls_check_hostname_no_accepts_a_certificate_for_another_host(
