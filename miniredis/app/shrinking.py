@@ -11,7 +11,12 @@ from typing import Final
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
+from miniredis.dispatch.stats.problems import ProblemKind
 
+#: It outlasts the short times with room that a full queue has.
+DATA_LIMIT: Final = ProblemKind(
+    "data_limit", "Delete keys, raise the limit, or choose a maxmemory-policy that can evict them.", expiry_ms=2000
+)
 PAUSE_SECONDS: Final = 0.001
 #: Keys removed from the tracking table before the clock is read again.
 TRACKED_AT_ONCE: Final = 20
@@ -29,6 +34,9 @@ class Shrinking:
         """Start if a limit is exceeded."""
         if self._is_too_much():
             self._job.start(self._slice)
+            if self.engine.memory_limit.was_full and self._is_over_memory():
+                refusal = self.engine.memory_limit.refusal().message.decode()
+                self.engine.problems.enter(DATA_LIMIT, "", f"Commands that add data are refused: {refusal}")
 
     def _slice(self, end_ns: int) -> float | None:
         engine = self.engine

@@ -23,6 +23,7 @@ from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_HELD_KEYS, GATE_LOADING
 from miniredis.dispatch.routing import Directory, Routing, cluster_down
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.notes import Notes
 from miniredis.keyspace.slots import (
     COMING,
@@ -47,6 +48,7 @@ NO_DATA_MS = 1 << 40
 #: The name of the note with the slot record.
 RECORD_NOTE = b"slots"
 NO_RECORD = SlotRecord()
+NO_ADDRESS = ProblemKind("primary_address", "Start that node, and run CLUSTER MEET with its address.", grace_ms=10_000)
 
 Connect = Callable[[ClusterNode], Link | None]
 Save = Callable[[bytes, bool], bool]
@@ -218,7 +220,10 @@ class EngineEnvironment(Environment):
             return
         port = node.port_by(self.engine.config.flag("tls-replication"))
         if port and node.ip:
+            self.engine.problems.retain(NO_ADDRESS)
             replication.follow(node.ip.decode(), port)
+        else:
+            self.engine.problems.enter(NO_ADDRESS, "", f"The primary {node.id.decode()} has no address for replication")
 
     def keep_following(self, node: ClusterNode) -> None:
         replication = self.engine.role.replication
@@ -264,6 +269,7 @@ class EngineEnvironment(Environment):
         return self.engine.role.replication.promote(keeps_data=keeps_data)
 
     def took_over(self) -> None:
+        self.engine.problems.retain(NO_ADDRESS)
         self.promotion_epoch = self.view.current_epoch if self.view is not None else 0
         self._role_changes += 1
         self.drop_keys(sorted(set[int]().union(*self.announced.values())))

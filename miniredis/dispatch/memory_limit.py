@@ -137,7 +137,7 @@ class MemoryLimit(Rule):
     def is_exceeded(self) -> bool:
         return 0 < self._bound < self._counted()
 
-    def _refusal(self) -> ReplyError:
+    def refusal(self) -> ReplyError:
         if self._disk_limit > 0 and self.room is not None and self.room.disk_excess() > 0:
             return ReplyError(b"OOM command not allowed when the data > 'maxdisk'.")
         return out_of_memory()
@@ -162,11 +162,11 @@ class MemoryLimit(Rule):
             return None
         admission = self._admission
         if admission.flags_to_check(session, command, argv) & DENYOOM:
-            raise self._refusal()
+            raise self.refusal()
         if command.name == b"exec" and any(
             admission.flags_of(each.command, each.argv) & DENYOOM for each in session.queued
         ):
-            raise self._refusal()
+            raise self.refusal()
         return None
 
     def make_room(self) -> bool:

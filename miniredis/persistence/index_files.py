@@ -23,6 +23,7 @@ from miniredis.formats.crc64 import crc64
 from miniredis.formats.side_files import content_end, footer
 from miniredis.persistence.file_step import FileStep
 from miniredis.persistence.forkless_writer import PIECE_BYTES, SnapshotFile
+from miniredis.persistence.problems import INDEX_FILE
 from miniredis.persistence.writers import Writers, new_label
 
 #: Fewer changes are indexed again in a moment, and are no reason to write a file.
@@ -125,7 +126,7 @@ class IndexFiles:
                     writing.write(piece)
                 writing.complete(b"")
             except Exception as problem:
-                self._report(writing.path, problem)
+                self._report(writing, problem)
                 writing.file.discard()
             else:
                 self._note_saved(writing)
@@ -201,7 +202,7 @@ class IndexFiles:
         if writing is not self._writing:
             return
         if problem is not None:
-            self._report(writing.path, problem)
+            self._report(writing, problem)
             self._rest_until_ns = self._engine.time.monotonic_ns() + 60 * QUIET_NS
             self.cancel()
         elif is_last:
@@ -216,9 +217,14 @@ class IndexFiles:
         with suppress(OSError):
             self._state(writing.kind).identity = self._disk.identity(writing.path)
         writing.kind.note_saved()
+        self._engine.problems.remove(INDEX_FILE, writing.kind.suffix)
 
-    def _report(self, path: str, problem: Exception) -> None:
+    def _report(self, writing: _Writing, problem: Exception) -> None:
         if isinstance(problem, OSError):
-            self._engine.log("warning", f"Indexes cannot be saved in {path}: {problem.strerror}")
+            reason = problem.strerror
         else:
-            self._engine.log.defect(f"indexes could not be saved in {path}", problem)
+            reason = type(problem).__name__
+            self._engine.log.defect(f"indexes could not be saved in {writing.path}", problem)
+        self._engine.problems.enter(
+            INDEX_FILE, writing.kind.suffix, f"Indexes cannot be saved in {writing.path}: {reason}"
+        )

@@ -23,6 +23,7 @@ from miniredis.persistence.aof_files import AofFiles, FilesInUse
 from miniredis.persistence.aof_log import DISPLACED, AofLog
 from miniredis.persistence.checkpoints.checkpoints import Checkpoints
 from miniredis.persistence.loading import LoadError
+from miniredis.persistence.problems import LOG_FILE, REWRITE
 from miniredis.persistence.snapshots import Snapshots
 
 #: How often the log's other files are checked.  Also how long a program that changes them gets to finish.
@@ -158,6 +159,7 @@ class LiveLog:
             self.files.note_known()
         if not self.engine.config.flag("appendonly"):
             self.loss = ""
+            self.engine.problems.remove(REWRITE)
         self.log = None
         self.engine.replying.log_buffer = None
         self.engine.delivery.log_sinks.remove(log)
@@ -276,7 +278,9 @@ class LiveLog:
             self.next_check_ns = self.engine.time.monotonic_ns() + CHECK_EVERY_NS
         text = self.loss or (log.trouble() if log is not None else "")
         if text:
-            self.engine.log("warning", f"Error writing to the AOF file: {text}")
+            self.engine.problems.enter(LOG_FILE, "", f"Error writing to the AOF file: {text}")
+        else:
+            self.engine.problems.remove(LOG_FILE)
         reason = b"MISCONF Errors writing to the AOF file: " + text.encode() if text else b""
         refuse_writes(self.engine.admission, LOG, reason, also_ping=True)
         if log is not None and log.sync_errors:

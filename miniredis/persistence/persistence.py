@@ -26,6 +26,7 @@ from miniredis.persistence.checkpoints.checkpoints import Checkpoints
 from miniredis.persistence.history.keeper import Keeper
 from miniredis.persistence.live_log import CHECK_EVERY_NS, LiveLog, LogState
 from miniredis.persistence.loading import Loading
+from miniredis.persistence.problems import SNAPSHOT
 from miniredis.persistence.rewriting import Operation, Rewriter
 from miniredis.persistence.snapshots import Snapshots
 from miniredis.persistence.startup import NEEDS_LOG, Startup
@@ -75,6 +76,7 @@ class Persistence:
         engine.config.follow(["appendonly"], self._appendonly_changed)
         engine.config.follow(["hot-memory", "maxdisk"], self._limits_changed)
         engine.config.follow(["stop-writes-on-bgsave-error", "save"], self._check_snapshots)
+        engine.config.on_change("save", self._save_points_changed)
         engine.config.follow(["appendfsync"], self.live.pause_for_first_base)
         engine.storage.on_data_replaced.append(self._data_replaced)
         engine.storage.on_flush_all.append(self._flushed)
@@ -185,6 +187,10 @@ class Persistence:
         refuse_writes(self.engine.admission, SNAPSHOTS, SNAPSHOT_REFUSAL if refused else b"", also_ping=True)
 
     # -- changes of the configuration
+
+    def _save_points_changed(self) -> None:
+        if not self.engine.config.save_points():
+            self.engine.problems.remove(SNAPSHOT)  # the operator wants no more snapshots
 
     def _limits_changed(self) -> None:
         if (

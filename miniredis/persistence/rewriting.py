@@ -28,6 +28,7 @@ from miniredis.persistence.child import Child
 from miniredis.persistence.history.keeper import Keeper
 from miniredis.persistence.live_log import LiveLog
 from miniredis.persistence.loading import LoadError
+from miniredis.persistence.problems import REWRITE
 from miniredis.persistence.task import PAUSE, LogStep, Task, in_background
 from miniredis.persistence.writers import NO_MEMORY, Writer
 
@@ -280,6 +281,7 @@ class Rewriter:
         live.unsaved_increment = None
         self._temporary, self._gaps_in_base = "", gaps
         self.last_ok, self.failures = True, 0
+        self.engine.problems.remove(REWRITE)
         if log is not None:
             log.has_base = not log.is_displaced
             live.size_after_rewrite = live.current_size()
@@ -500,6 +502,8 @@ class Rewriter:
         self._is_cancelled = self._blocks = False
         if problem is not None and not is_cancelled:
             self._failed(operation, phase, problem)
+        elif operation is Operation.MERGE and not is_cancelled:
+            self.checkpoints.note_merged(None)
         # After repeated failures the next attempt waits for the periodic work, or they would follow without a break.
         if operation is not Operation.REWRITE and (problem is None or self.failures < 2):
             self.checkpoints.wake()
@@ -518,13 +522,13 @@ class Rewriter:
     def _failed(self, operation: Operation, phase: Phase, problem: Exception) -> None:
         checkpoints = self.checkpoints
         if operation is Operation.MERGE:
-            checkpoints.note_failure("Segments cannot be merged", problem)
+            checkpoints.note_merged(problem)
             return
         if operation is Operation.SPILL:
             checkpoints.note_spilled(problem)
             return
         text = (problem.strerror if isinstance(problem, OSError) else None) or f"{type(problem).__name__}: {problem}"
-        self.engine.log("warning", f"{FAILURES.get(phase, 'Background AOF rewrite failed')}: {text}")
+        self.engine.problems.enter(REWRITE, "", f"{FAILURES.get(phase, 'Background AOF rewrite failed')}: {text}")
         checkpoints.room.on_write_error(problem)
         self.last_ok = self.wants_compaction = False
         self.last_duration_s = self._now_s() - self._began_s

@@ -24,6 +24,7 @@ from miniredis.persistence.child import Child, Progress
 from miniredis.persistence.forkless_writer import ForklessWriter
 from miniredis.persistence.functions import StoredFunctions
 from miniredis.persistence.index_files import IndexFiles
+from miniredis.persistence.problems import SNAPSHOT
 from miniredis.persistence.writers import Content, Writer, Writers, method_of
 
 #: Number of bytes after which a growing file is synced, so that the last sync is short.
@@ -224,6 +225,7 @@ class Snapshots:
             self.engine.log("warning", f"Error saving DB on disk: {problem.strerror}")
             return False
         except Exception as defect:  # in a module's code
+            self.last_problem = type(defect).__name__
             self.engine.log.defect("Error saving DB on disk", defect)
             return False
         self.engine.log("notice", "DB saved on disk")
@@ -251,7 +253,7 @@ class Snapshots:
         self._has_offset = False
         try:
             if not self.save():
-                self._note_failure()
+                self._note_failure(f"Error saving DB on disk: {self.last_problem}")
         finally:
             self._has_offset = True
 
@@ -275,8 +277,7 @@ class Snapshots:
                 lambda temporary: self._put_in_place(temporary, path),
             )
         except OSError as problem:
-            engine.log("warning", f"Can't save in background: {problem.strerror}")
-            self._note_failure()
+            self._note_failure(f"Can't save in background: {problem.strerror}")
             return False
         self.index_files.request()
         return True
@@ -352,9 +353,8 @@ class Snapshots:
                 self.engine.log("notice", "Background saving terminated with success")
                 self._note_success(self._dirty_at_start, self._path_at_start)
             else:
-                self.engine.log("warning", f"Background saving error: {child.message}")
                 self._remove_temporary(child)
-                self._note_failure()
+                self._note_failure(f"Background saving error: {child.message}")
             return
         if self.is_other_child_active():
             return
@@ -407,11 +407,13 @@ class Snapshots:
         self.engine.storage.dirty_at_save = dirty
         self.last_save_s = self.engine.keyspace.now_ms // 1000
         self.last_ok = True
+        self.engine.problems.remove(SNAPSHOT)
         self.failures = 0
         self.saves += 1
         self.on_outcome()
 
-    def _note_failure(self) -> None:
+    def _note_failure(self, cause: str) -> None:
+        self.engine.problems.enter(SNAPSHOT, "", cause)
         self.last_ok = False
         self.failures += 1
         self.on_outcome()

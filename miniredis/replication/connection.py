@@ -26,6 +26,7 @@ from miniredis.replication.handshake import Handshake
 from miniredis.replication.history import History
 from miniredis.replication.incoming import Incoming
 from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection, Storage
+from miniredis.replication.problems import FULL_SYNC, LOGIN_ERRORS, LOGIN_REMEDY, PRIMARY_LINK, REPLICATION_STOPPED
 from miniredis.replication.retry_delay import Attempts, RetryDelay
 from miniredis.replication.stream import PrimaryStream
 
@@ -43,6 +44,8 @@ class LinkState(Enum):
 
 #: Delay after a connection was lost or could not be established.
 RETRY_MS: Final = 1000
+#: A link counts as mended when it has worked for this long, so that one which breaks at once stays a problem.
+STABLE_MS: Final = 1000
 
 
 class LinkGuard:
@@ -103,7 +106,7 @@ class PrimaryConnection(ConnectionUser):
         self.last_problem: str = ""
         #: Whether PSYNC contains FAILOVER: our replica is to take over, and we become its replica.
         self.asks_failover: bool = False
-        self.failover_refused: Callable[[], None] = lambda: None
+        self.failover_refused: Callable[[str], None] = lambda reason: None
         #: Whether the stream comes from miniredis 0.1; see formats/first_release.py.
         self.follows_first_release: bool = False
         #: Whether clients may have changed the data of this replica.
@@ -138,8 +141,7 @@ class PrimaryConnection(ConnectionUser):
 
     def follow(self, host: str, port: int) -> None:
         """Follow this primary; the first attempt is made by `connect` or the next tick."""
-        self.drop()
-        self.retry_delay.forget()
+        self._forget_primary()
         self.attempts = Attempts()
         self.last_problem = ""
         self.host, self.port = host, port
@@ -154,11 +156,25 @@ class PrimaryConnection(ConnectionUser):
 
     def stop(self) -> None:
         """Stop following a primary."""
-        self.drop()
-        self.retry_delay.forget()
+        self._forget_primary()
         self.host, self.port = "", 0
         self.asks_failover = False
         self._enter(LinkState.IDLE)
+
+    def _forget_primary(self) -> None:
+        self.drop()
+        self.retry_delay.forget()
+        for kind in (PRIMARY_LINK, FULL_SYNC, REPLICATION_STOPPED):
+            self.engine.problems.retain(kind)
+
+    def address(self) -> str:
+        return f"{self.host}:{self.port}"
+
+    def log_attempt(self, level: str, text: str) -> None:
+        """Log a step of an attempt to connect, unless attempts keep failing: that problem is in the log already."""
+        problems, address = self.engine.problems, self.address()
+        is_repeated = problems.find(PRIMARY_LINK, address) or problems.find(FULL_SYNC, address)
+        self.engine.log("verbose" if is_repeated else level, text)
 
     def is_up(self) -> bool:
         return self.state == LinkState.CONNECTED
@@ -180,6 +196,8 @@ class PrimaryConnection(ConnectionUser):
         if was_up != (state == LinkState.CONNECTED):
             if state == LinkState.CONNECTED:
                 self.attempts.succeed(self.now_ms() - self.down_since_ms)
+                self.engine.problems.retain(FULL_SYNC)
+                self.engine.problems.retain(REPLICATION_STOPPED)
             self.down_since_ms = self.now_ms()
             self.on_link_changed()
 
@@ -210,21 +228,28 @@ class PrimaryConnection(ConnectionUser):
         """Apply every whole command and transaction that was received, whatever the stream waits for."""
         raise NotImplementedError
 
-    def retry(self, why: str) -> None:
-        """Log a problem, close the connection and try again."""
+    def retry(self, why: str, remedy: str = "") -> None:
+        """Close the connection and try again.  `why` is empty if nothing is wrong with the link."""
         if why:
             self.last_problem = why
-            self.engine.log("warning", why)
+            is_login = any(words in why for words in LOGIN_ERRORS)
+            remedy = remedy or (LOGIN_REMEDY if is_login else self.network.remedy_for(why))
+            has_snapshot_begun = self.state == LinkState.TRANSFER and (self.incoming is not None or not is_login)
+            self.engine.problems.enter(FULL_SYNC if has_snapshot_begun else PRIMARY_LINK, self.address(), why, remedy)
+            self.log_attempt("warning", why)
         self.drop()
         self._enter(LinkState.CONNECT)
 
-    def put_off(self, problem: str, first_pause_ms: int) -> None:
+    def put_off(self, problem: str, first_pause_ms: int, remedy: str = "") -> None:
         """Retry after a problem that would occur again at once, with a longer delay each time."""
         now_ms = self.now_ms()
         was_up_ms = now_ms - self._state_since_ms if self.state == LinkState.CONNECTED else 0
         pause_s = self.retry_delay.begin(problem, first_pause_ms, now_ms, was_up_ms)
         when = f"The next full sync is in {pause_s} seconds, or at once by REPLICAOF"
-        self.retry(f"Not following MASTER {self.host}:{self.port}: {problem}. Our own data is kept. {when}")
+        self.engine.problems.enter(REPLICATION_STOPPED, self.address(), f"Replication has stopped: {problem}", remedy)
+        self.last_problem = f"Not following MASTER {self.address()}: {problem}. Our own data is kept. {when}"
+        self.engine.log("warning", self.last_problem)
+        self.retry("")
 
     # -- periodic checks
 
@@ -237,6 +262,8 @@ class PrimaryConnection(ConnectionUser):
             if self._may_connect and now_ms - self._state_since_ms >= RETRY_MS and self.retry_delay.is_over(now_ms):
                 self._connect()
             return
+        if self.state in (LinkState.TRANSFER, LinkState.CONNECTED) and now_ms - self._state_since_ms >= STABLE_MS:
+            self.engine.problems.retain(PRIMARY_LINK)
         timeout_ms = self.engine.config.int("repl-timeout") * 1000
         if now_ms - max(self.heard_ms, self._state_since_ms) > timeout_ms and not self._is_paused:
             what = {
@@ -255,11 +282,11 @@ class PrimaryConnection(ConnectionUser):
                 self._link.send(b"\n")  # keeps the connection alive while a snapshot is loaded
 
     def _connect(self) -> None:
-        self.engine.log("notice", f"Connecting to MASTER {self.host}:{self.port}")
+        self.log_attempt("notice", f"Connecting to MASTER {self.address()}")
         self.attempts.begin()
         self._enter(LinkState.CONNECTING)
         self._link = self.network.connect(self.host, self.port, self, self.engine.config.int("repl-timeout"))
-        self.engine.log("notice", "MASTER <-> REPLICA sync started")
+        self.log_attempt("notice", "MASTER <-> REPLICA sync started")
 
     def acknowledge(self) -> None:
         """Tell the primary our offset, and the offset up to which the data is on our disk."""
@@ -285,7 +312,7 @@ class PrimaryConnection(ConnectionUser):
             return
         text = f"Error condition on socket for SYNC: {reason}" if self.state == LinkState.CONNECTING else ""
         if self.state == LinkState.CONNECTED:
-            text = "Connection with master lost."
+            text = f"Connection with master lost. {reason}"
         elif self.state in (LinkState.HANDSHAKE, LinkState.TRANSFER):
             text = f"I/O error trying to sync with MASTER: {reason}"
         was_up = self.state == LinkState.CONNECTED
@@ -313,8 +340,8 @@ class PrimaryConnection(ConnectionUser):
         def run(end_ns: int) -> None:
             try:
                 work(end_ns)
-            except Exception:
-                self.retry("")
+            except Exception as defect:
+                self.retry(f"Replication has failed by a defect of this server: {type(defect).__name__}")
                 raise
 
         self._job.start(run, delay_s, is_urgent=True)

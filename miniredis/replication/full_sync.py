@@ -18,6 +18,7 @@ from miniredis.formats.registry import FIELD_EXPIRY_RDB_VERSION, VALKEY_RDB_VERS
 from miniredis.keyspace.snapshot_forms import snapshot_version
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import Snapshot, SnapshotRequest, SnapshotSource, SnapshotState
+from miniredis.replication.problems import OLD_REPLICA, SNAPSHOT_FOR_REPLICAS
 from miniredis.replication.replica import Replica
 from miniredis.resp.errors import ReplyError
 
@@ -142,8 +143,9 @@ class FullSyncs:
             self.waiting.remove(replica)
         if replica.got_new_version and not replica.has_acked and replica.version < READS_ALL_EXPIRIES:
             self._refused_until_ms[(replica.host(), replica.announced_port)] = self.host.now_ms() + REFUSE_MS
-            self.engine.log(
-                "warning",
+            self.engine.problems.enter(
+                OLD_REPLICA,
+                replica.name(),
                 f"Replica {replica.name()} broke off a full sync whose data has fields with an expiry (RDB version "
                 f"{FIELD_EXPIRY_RDB_VERSION}): servers before Redis 7.4 and Valkey 9 cannot load it. It is refused for "
                 f"{REFUSE_MS // 1000} seconds, or until no hash has such fields any more",
@@ -164,7 +166,7 @@ class FullSyncs:
         job.snapshot.close()
 
     def _fail(self, job: Job, reason: str) -> None:
-        self.engine.log("warning", f"Full sync failed: the snapshot could not be made: {reason}")
+        self._report_failure(f"the snapshot could not be made: {reason}")
         replicas = list(job.replicas)
         self._next_try_ms = self.host.now_ms() + RETRY_MS
         for replica in replicas:
@@ -172,6 +174,9 @@ class FullSyncs:
             self.host.cut(replica)
         if job in self.jobs:
             self._end(job)
+
+    def _report_failure(self, reason: str) -> None:
+        self.engine.problems.enter(SNAPSHOT_FOR_REPLICAS, "", f"Full sync failed: {reason}")
 
     # -- starting snapshots
 
@@ -220,7 +225,7 @@ class FullSyncs:
         try:
             snapshot = self.source.begin(request)
         except OSError as problem:
-            engine.log("warning", f"Full sync failed: can't make a snapshot: {problem.strerror or problem}")
+            self._report_failure(f"can't make a snapshot: {problem.strerror or problem}")
             self._next_try_ms = self.host.now_ms() + RETRY_MS
             return
         mark = b"%040x" % engine.random.getrandbits(160)
@@ -320,6 +325,7 @@ class FullSyncs:
             self._end(job)
 
     def _sent(self, replica: Replica) -> None:
+        self.engine.problems.remove(SNAPSHOT_FOR_REPLICAS)
         if replica.wants_snapshot_only:
             # It closes the connection itself after reading everything, and gets no stream.
             replica.is_plain = True

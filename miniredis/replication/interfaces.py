@@ -60,6 +60,10 @@ class Network:
         """Start a connection; its user is notified later, never within this call."""
         raise NotImplementedError
 
+    def remedy_for(self, cause: str) -> str:
+        """What mends a connection that has failed with this text; empty if the text does not tell."""
+        return ""
+
 
 class Snapshot:
     """A snapshot of our data for a full synchronisation.

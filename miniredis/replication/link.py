@@ -10,7 +10,7 @@ from twisted.python.failure import Failure
 
 from miniredis.dispatch.executor import Engine
 from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection
-from miniredis.server.outgoing import OutgoingProtocol, Wrap, without_tls
+from miniredis.server.outgoing import OutgoingProtocol, Wrap, describe_failure, remedy_for, without_tls
 from miniredis.server.protocol import address_text
 
 #: The most reads of `read_pending`, of 64 kB each: more than a socket's buffer holds, since the primary may still send.
@@ -54,7 +54,7 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
         super().connectionLost()
         user, self.user = self.user, None
         if user is not None:
-            user.link_lost(reason.getErrorMessage())
+            user.link_lost(describe_failure(reason))
 
     # -- requests
 
@@ -103,3 +103,6 @@ class TcpNetwork(Network):
         link = TcpLink(self.engine, user)
         link.connect(self.reactor, host, port, timeout_s, self.wrap, self.engine.config.string("bind-source-addr"))
         return link
+
+    def remedy_for(self, cause: str) -> str:
+        return remedy_for(cause)

@@ -19,6 +19,7 @@ from miniredis.formats.aof import encode_command
 from miniredis.replication.full_sync import FullSyncs, SyncHost
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import SnapshotSource
+from miniredis.replication.problems import OLD_REPLICA, TOO_FEW_REPLICAS
 from miniredis.replication.replica import Replica
 from miniredis.resp.errors import ReplyError
 
@@ -202,7 +203,9 @@ class Primary(SyncHost):
     def acknowledge(self, replica: Replica, offset: int, synced: int) -> None:
         now_ms = self.now_ms()
         replica.heard_ms = now_ms
-        replica.has_acked = True
+        if not replica.has_acked:
+            replica.has_acked = True
+            self.engine.problems.remove(OLD_REPLICA, replica.name())
         replica.acked_offset = max(replica.acked_offset, offset)
         if synced >= 0:
             replica.synced_offset = max(replica.synced_offset, synced)
@@ -299,9 +302,12 @@ class Primary(SyncHost):
         config = self.engine.config
         least = config.int("min-replicas-to-write")
         is_set = least > 0 and config.int("min-replicas-max-lag") > 0 and not self.engine.role.is_replica
-        refuse_writes(
-            self.engine.admission, "replicas", NO_REPLICAS if is_set and self.good_replicas() < least else b""
-        )
+        is_short = is_set and self.good_replicas() < least
+        refuse_writes(self.engine.admission, "replicas", NO_REPLICAS if is_short else b"")
+        if is_short:
+            self.engine.problems.enter(TOO_FEW_REPLICAS, "", f"Writes are refused: fewer than {least} replicas answer")
+        else:
+            self.engine.problems.remove(TOO_FEW_REPLICAS)
 
     # -- replicas that lag behind
 

@@ -12,6 +12,7 @@ from miniredis.formats.first_release import is_first_release_sync
 from miniredis.replication.connection import LinkState, PrimaryConnection
 from miniredis.replication.handshake import Outcome, introduce
 from miniredis.replication.incoming import Incoming, announced_payload
+from miniredis.replication.problems import PRIMARY_LINK, REPLICA_DIFFERS
 from miniredis.replication.retry_delay import FAILED_COMMAND_PAUSE_MS, UNREADABLE_PAUSE_MS
 from miniredis.replication.stream import PrimaryStream, StreamConnection
 from miniredis.resp.errors import ProtocolError
@@ -25,6 +26,8 @@ LONGEST_HEADER: Final = 4096
 BUSY_WAIT_S: Final = 0.01
 #: The end of a slice that runs until its work is done.
 NO_END_NS: Final = 1 << 62
+STORE_REMEDY: Final = "Make dir writable and free room in it, or set repl-diskless-load swapdb, which needs no file."
+DISK_REMEDY: Final = "The next full sync replaces the value. Check the disk of this replica."
 
 
 class PrimaryLink(PrimaryConnection):
@@ -35,7 +38,7 @@ class PrimaryLink(PrimaryConnection):
         assert link is not None
         self.engine.begin_turn()
         self.heard_ms = self.now_ms()
-        handshake = introduce(self.engine.config, self.engine.log)
+        handshake = introduce(self.engine.config, self.log_attempt)
         handshake.asks_failover = self.asks_failover
         guard = self.guard
         if guard is not None:
@@ -76,7 +79,8 @@ class PrimaryLink(PrimaryConnection):
             line = bytes(header[:place]).rstrip(b"\r")
             del header[: place + 1]
             if not line:
-                continue  # an empty line only keeps the connection alive
+                self.engine.problems.retain(PRIMARY_LINK)  # the primary has accepted us, and prepares a snapshot
+                continue
             if self.state == LinkState.TRANSFER:
                 self._begin_payload(line)
             else:
@@ -103,9 +107,9 @@ class PrimaryLink(PrimaryConnection):
                 handshake.problem = f"Not following MASTER {self.host}:{self.port}: {problem}"
                 outcome = Outcome.LATER
         if outcome == Outcome.LATER:
-            if handshake.asks_failover:
-                self.failover_refused()
             self.retry(handshake.problem)
+            if handshake.asks_failover:
+                self.failover_refused(handshake.problem)
             if self.guard is not None:
                 self.guard.refused(line)
         elif outcome == Outcome.CONTINUE:
@@ -114,7 +118,7 @@ class PrimaryLink(PrimaryConnection):
             self._target_id = handshake.replication_id
             self._target_offset = handshake.offset
             self.asks_failover = False
-            self.engine.log(
+            self.log_attempt(
                 "notice", f"Full resync from master: {self._target_id.decode('latin-1')}:{self._target_offset}"
             )
             self._enter(LinkState.TRANSFER)
@@ -191,11 +195,12 @@ class PrimaryLink(PrimaryConnection):
             )
             return
         size = "streamed RDB" if payload.mark else f"{payload.size} bytes"
-        self.engine.log("notice", f"MASTER <-> REPLICA sync: receiving {size} from master")
+        self.log_attempt("notice", f"MASTER <-> REPLICA sync: receiving {size} from master")
         try:
             self.incoming = Incoming(self.engine, payload, self.storage)
         except OSError as problem:
-            self.retry(f"Opening the temp file needed for MASTER <-> REPLICA synchronization: {problem.strerror}")
+            cause = f"Opening the temp file needed for MASTER <-> REPLICA synchronization: {problem.strerror}"
+            self.retry(cause, STORE_REMEDY)
 
     def _take_payload(self, data: bytes) -> None:
         incoming = self.incoming
@@ -207,7 +212,7 @@ class PrimaryLink(PrimaryConnection):
         try:
             incoming.feed(data)
         except OSError as problem:
-            self.retry(f"Write error keeping what the MASTER sends for the sync: {problem.strerror}")
+            self.retry(f"Write error keeping what the MASTER sends for the sync: {problem.strerror}", STORE_REMEDY)
             return
         if (payload.is_complete or incoming.unread_bytes > MAX_WAITING) and not self._is_paused:
             self._pause()
@@ -234,7 +239,9 @@ class PrimaryLink(PrimaryConnection):
             self.put_off(f"Failed trying to load the MASTER synchronization DB: {problem}", UNREADABLE_PAUSE_MS)
             return
         except OSError as trouble:
-            self.retry(f"Failed trying to load the MASTER synchronization DB from disk: {trouble.strerror}")
+            self.retry(
+                f"Failed trying to load the MASTER synchronization DB from disk: {trouble.strerror}", STORE_REMEDY
+            )
             return
         if incoming.may_step():
             self._schedule(self._load)
@@ -243,7 +250,9 @@ class PrimaryLink(PrimaryConnection):
 
     def _loaded(self, incoming: Incoming) -> None:
         """Replace our data by the loaded snapshot, and continue with the stream from its offset."""
+        self.engine.problems.remove(REPLICA_DIFFERS, "functions")
         self.take_libraries(incoming.functions())
+        self.engine.problems.remove(REPLICA_DIFFERS, "keys")
         incoming.put_in_place()
         self.incoming = None
         self.retry_delay.end()
@@ -323,9 +332,10 @@ class PrimaryLink(PrimaryConnection):
             if stream.failure:
                 # Our data lacks a command of this history, and only a full sync can mend its cause.
                 self.history.is_whole = False
-                self.put_off(
-                    stream.failure, UNREADABLE_PAUSE_MS if stream.is_failure_of_disk else FAILED_COMMAND_PAUSE_MS
-                )
+                if stream.is_failure_of_disk:
+                    self.put_off(stream.failure, UNREADABLE_PAUSE_MS, DISK_REMEDY)
+                else:
+                    self.put_off(stream.failure, FAILED_COMMAND_PAUSE_MS)
                 self.on_new_history()
                 return
         except ProtocolError as problem:

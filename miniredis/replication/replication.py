@@ -7,7 +7,6 @@ that has replicas itself uses both.  They share the history (history.py): the ID
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from miniredis.dispatch.admission import STALE_DATA
@@ -25,6 +24,7 @@ from miniredis.replication.interfaces import Network, SnapshotSource, Storage
 from miniredis.replication.local_writes import LocalWrites
 from miniredis.replication.primary import Primary
 from miniredis.replication.primary_link import PrimaryLink
+from miniredis.replication.problems import REPLICA_DIFFERS, SYNC_STATE, TORN_DATA, save_state
 from miniredis.replication.shutdown_wait import ShutdownWait
 from miniredis.replication.synchronous.members import NODE_DIGITS, join_address
 from miniredis.replication.waiting import Waits
@@ -35,10 +35,9 @@ if TYPE_CHECKING:
 
 UNBLOCKED: Final = b"UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 MARKS_KEPT: Final = 64
-TORN: Final = (
-    "This replica has only a part of a transaction of its primary. Wait for the next full sync. To use the data as it "
-    "is, set replica-ignore-command-errors to yes."
-)
+SAVE_RETRY_MS: Final = 1000
+TORN_CAUSE: Final = "This replica has only a part of a transaction of its primary."
+TORN: Final = f"{TORN_CAUSE} {TORN_DATA.remedy}"
 NEVER_SYNCHRONISED: Final = "This replica has never had its primary's data. To promote it, set min-sync-replicas to 0."
 STREAM_WAITS: Final = "This replica cannot apply the last writes of its primary within a script. Try again."
 
@@ -98,6 +97,7 @@ class ServerReplication(Replication):
         self.primary.tick()
         if self.group is not None:
             self.group.tick()
+        self._save_state_again()
         self.failover.tick()
         self.shutdown_wait.tick()
         self.local_writes.expire()
@@ -178,6 +178,7 @@ class ServerReplication(Replication):
         if self.group is not None:
             self.group.before_role_change()
         self.primary_link.follows_first_release = False
+        engine.problems.retain(REPLICA_DIFFERS)
         if history.is_whole:
             history.part()
         else:
@@ -227,8 +228,7 @@ class ServerReplication(Replication):
     def _restore_group(self) -> None:
         try:
             if self.engine.config.int("min-sync-replicas") == 0:
-                with suppress(OSError):
-                    self._storage.save_state(b"")
+                save_state(self._storage, self.engine.problems, b"")
                 return
             group = self._new_group()
             position, is_from_log = self._loaded_position
@@ -240,6 +240,16 @@ class ServerReplication(Replication):
         if db_index >= 0:
             self.primary_link.db_index = db_index
         group.start()
+
+    def _save_state_again(self) -> None:
+        problems = self.engine.problems
+        failed = problems.find(SYNC_STATE)
+        if failed is None or problems.now_ms() - failed.entered_ms < SAVE_RETRY_MS:
+            return
+        if self.group is None or self.group.ledger.is_founding:
+            save_state(self._storage, problems, b"")
+        else:
+            self.group.ledger.save()
 
     def _switch_group(self) -> None:
         """Turn min-sync-replicas on or off while the server runs."""
@@ -359,9 +369,16 @@ class ServerReplication(Replication):
 
     def _tear(self) -> None:
         """A transaction of the primary has failed halfway."""
-        self.engine.storage.is_torn = True
-        self._choose_gates()
+        self._set_torn(is_torn=True)
         self._unblock_all(self.engine.admission.stale_refusal)
+
+    def _set_torn(self, *, is_torn: bool) -> None:
+        self.engine.storage.is_torn = is_torn
+        self._choose_gates()
+        if is_torn:
+            self.engine.problems.enter(TORN_DATA, "", TORN_CAUSE)
+        else:
+            self.engine.problems.remove(TORN_DATA)
 
     def _errors_ignored(self) -> None:
         if self.engine.config.flag("replica-ignore-command-errors"):
@@ -369,8 +386,7 @@ class ServerReplication(Replication):
 
     def _accept_torn_data(self) -> None:
         if self.engine.storage.is_torn:
-            self.engine.storage.is_torn = False
-            self._choose_gates()
+            self._set_torn(is_torn=False)
             self.engine.failed_writes.resynchronise("A part of a transaction of the primary is kept")
 
     def _may_differ(self) -> bool:
@@ -402,7 +418,7 @@ class ServerReplication(Replication):
 
     def _replaced(self, aux: dict[bytes, bytes], functions: list[bytes]) -> None:
         engine = self.engine
-        engine.storage.is_torn = False
+        self._set_torn(is_torn=False)
         self._marks = []
         self.local_writes.forget()
         engine.effects.clear()
@@ -421,7 +437,8 @@ class ServerReplication(Replication):
         libraries = self.engine.scripting.functions
         if libraries is None:
             if functions:
-                self.engine.log("warning", f"{len(functions)} function libraries of the primary cannot be kept here")
+                cause = f"{len(functions)} function libraries of the primary cannot be kept here"
+                self.engine.problems.enter(REPLICA_DIFFERS, "functions", cause, "Install lupa, and restart.")
             return
         own = list(libraries.dump_libraries())
         libraries.flush_libraries()

@@ -26,6 +26,7 @@ from miniredis.dispatch.postponing.queues import PostponedRequest
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.first_release import with_default_arguments
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
+from miniredis.replication.problems import REPLICA_DIFFERS
 from miniredis.resp.errors import ProtocolError, ReplyError, internal_error
 
 
@@ -311,7 +312,10 @@ class PrimaryStream:
         if not self._may_fail(argv, is_explained=not is_of_disk) and (is_defect or not has_changed or is_of_disk):
             self.failure = f"the primary's command {name!r} fails here: {self.last_failure}"
             self.is_failure_of_disk = is_of_disk
-        elif self.failed_commands <= FAILURES_LOGGED:
+            return
+        if argv[0].upper() not in MAY_FAIL and (is_defect or not has_changed or is_of_disk):
+            self.engine.problems.enter(REPLICA_DIFFERS, "keys", "This replica has skipped commands of its primary")
+        if self.failed_commands <= FAILURES_LOGGED:
             self.engine.log(
                 "warning",
                 f"== CRITICAL == This replica cannot execute what its primary sent: '{name}': {self.last_failure}",

@@ -167,11 +167,25 @@ class LiveFigures:
             "replicas": self._replicas(fields),
             "primary": self._primary(fields),
             "sync_group": self._sync_group(fields),
+            "problems": self._problems(),
             "commands": [
                 [name, count / seconds, spent_ns / max(count, 1) / 1000, percentile_us(latencies, 99)]
                 for name, count, spent_ns, latencies in done[:MAX_COMMANDS]
             ],
         }
+
+    def _problems(self) -> list[dict[str, object]]:
+        problems = self.engine.problems
+        return [
+            {
+                "kind": each.kind.name,
+                "subject": each.subject,
+                "seconds": problems.age_s(each),
+                "cause": each.cause,
+                "remedy": each.remedy,
+            }
+            for each in problems.listed()
+        ]
 
     def _replicas(self, fields: dict[str, str]) -> list[dict[str, object]]:
         offset = int(fields.get("master_repl_offset", "0"))

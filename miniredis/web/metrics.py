@@ -6,6 +6,7 @@ A scrape reads counters that exist anyway, so metrics cost nothing while there a
 from __future__ import annotations
 
 import sys
+from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
@@ -68,6 +69,7 @@ class ServerCollector(Collector):
         yield from self._disk(fields)
         timeouts = self.engine.stats.counters.query_timeouts
         yield CounterMetricFamily("miniredis_search_timeouts", "Queries that reached their timeout.", value=timeouts)
+        yield from self._problems()
         yield from self._identity(fields)
         yield from self._databases()
         yield from self._commands()
@@ -266,6 +268,15 @@ class ServerCollector(Collector):
         return command.run(self._session.context, words) if command is not None else None
 
     # -- metrics of miniredis only
+
+    def _problems(self) -> Iterator[Metric]:
+        """Without subjects and causes, which may name keys."""
+        listed = self.engine.problems.listed()
+        yield GaugeMetricFamily("miniredis_problems", "Standing problems; see INFO problems.", value=len(listed))
+        kinds = GaugeMetricFamily("miniredis_problem", "Standing problems of one kind.", labels=["kind"])
+        for kind, count in Counter(each.kind.name for each in listed).items():
+            kinds.add_metric([kind], count)
+        yield kinds
 
     def _sync_group(self, fields: dict[str, str]) -> Iterator[Metric]:
         if "sync_state" not in fields:

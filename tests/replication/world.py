@@ -313,6 +313,7 @@ class Node(MemoryServer):
             return
         self.engine.begin_turn()
         self.replication.tick()
+        self.engine.problems.tick()
         self.engine.active_expiry.run(lambda: True)
         self.engine.delivery.deliver_background(self.client.session)
         self.run_woken()

@@ -14,6 +14,7 @@ from twisted.web.resource import Resource
 from docs.blocks import ROOT, blocks_of
 from miniredis.commands.context import Context
 from miniredis.config.config import Config
+from miniredis.persistence.problems import DAMAGED_VALUE
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import MapReply, Verbatim
 from miniredis.testing.memory import MemoryServer
@@ -356,6 +357,15 @@ def test_status_words_of_info_become_numbers(scraped: Scraped) -> None:
     assert ("redis_loading_dump_file", ()) not in scraped.samples()
 
 
+def test_standing_problems_are_counted_by_kind_without_their_subjects(scraped: Scraped) -> None:
+    assert scraped.value("miniredis_problems") == 0
+    for key in ("secret:1", "secret:2"):
+        scraped.server.engine.problems.enter(DAMAGED_VALUE, key, f"{key} is damaged")
+    assert scraped.value("miniredis_problems") == 2
+    assert scraped.samples()["miniredis_problem", (("kind", "damaged_value"),)] == 2
+    assert "secret" not in repr(scraped.samples())
+
+
 def test_recommended_alerts_use_metrics_that_exist_and_can_change(scraped: Scraped) -> None:
     (rules,) = (block for block in blocks_of(ROOT / "docs" / "monitoring.rst") if block.caption == "alerts.yml")
     queries = [rule["expr"] for group in yaml.safe_load(rules.text)["groups"] for rule in group["rules"]]
@@ -365,6 +375,7 @@ def test_recommended_alerts_use_metrics_that_exist_and_can_change(scraped: Scrap
     scraped.server.engine.stats.info_sources[b"persistence"] = [
         lambda: [(f"{name}_status", "ok") for name in ("rdb_last_bgsave", "aof_last_write", "aof_last_bgrewrite")]
     ]
+    scraped.server.engine.problems.enter(DAMAGED_VALUE, "key", "It is damaged")
     # A server that exports them is up, so these never change.
     constant = {"redis_up", "redis_exporter_last_scrape_error"}
     usable = {name for name, _ in scraped.samples()} - constant

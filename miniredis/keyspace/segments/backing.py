@@ -215,7 +215,7 @@ class TableBacking(SegmentSet):
                 for (group, consumer), seen_ms in self._seen.get(key, {}).items():
                     value.groups[group].consumers[consumer].seen_ms = seen_ms
             return value
-        raise shared.failures.error(key, WHOLE_VALUE)
+        raise shared.failures.error(key, WHOLE_VALUE, address)
 
     def warm_up(self, table: Table, key: bytes, address: bytes, data: bytes | None, is_use: bool) -> object:
         """Load a cold key, whose bytes may have been read already.  Raises UnreadableValue."""

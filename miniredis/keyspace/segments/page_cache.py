@@ -169,7 +169,7 @@ class PageCache(PageSource):
             return None
         if is_intact(data, address):
             return data
-        self._failures.note(path, WRONG_CHECKSUM, may_pass=False)
+        self._failures.note(path, WRONG_CHECKSUM, may_pass=False, page=page.number)
         return None
 
     def blocks_of(self, page: Page, keeps: bool) -> list[QueueBlock] | None:

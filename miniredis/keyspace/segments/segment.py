@@ -26,6 +26,8 @@ LOCATION: Final = 6
 WRONG_CHECKSUM: Final = "its checksum is wrong"
 NO_MEMORY: Final = "the process has no memory left for it; hot-memory limits the values in memory"
 WHOLE_VALUE: Final = "the value"
+#: The failed reads that are kept until they are reported.
+MAX_RECENT: Final = 100
 _BYTES: Final = [bytes([byte]) for byte in range(256)]
 
 
@@ -45,6 +47,17 @@ def failure_text(key: bytes, part: str, path: str, reason: str) -> str:
     return f"{part} of the key {shown_key(key)} cannot be read from {path}: {reason}"
 
 
+class FailedRead:
+    """`page` is the number of the page, or 0; `address` is that of the record, or empty."""
+
+    def __init__(self, key: bytes, text: str, may_pass: bool, page: int, address: bytes) -> None:
+        self.key = key
+        self.text = text
+        self.may_pass = may_pass
+        self.page = page
+        self.address = address
+
+
 class ReadFailures:
     """Those of one server.  The reader notes the cause, and the code that knows the key then asks for the error."""
 
@@ -56,18 +69,27 @@ class ReadFailures:
         self._path: str = ""
         self._reason: str = ""
         self._may_pass = False
+        self._page: int = 0
+        self._recent: dict[bytes, FailedRead] = {}
 
-    def note(self, path: str, reason: str, may_pass: bool) -> None:
-        self._path, self._reason, self._may_pass = path, reason, may_pass
+    def note(self, path: str, reason: str, may_pass: bool, page: int = 0) -> None:
+        self._path, self._reason, self._may_pass, self._page = path, reason, may_pass, page
         self.lacks_memory = self.lacks_memory or reason == NO_MEMORY
 
     def note_problem(self, path: str, problem: Exception) -> None:
         reason = (problem.strerror if isinstance(problem, OSError) else None) or str(problem)
         self.note(path, NO_MEMORY if isinstance(problem, MemoryError) else reason, not isinstance(problem, FormatError))
 
-    def error(self, key: bytes, part: str) -> UnreadableValue:
+    def take_recent(self) -> list[FailedRead]:
+        """The last failure of each key since the previous call."""
+        recent, self._recent = self._recent, {}
+        return list(recent.values())
+
+    def error(self, key: bytes, part: str, address: bytes = b"") -> UnreadableValue:
         self.count += 1
         self.last = failure_text(key, part, self._path, self._reason)
+        if len(self._recent) < MAX_RECENT:
+            self._recent[key] = FailedRead(key, self.last, self._may_pass, self._page, address)
         code = b"OOM " if self._reason == NO_MEMORY else b"ERR "
         message = code + " ".join(self.last.splitlines()).encode("utf-8", "backslashreplace")
         return UnavailableValue(message) if self._may_pass else UnreadableValue(message)

@@ -79,11 +79,13 @@ from miniredis.keyspace.segments.segment_set import SegmentSet
 from miniredis.keyspace.segments.store import PAGED_BYTES, SegmentStore, resident_bytes
 from miniredis.keyspace.view import KeyspaceView
 from miniredis.persistence.aof_files import AofFiles
+from miniredis.persistence.checkpoints.damage import Damage
 from miniredis.persistence.checkpoints.reserve import Reserve
 from miniredis.persistence.checkpoints.room import Room
 from miniredis.persistence.checkpoints.segment_files import SegmentFiles, append, entry_of, file_of
 from miniredis.persistence.checkpoints.small_keys import SmallKeys
 from miniredis.persistence.checkpoints.writer import CheckpointWriter
+from miniredis.persistence.problems import SEGMENTS
 from miniredis.persistence.snapshots import Snapshots
 from miniredis.persistence.task import Task
 
@@ -154,7 +156,7 @@ class Checkpoints:
         self._checked = 0
         self._saved_uses = 0
         self._loaded_ms = 0
-        self._logged_failure = ""
+        self.damage = Damage(self.store, engine.problems)
 
     # -- settings
 
@@ -193,9 +195,7 @@ class Checkpoints:
         """Measure, cool, delete what is unused, and let writers go on.  `is_busy`: a rewrite or a merge is running."""
         store = self.store
         store.review()
-        if store.failures.last != self._logged_failure:
-            self._logged_failure = store.failures.last
-            self._engine.log("warning", f"Error: {store.failures.last}")
+        self.damage.review()
         self._delete_unused(is_busy)
         self._move_values(is_busy)
         if self.is_closing:
@@ -323,7 +323,7 @@ class Checkpoints:
 
     def note_written(self) -> None:
         self.room.note_checkpoint()
-        self.failure = ""
+        self.note_spilled(None)
         self._merges_until = 3 * self.segments.written_bytes - 2 * self._written_before + 1
 
     # -- spills
@@ -361,12 +361,16 @@ class Checkpoints:
         return self._engine.keyspace.now_ms >= self._retry_ms and self._is_pressed()
 
     def note_spilled(self, problem: Exception | None) -> None:
-        self.failure = self.note_failure("Values cannot be moved to disk", problem)
+        self.failure = self._note_outcome("spill", "Values cannot be moved to disk", problem)
 
-    def note_failure(self, what: str, problem: Exception | None) -> str:
+    def note_merged(self, problem: Exception | None) -> None:
+        self._note_outcome("merge", "Segments cannot be merged", problem)
+
+    def _note_outcome(self, operation: str, what: str, problem: Exception | None) -> str:
         if problem is None:
+            self._engine.problems.remove(SEGMENTS, operation)
             return ""
-        self._engine.log("warning", f"{what}: {problem}")
+        self._engine.problems.enter(SEGMENTS, operation, f"{what}: {problem}")
         if not self.room.on_write_error(problem):
             self._retry_ms = self._engine.keyspace.now_ms + RETRY_MS
         return str(problem)
@@ -459,6 +463,7 @@ class Checkpoints:
         store.keyspace.has_pages = False
         self.segments.leave()
         self.room.drop_reserve()
+        self.damage.review()
         return ""
 
     def check_invariants(self, is_logged: bool) -> None:

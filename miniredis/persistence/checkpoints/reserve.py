@@ -14,6 +14,7 @@ from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.executor import Engine
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.file_step import FileStep
+from miniredis.persistence.problems import FULL_DISK
 
 #: Enough for the log of some deletions, and for a checkpoint without keys.
 MIN_BYTES: Final = 1 << 18
@@ -63,9 +64,8 @@ class Reserve:
             self._retry_ms = 0 if problem is None or is_full_disk(problem) else now_ms + RETRY_MS
             if is_full_disk(problem):
                 self.spend()
-            elif self.is_spent:
-                self.is_spent = False
-                self._engine.log("warning", "The disk has room again")
+            else:
+                self.note_room()
 
         self._step = step = FileStep(work, follow)
         self._in_thread(step.run, lambda problem: step.follow())
@@ -82,12 +82,13 @@ class Reserve:
     def spend(self) -> bool:
         """The disk is full; return whether that has freed any room."""
         had_room = self.release()
-        if not self.is_spent:
-            self.is_spent = True
-            self._engine.log(
-                "warning", "The disk is full: commands that add data are refused. Deleting keys frees room"
-            )
+        self.is_spent = True
+        self._engine.problems.enter(FULL_DISK, "", "The disk is full: commands that add data are refused")
         return had_room
+
+    def note_room(self) -> None:
+        self.is_spent = False
+        self._engine.problems.remove(FULL_DISK)
 
     def leave_for_start(self) -> None:
         """The disk may fill while no server runs.  The next start deletes this file, and so has room to delete keys."""

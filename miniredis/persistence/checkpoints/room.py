@@ -33,6 +33,7 @@ from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.keyspace.segments.store import SegmentStore, backing_of
 from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate, reads_values
 from miniredis.persistence.checkpoints.reserve import MIN_BYTES, Reserve, is_full_disk
+from miniredis.persistence.problems import LARGE_VALUES
 from miniredis.resp.errors import ReplyError
 
 #: Names and indexes leave this part of maxmemory to values.
@@ -52,8 +53,6 @@ PROBES: Final = 16
 PROBE_BYTES: Final = 1 << 15
 #: The commands of these groups store all their arguments in one value.
 STORING_GROUPS: Final = ("list", "hash", "stream")
-#: The least time between two warnings about pinned values.
-WARNING_MS: Final = 60_000
 FULL_DISK: Final = b"OOM command not allowed when the disk is full. Deleting keys frees room."
 
 
@@ -73,8 +72,6 @@ class Room(RoomPolicy):
         #: Whether a checkpoint or a merge may still need the room of the spent reserve.
         self.needs_reserve = False
         self._descriptors: int = 0
-        self._warned_keys: set[bytes] = set()
-        self._warned_ms: int = 0
         engine.admission.disk_rule = self.gate
         engine.storage.is_behind = self.gate.is_behind
         engine.storage.read_values = self.gate.read_values
@@ -166,15 +163,12 @@ class Room(RoomPolicy):
         return max(min(store.hot_bytes(), store.allowed_bytes()) - store.limit, 0) if store.limit > 0 else 0
 
     def _warn_of_pinned(self) -> None:
-        pinned, now_ms = self._store.pinned, self._engine.keyspace.now_ms
+        pinned = self._store.pinned
         size = sum([pin.weight for pin in pinned.pins])
         keys = {pin.key for pin in pinned.pins if 0 < self._store.limit < size} | set(pinned.refused)
-        is_early = abs(now_ms - self._warned_ms) < WARNING_MS
-        if keys - self._warned_keys and (not is_early or len(keys) > len(self._warned_keys)):
-            self._warned_keys, self._warned_ms = keys, now_ms
+        if keys:
             names = ", ".join([shown_key(key) for key in sorted(keys)])
-            text = f"Large values in use do not fit hot-memory, and {size} bytes of them stay in memory: {names}"
-            self._engine.log("warning", f"{text}. Raise hot-memory, or split these keys")
+            self._engine.problems.enter(LARGE_VALUES, "", f"Large values in use do not fit hot-memory: {names}")
         pinned.refused = []
 
     def stop_cooling(self) -> None:
@@ -308,7 +302,8 @@ class Room(RoomPolicy):
 
     def drop_reserve(self) -> None:
         self.reserve.release()
-        self.reserve.is_spent, self.gate.refusal = False, b""
+        self.reserve.note_room()
+        self.gate.refusal = b""
 
     def on_write_error(self, problem: Exception | None) -> bool:
         """Return whether another attempt may succeed at once."""

@@ -12,6 +12,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.formats.manifest import Manifest
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.history.archive import Archive
+from miniredis.persistence.problems import HISTORY, NO_HISTORY
 
 TIDY_EVERY_S: Final = 60
 
@@ -37,7 +38,9 @@ class Keeper:
 
     def warn_without_log(self) -> None:
         if self._engine.config.int("aof-history-seconds") and not self._engine.config.flag("appendonly"):
-            self._engine.log("warning", "aof-history-seconds needs appendonly yes: no history is kept")
+            self._engine.problems.enter(NO_HISTORY, "", "aof-history-seconds needs appendonly yes: no history is kept")
+        else:
+            self._engine.problems.remove(NO_HISTORY)
 
     def before_commit(self, new: Manifest, continues: bool) -> Callable[[], None]:
         """A function for the thread that keeps what the new base replaces, since segments are deleted at any time.
@@ -119,4 +122,5 @@ class Keeper:
 
     def _report(self, problem: OSError | None) -> None:
         if problem is not None:
-            self._engine.log("warning", f"Can't move or delete old append only files, which stay for now: {problem}")
+            cause = f"Can't move or delete old append only files, which stay for now: {problem}"
+            self._engine.problems.enter(HISTORY, "", cause)

@@ -28,6 +28,11 @@ def _group_of(ctx: Context) -> SyncGroup:
     return replication.group
 
 
+def _demand_saved(sync_group: SyncGroup) -> None:
+    if not sync_group.ledger.save():
+        raise error(b"The order holds only until a restart: the state file cannot be saved. See INFO problems.")
+
+
 @group.command(
     "SYNCGROUP FORCE",
     flags=FLAGS + " promotes",
@@ -64,6 +69,7 @@ def forget(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"No member has this ID or address; INFO replication lists them.")
     if not sync_group.forget(named):
         raise error(b"This member is running: stop it first.")
+    _demand_saved(sync_group)
     return OK
 
 
@@ -81,4 +87,5 @@ def leave(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"This replica is connected to the primary of its group: first name another with REPLICAOF.")
     sync_group.leave()
     sync_group.link.retry("")
+    _demand_saved(sync_group)
     return OK

@@ -61,6 +61,7 @@ from miniredis.replication.connection import LinkState
 from miniredis.replication.interfaces import Network, Storage
 from miniredis.replication.primary import Primary
 from miniredis.replication.primary_link import PrimaryLink
+from miniredis.replication.problems import SYNC_RISK, SYNC_SHORTAGE, SYNC_TAKEOVER
 from miniredis.replication.synchronous.admission import Admission
 from miniredis.replication.synchronous.commits import TOO_FEW_REPLICAS, Commits
 from miniredis.replication.synchronous.diagnosis import Diagnosis
@@ -79,6 +80,8 @@ PATIENCE_MS: Final = 3000
 RETRY_MS: Final = 600
 #: A prepared promotion is given up if nobody has asked for it for this long.
 INTEREST_MS: Final = 1000
+#: The pause between two updates of the standing problems.
+REPORT_MS: Final = 1000
 #: The ticket of output that can never be confirmed.
 NEVER: Final = 1 << 62
 
@@ -127,6 +130,7 @@ class SyncGroup:
         self.problem = ""
         self._lacks_only_majority = False
         self._next_attempt_ms = 0
+        self._next_report_ms = 0
         #: Until when a promotion is wanted, and who waits for it; without anybody it is only prepared.
         self._wanted_until_ms = 0
         self._on_promotion: list[Callable[[str], None]] = []
@@ -171,6 +175,8 @@ class SyncGroup:
         self.ledger.join(0, 0)
         self.ledger.save()
         self.member_link.has_followed = False
+        for kind in (SYNC_SHORTAGE, SYNC_TAKEOVER, SYNC_RISK):
+            self.engine.problems.remove(kind)
 
     def tick(self) -> None:
         now_ms = self.primary.now_ms()
@@ -207,6 +213,23 @@ class SyncGroup:
         else:
             self.diagnosis.health.reset()
         self._choose_refusal()
+        if now_ms >= self._next_report_ms:
+            self._next_report_ms = now_ms + REPORT_MS
+            self._report_problems()
+
+    def _report_problems(self) -> None:
+        """The link of a replica reports its own problems."""
+        is_short = self.commits is not None and not self.is_serving() and not self.barrier.is_new_node()
+        is_stuck = self.is_candidate()
+        for kind, cause in (
+            (SYNC_SHORTAGE, f"Too few replicas confirm writes. {self.explain()}" if is_short else ""),
+            (SYNC_TAKEOVER, self.explain() if is_stuck else ""),
+            (SYNC_RISK, self.diagnosis.of_risks(self.commits) if self._is_attached() else ""),
+        ):
+            if cause:
+                self.engine.problems.enter(kind, "", cause)
+            else:
+                self.engine.problems.remove(kind)
 
     def _is_attached(self) -> bool:
         """Whether we serve as the primary, or receive the data of one."""

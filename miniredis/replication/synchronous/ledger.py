@@ -41,6 +41,7 @@ from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.aof import POSITION_FIELD, position_line
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import Storage
+from miniredis.replication.problems import save_state
 from miniredis.replication.synchronous.members import (
     Roster,
     encode_members,
@@ -247,10 +248,7 @@ class Ledger:
         if text and text == self._saved:
             return True
         self._saved = b""
-        try:
-            self.storage.save_state(text)
-        except OSError as problem:
-            self.engine.log("warning", f"The state of min-sync-replicas cannot be saved: {problem}")
+        if not save_state(self.storage, self.engine.problems, text):
             return False
         self._saved = text
         return True

@@ -267,7 +267,7 @@ class Peer(ClientProtocol[Request], ConnectionUser):
         self._refused(problem)
 
     def link_lost(self, reason: str) -> None:
-        if "SSL" in reason or "certificate" in reason:
+        if "TLS" in reason or "SSL" in reason or "certificate" in reason:
             self.standing = Standing.TLS_FAILED
         self.end()
         self.engine.begin_turn()

@@ -1,6 +1,7 @@
 // The slots and nodes of a cluster, and the primaries of a sentinel; a message if the server is neither.
 
-import { command, clusterNodes } from "./wire.js";
+import { command, clusterNodes, onSample } from "./wire.js";
+import { problemCard } from "./problems.js";
 import { h, fill, head, table, flushCard, card, badge, attempt, confirm, every, amount, size, pairsList } from "./dom.js";
 import { text, fields, object } from "./values.js";
 
@@ -85,8 +86,10 @@ export function sentinel(view) {
     if (left) return;
     if (info.redis_mode !== "sentinel") return notEnabled(view, "Sentinel", "This server is not a sentinel. Start one with miniredis-sentinel, or with --sentinel.");
     const place = h("div", { className: "stack" });
-    fill(view, head("Sentinel"), place);
-    stop = every(2000, () => attempt(() => watch(place)));
+    const [problems, showProblems] = problemCard();
+    fill(view, head("Sentinel"), problems, place);
+    const stops = [every(2000, () => attempt(() => watch(place))), onSample((sample) => showProblems(sample?.problems))];
+    stop = () => stops.forEach((each) => each());
   });
   return () => {
     left = true;

@@ -2,6 +2,7 @@
 
 import { onSample } from "./wire.js";
 import { Chart, KEEP } from "./chart.js";
+import { problemCard } from "./problems.js";
 import { h, fill, card, flushCard, table, badge, size, count, microseconds, duration, pairsList } from "./dom.js";
 
 const percent = (value) => `${Number(value.toFixed(1))}%`;
@@ -59,6 +60,7 @@ export function show(view) {
   lag.element.hidden = true;
   const server = h("div", {});
   const stuck = h("p", { className: "problem" });
+  const [problems, showProblems] = problemCard();
   const members = h("div", {});
   const syncGroup = flushCard("Synchronous group", members);
   syncGroup.hidden = true;
@@ -71,6 +73,7 @@ export function show(view) {
     h("div", { className: "head" }, h("h1", {}, "Overview"), h("div", { className: "spacer" }), h("span", { className: "muted small" }, "one sample a second, while you look")),
     refused,
     stuck,
+    problems,
     charts);
   fill(busiest, h("p", { className: "empty" }, "The first sample comes in a second."));
 
@@ -79,6 +82,7 @@ export function show(view) {
     refused.textContent = refusal || "";
     charts.hidden = Boolean(refusal);
     stuck.textContent = sample?.sync_group?.problem ? `min-sync-replicas: ${sample.sync_group.problem}` : "";
+    showProblems(sample?.problems);
     if (!sample) return;
     for (const { take } of panels) take(sample);
     const most = Math.max(...sample.commands.map(([, calls, mean]) => calls * mean), 1e-9);

@@ -1,0 +1,50 @@
+"""Lists each damaged value as a standing problem, from its first failed read until no key refers to it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from miniredis.dispatch.stats.problems import Problems
+from miniredis.formats.rdb_file import shown_key
+from miniredis.keyspace.segments.segment import FailedRead
+from miniredis.keyspace.segments.store import SegmentStore
+from miniredis.persistence.problems import DAMAGED_VALUE, FAILED_READS
+
+#: Further damaged values are listed together, while reads of them fail.
+MAX_LISTED: Final = 50
+
+
+class Damage:
+    def __init__(self, store: SegmentStore, problems: Problems) -> None:
+        self._store = store
+        self._problems = problems
+        #: By the shown key: whether its damaged bytes are still in use.
+        self._is_in_use: dict[str, Callable[[], bool]] = {}
+
+    def review(self) -> None:
+        """Enter the reads that have failed since the last call, and remove the values that are gone."""
+        for read in self._store.failures.take_recent():
+            subject = shown_key(read.key)
+            if read.may_pass:
+                self._problems.enter(FAILED_READS, "", f"Error: {read.text}")
+            elif subject in self._is_in_use or len(self._is_in_use) < MAX_LISTED:
+                self._is_in_use[subject] = self._test_for(read)
+                self._problems.enter(DAMAGED_VALUE, subject, f"Error: {read.text}")
+            else:
+                self._problems.enter(FAILED_READS, "", f"More than {MAX_LISTED} values are damaged")
+        if self._is_in_use:
+            self._is_in_use = {subject: test for subject, test in self._is_in_use.items() if test()}
+            self._problems.retain(DAMAGED_VALUE, self._is_in_use)
+
+    def _addresses_of(self, key: bytes) -> set[bytes | None]:
+        """Those of the cold keys with this name, in any database."""
+        return {database.table.address(key) for database, _ in self._store.current()} - {None}
+
+    def _test_for(self, read: FailedRead) -> Callable[[], bool]:
+        if read.page in self._store.cache.addresses:
+            return lambda: read.page in self._store.cache.addresses
+        addresses = self._addresses_of(read.key)
+        if read.address in addresses:
+            addresses = {read.address}
+        return lambda: not addresses.isdisjoint(self._addresses_of(read.key))

@@ -1,0 +1,74 @@
+"""Files that cannot be written, damaged values and full limits are listed while they last."""
+
+import pytest
+
+from miniredis.app.upkeep import Upkeep
+from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.persistence.checkpoints import damage
+from persistence.checkpoints.test_changes import run
+from persistence.checkpoints.test_paged_queues import LIMIT, fill
+from persistence.checkpoints.test_unreadable_pages import BadDisk
+
+
+def listed(server, seconds=0.1):
+    server.poll(seconds)
+    Upkeep(server.engine, server.engine.own_session(ClientConnection())).run()
+    return [each.title() for each in server.engine.problems.listed()]
+
+
+@pytest.fixture
+def cold(begin):
+    run(server := fill(begin(**LIMIT), ["list"]), "SET a item-a; SET b item-b; SET c item-c")
+    server.checkpoint()
+    return begin(disk=BadDisk(), **LIMIT)
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize(
+    ("read", "mend"), [("GET a", "SET a new"), ("GET a", "FLUSHALL"), ("LINDEX list 500", "DEL list")]
+)
+def test_damaged_value_is_listed_until_it_is_replaced(cold, read, mend):
+    cold.disk.is_damaged = True
+    assert b"checksum is wrong" in run(cold, read)
+    run(cold, "SET b other; SWAPDB 0 1; SWAPDB 0 1")
+    assert listed(cold) == listed(cold, 600) == [f"damaged_value ('{read.split()[1]}')"]
+    run(cold, mend)
+    cold.disk.is_damaged = False
+    cold.checkpoint()
+    assert listed(cold) == []
+
+
+@pytest.mark.medium
+def test_passing_errors_and_many_damaged_values_are_listed_together(cold, monkeypatch):
+    with cold.disk.failing():
+        run(cold, "GET a; GET b")
+    assert (listed(cold), listed(cold, 61)) == (["failed_reads"], [])
+    monkeypatch.setattr(damage, "MAX_LISTED", 1)
+    cold.disk.is_damaged = True
+    run(cold, "GET a; GET b; GET c")
+    assert listed(cold) == ["damaged_value ('a')", "failed_reads"]
+
+
+@pytest.mark.parametrize("mend", ["folder", "no save points"])
+def test_failed_snapshot_is_listed_until_one_succeeds_or_none_is_wanted(begin, mend):
+    server = begin(appendonly="no", save="3600 1")
+    server.folder.rmdir()
+    run(server, "BGSAVE")
+    server.wait_for_child()
+    assert listed(server) == ["snapshot"]
+    if mend == "folder":
+        server.folder.mkdir()
+        run(server, "SAVE")
+    else:
+        server.client().call(b"CONFIG", b"SET", b"save", b"")
+    assert listed(server) == []
+
+
+def test_limit_is_listed_while_it_refuses_commands(begin):
+    server = begin(appendonly="no")
+    run(server, "SETRANGE large 3000000 x")
+    server.engine.memory_limit.set_limit(2_000_000)
+    assert run(server, "SET more 1").startswith(b"-OOM")
+    assert listed(server) == listed(server, 5) == ["data_limit"]
+    run(server, "DEL large")
+    assert listed(server, 3) == []
