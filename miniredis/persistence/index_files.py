@@ -19,11 +19,11 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.hooks import IndexFile
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.side_files import content_end, footer
 from miniredis.persistence.file_step import FileStep
 from miniredis.persistence.forkless_writer import PIECE_BYTES, SnapshotFile
-from miniredis.persistence.problems import INDEX_FILE
 from miniredis.persistence.writers import Writers, new_label
 
 #: Fewer changes are indexed again in a moment, and are no reason to write a file.
@@ -35,6 +35,9 @@ QUIET_SHARE: Final = 1000
 QUIET_NS: Final = 1_000_000_000
 #: That time is also at least so many times what the last file took.
 REST_FACTOR: Final = 10
+INDEX_FILE: Final = ProblemKind(
+    "index_file", "The next start has to build them again. Make dir writable, and free room in it."
+)
 
 
 class _State:

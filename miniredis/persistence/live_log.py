@@ -17,19 +17,23 @@ from miniredis.config.values import Refused
 from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.clients.pause import FOR_FIRST_BASE
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.dispatch.write_refusals import LOG, refuse_writes
 from miniredis.formats.manifest import SEGMENT_SUFFIX, ManifestEntry
 from miniredis.persistence.aof_files import AofFiles, FilesInUse
 from miniredis.persistence.aof_log import DISPLACED, AofLog
 from miniredis.persistence.checkpoints.checkpoints import Checkpoints
 from miniredis.persistence.loading import LoadError
-from miniredis.persistence.problems import LOG_FILE, REWRITE
 from miniredis.persistence.snapshots import Snapshots
 
 #: How often the log's other files are checked.  Also how long a program that changes them gets to finish.
 CHECK_EVERY_NS: Final = 500_000_000
 #: Practically no limit: `poll` ends the pause.
 PAUSE_MS: Final = 1 << 40
+LOG_FILE: Final = ProblemKind(
+    "append_only_file", "Writes are refused meanwhile. Make dir writable, and free room in it."
+)
+REWRITE: Final = ProblemKind("log_rewrite", "Make dir writable, and free room in it. BGREWRITEAOF tries again at once.")
 
 
 class LogState(Enum):

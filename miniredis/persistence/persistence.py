@@ -26,9 +26,8 @@ from miniredis.persistence.checkpoints.checkpoints import Checkpoints
 from miniredis.persistence.history.keeper import Keeper
 from miniredis.persistence.live_log import CHECK_EVERY_NS, LiveLog, LogState
 from miniredis.persistence.loading import Loading
-from miniredis.persistence.problems import SNAPSHOT
 from miniredis.persistence.rewriting import Operation, Rewriter
-from miniredis.persistence.snapshots import Snapshots
+from miniredis.persistence.snapshots import SNAPSHOT, Snapshots
 from miniredis.persistence.startup import NEEDS_LOG, Startup
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.persistence.writers import Writer

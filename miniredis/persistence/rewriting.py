@@ -26,9 +26,8 @@ from miniredis.persistence.checkpoints.recoding import mark_outdated
 from miniredis.persistence.checkpoints.writer import CheckpointWriter
 from miniredis.persistence.child import Child
 from miniredis.persistence.history.keeper import Keeper
-from miniredis.persistence.live_log import LiveLog
+from miniredis.persistence.live_log import REWRITE, LiveLog
 from miniredis.persistence.loading import LoadError
-from miniredis.persistence.problems import REWRITE
 from miniredis.persistence.task import PAUSE, LogStep, Task, in_background
 from miniredis.persistence.writers import NO_MEMORY, Writer
 

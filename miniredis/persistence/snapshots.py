@@ -17,6 +17,7 @@ from miniredis import REDIS_VERSION
 from miniredis.data_folder.disk import Disk, InThread
 from miniredis.data_folder.log_lock import is_locked
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.rdb_versions import FORMS, server_name
 from miniredis.keyspace.snapshot import FormWriter
 from miniredis.keyspace.snapshot_forms import CommandForm, Form, RdbForm, snapshot_version
@@ -24,7 +25,6 @@ from miniredis.persistence.child import Child, Progress
 from miniredis.persistence.forkless_writer import ForklessWriter
 from miniredis.persistence.functions import StoredFunctions
 from miniredis.persistence.index_files import IndexFiles
-from miniredis.persistence.problems import SNAPSHOT
 from miniredis.persistence.writers import Content, Writer, Writers, method_of
 
 #: Number of bytes after which a growing file is synced, so that the last sync is short.
@@ -33,6 +33,7 @@ _TEMPORARY: Final = re.compile(r"temp-[0-9]+(-[0-9]+)?\.rdb")
 #: Aux field with the state of the log when the file was written; see start_files.py.
 LOG_STATE: Final = b"log-state"
 RETRY_S: Final = 5  # time after a failed snapshot before a save point starts the next one
+SNAPSHOT: Final = ProblemKind("snapshot", "Make dir writable, and free room in it. Then run BGSAVE.")
 
 
 class Snapshots:

@@ -86,7 +86,9 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
 
     def read_pending(self) -> None:
         socket = self._connector.transport if self.connected else None  # below TLS
-        for _ in range(PENDING_READS) if isinstance(socket, tcp.Connection) else ():
+        if not isinstance(socket, tcp.Connection):
+            return
+        for _ in range(PENDING_READS):
             before = self._received_bytes
             # The reactor meets the end of the connection again, and reports it.
             if not self.connected or socket.doRead() is not None or self._received_bytes == before:

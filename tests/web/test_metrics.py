@@ -14,7 +14,7 @@ from twisted.web.resource import Resource
 from docs.blocks import ROOT, blocks_of
 from miniredis.commands.context import Context
 from miniredis.config.config import Config
-from miniredis.persistence.problems import DAMAGED_VALUE
+from miniredis.persistence.checkpoints.damage import DAMAGED_VALUE
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import MapReply, Verbatim
 from miniredis.testing.memory import MemoryServer

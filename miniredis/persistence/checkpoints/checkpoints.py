@@ -67,6 +67,7 @@ from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import forkless_snapshots
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.manifest import SWAPS_SUFFIX, ManifestEntry
 from miniredis.formats.rdb_versions import FORMS, VALKEY_RDB_VERSION
 from miniredis.keyspace.keyspace import Keyspace
@@ -85,7 +86,6 @@ from miniredis.persistence.checkpoints.room import Room
 from miniredis.persistence.checkpoints.segment_files import SegmentFiles, append, entry_of, file_of
 from miniredis.persistence.checkpoints.small_keys import SmallKeys
 from miniredis.persistence.checkpoints.writer import CheckpointWriter
-from miniredis.persistence.problems import SEGMENTS
 from miniredis.persistence.snapshots import Snapshots
 from miniredis.persistence.task import Task
 
@@ -100,6 +100,9 @@ UNREADABLE_MS: Final = 60_000
 HOLD_OVERRIDDEN: Final = (
     "Append only files are replaced although auto-aof-rewrite-percentage is 0, because room is short. A copy of them "
     "that is being made now will not load"
+)
+SEGMENTS: Final = ProblemKind(
+    "segments", "Check the disk. Make dir writable, and free room in it.", expiry_ms=2 * UNREADABLE_MS
 )
 
 #: The steps of a merge, which return the segments for the next manifest.

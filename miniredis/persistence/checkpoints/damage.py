@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.dispatch.stats.problems import Problems
+from miniredis.dispatch.stats.problems import ProblemKind, Problems
 from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.segments.segment import FailedRead
 from miniredis.keyspace.segments.store import SegmentStore
-from miniredis.persistence.problems import DAMAGED_VALUE, FAILED_READS
 
 #: Further damaged values are listed together, while reads of them fail.
 MAX_LISTED: Final = 50
+DAMAGED_VALUE: Final = ProblemKind("damaged_value", "Set the key anew from a backup or a replica, or delete it.")
+FAILED_READS: Final = ProblemKind("failed_reads", "Check the disk, and the limits of the process.", expiry_ms=60_000)
 
 
 class Damage:

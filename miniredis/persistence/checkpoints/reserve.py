@@ -12,9 +12,9 @@ from typing import Final
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.file_step import FileStep
-from miniredis.persistence.problems import FULL_DISK
 
 #: Enough for the log of some deletions, and for a checkpoint without keys.
 MIN_BYTES: Final = 1 << 18
@@ -24,6 +24,7 @@ ROOMY_BYTES: Final = 1 << 30
 MARGIN_BYTES: Final = 1 << 20
 #: After any other error than a full disk, the file is made again after this time.
 RETRY_MS: Final = 1000
+FULL_DISK: Final = ProblemKind("full_disk", "Deleting keys frees room.")
 
 
 def is_full_disk(problem: Exception | None) -> bool:

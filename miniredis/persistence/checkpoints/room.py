@@ -24,6 +24,7 @@ from miniredis.commands.declaration import Command
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_DISK
 from miniredis.dispatch.memory_limit import RoomPolicy
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats import lzf
 from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.database import Database
@@ -33,7 +34,6 @@ from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.keyspace.segments.store import SegmentStore, backing_of
 from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate, reads_values
 from miniredis.persistence.checkpoints.reserve import MIN_BYTES, Reserve, is_full_disk
-from miniredis.persistence.problems import LARGE_VALUES
 from miniredis.resp.errors import ReplyError
 
 #: Names and indexes leave this part of maxmemory to values.
@@ -54,6 +54,7 @@ PROBE_BYTES: Final = 1 << 15
 #: The commands of these groups store all their arguments in one value.
 STORING_GROUPS: Final = ("list", "hash", "stream")
 FULL_DISK: Final = b"OOM command not allowed when the disk is full. Deleting keys frees room."
+LARGE_VALUES: Final = ProblemKind("large_values", "Raise hot-memory, or split these keys.", expiry_ms=60_000)
 
 
 class Room(RoomPolicy):
@@ -168,7 +169,9 @@ class Room(RoomPolicy):
         keys = {pin.key for pin in pinned.pins if 0 < self._store.limit < size} | set(pinned.refused)
         if keys:
             names = ", ".join([shown_key(key) for key in sorted(keys)])
-            self._engine.problems.enter(LARGE_VALUES, "", f"Large values in use do not fit hot-memory: {names}")
+            self._engine.problems.enter(
+                LARGE_VALUES, "", f"Large values in use do not fit hot-memory, and stay in memory: {names}"
+            )
         pinned.refused = []
 
     def stop_cooling(self) -> None:

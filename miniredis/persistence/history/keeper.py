@@ -9,12 +9,16 @@ from typing import Final
 
 from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.manifest import Manifest
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.history.archive import Archive
-from miniredis.persistence.problems import HISTORY, NO_HISTORY
 
 TIDY_EVERY_S: Final = 60
+HISTORY: Final = ProblemKind(
+    "history", "Make dir and aof-history-dir writable, and free room in them.", expiry_ms=2000 * TIDY_EVERY_S
+)
+NO_HISTORY: Final = ProblemKind("no_history", "Set appendonly yes, or aof-history-seconds 0.")
 
 
 class Keeper:
