@@ -241,6 +241,14 @@ class Disk:
         with self.overwriting_if_refused(path, text):
             self.replace(path, text, is_private=is_private, is_shared=is_shared)
 
+    def may_save(self, path: str) -> bool:
+        """A cheap guess whether `save_state` would succeed.  Raises nothing."""
+        try:
+            is_allowed = os.access(path, os.W_OK) or os.access(os.path.dirname(path) or ".", os.W_OK)
+            return is_allowed and self.free_bytes(os.path.dirname(path) or ".") > self.size(path)
+        except OSError:
+            return False
+
     @contextmanager
     def overwriting_if_refused(self, path: str, text: bytes) -> Iterator[None]:
         """Write `text` in place if the block fails because the file cannot be replaced.  The file keeps its mode."""

@@ -15,12 +15,13 @@ from miniredis.resp.glob import glob_match
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import NULL_ARRAY, OK, MapReply, Status, Verbatim
 from miniredis.sentinel import failover
+from miniredis.sentinel.health import failover_verdict
 from miniredis.sentinel.hello import CHANNEL
 from miniredis.sentinel.instances import Instance
 from miniredis.sentinel.options import ALIASES, GLOBAL_OPTIONS, PRIMARY_OPTIONS, QUORUM, Invalid
-from miniredis.sentinel.quorum import answer_question, check_quorum, parse_epoch
+from miniredis.sentinel.quorum import answer_question, parse_epoch
 from miniredis.sentinel.reports import describe_instance, sentinel_section
-from miniredis.sentinel.service import SentinelService
+from miniredis.sentinel.service import SentinelService, save_and_reply
 from miniredis.sentinel.state import Sentinel
 from miniredis.sentinel.watch import take_hello
 
@@ -144,15 +145,13 @@ def pending_scripts(ctx: Context, argv: list[bytes]) -> object:
 
 @command("CKQUORUM", 3, "2.8.4", "Tells whether enough sentinels are reachable for a failover.", "primary-name")
 def ckquorum(ctx: Context, argv: list[bytes]) -> object:
-    usable, can_agree, can_authorise = check_quorum(find_primary(ctx, argv[2]))
-    if can_agree and can_authorise:
-        return Status(b"OK %d usable Sentinels. Quorum and failover authorization can be reached" % usable)
-    text = b"NOQUORUM %d usable Sentinels." % usable
-    if not can_agree:
-        text += b" Not enough available Sentinels to reach the specified quorum for this master."
-    if not can_authorise:
-        text += b" Not enough available Sentinels to reach the majority and authorize a failover."
-    raise ReplyError(text)
+    found = find_primary(ctx, argv[2])
+    service_of(ctx).check_file()
+    is_possible, verdict = failover_verdict(sentinel_of(ctx), found, ctx.now_ms)
+    text = " ".join(verdict.splitlines()).encode("utf-8", "replace")
+    if not is_possible:
+        raise ReplyError(text)
+    return Status(text)
 
 
 # -- questions of other sentinels
@@ -199,8 +198,7 @@ def remove(ctx: Context, argv: list[bytes]) -> object:
     found = find_primary(ctx, argv[2])
     sentinel.event("warning", "-monitor", found)
     sentinel.remove_primary(found.name)
-    sentinel.save()
-    return OK
+    return save_and_reply(sentinel)
 
 
 @command("RESET", 3, "2.8.4", "Forgets what was found out about primaries.", "pattern")
@@ -241,9 +239,7 @@ def failover_now(ctx: Context, argv: list[bytes]) -> object:
 
 @command("FLUSHCONFIG", 2, "2.8.4", "Writes the configuration file.")
 def flush_configuration(ctx: Context, argv: list[bytes]) -> object:
-    if not sentinel_of(ctx).save():
-        raise error(b"Failed to save config file. Check server logs.")
-    return OK
+    return save_and_reply(sentinel_of(ctx))
 
 
 @command("SET", -5, "2.8.4", "Changes options of a primary.", "primary-name option value [option value ...]")
@@ -272,10 +268,11 @@ def set_options(ctx: Context, argv: list[bytes]) -> object:
             shown = b"******" if name == "auth-pass" else b" ".join(values)
             sentinel.event("warning", "+set", found, f"{name} {shown.decode('latin-1')}")
             at += 1 + option.words
-    finally:
+    except ReplyError:
         if changed:
             sentinel.save()
-    return OK
+        raise
+    return save_and_reply(sentinel)
 
 
 @command("CONFIG", -4, "6.2.0", "Shows or changes options of the sentinel itself.", "GET pattern | SET name value")
@@ -305,8 +302,7 @@ def configure(ctx: Context, argv: list[bytes]) -> object:
         for option, value in before:
             option.set(sentinel, value)
         raise
-    sentinel.save()
-    return OK
+    return save_and_reply(sentinel)
 
 
 @command("DEBUG", -2, "7.0.0", "Shows or changes periods and bounds.", "[parameter value ...]")

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from miniredis.resp.errors import ReplyError
 from miniredis.sentinel.instances import Instance, OnReply
-from miniredis.sentinel.state import Sentinel, ignore
+from miniredis.sentinel.state import AFTER_ROLE_CHANGE, Sentinel, ignore
 
 
 def ask_primary(sentinel: Sentinel, primary: Instance, promoted: Instance, refused: OnReply) -> bool:
@@ -33,28 +33,18 @@ def ask_primary(sentinel: Sentinel, primary: Instance, promoted: Instance, refus
 
 
 def take_back(sentinel: Sentinel, primary: Instance) -> None:
-    """Cancel the handover: the primary accepts writes again."""
+    """Cancel the handover: the primary accepts writes again.  Its FAILOVER may have ended already."""
     for argv in ([b"FAILOVER", b"ABORT"], [b"CLIENT", b"UNPAUSE"]):
-        sentinel.send(primary, argv, ignore)
+        sentinel.send(primary, argv, sentinel.log_errors(primary) if argv[0] == b"CLIENT" else ignore)
 
 
 def disconnect_clients(sentinel: Sentinel, primary: Instance, promoted: Instance) -> None:
     """After the change of roles, save both servers' configurations and disconnect the clients of the old primary."""
-    sentinel.send(promoted, [b"CONFIG", b"REWRITE"], ignore)
-    _send_all(
-        sentinel,
-        primary,
-        [
-            [b"CONFIG", b"REWRITE"],
-            [b"CLIENT", b"KILL", b"TYPE", b"normal"],
-            [b"CLIENT", b"KILL", b"TYPE", b"pubsub"],
-            [b"CLIENT", b"UNPAUSE"],
-        ],
-        ignore,
-    )
+    sentinel.send(promoted, [b"CONFIG", b"REWRITE"], sentinel.log_errors(promoted))
+    _send_all(sentinel, primary, [*AFTER_ROLE_CHANGE, [b"CLIENT", b"UNPAUSE"]], sentinel.log_errors(primary))
 
 
 def _send_all(sentinel: Sentinel, instance: Instance, commands: list[list[bytes]], on_reply: OnReply) -> bool:
     """Send `commands` in a transaction."""
-    sent = [sentinel.send(instance, argv, ignore) for argv in ([b"MULTI"], *commands)]
+    sent = [sentinel.send(instance, argv, sentinel.log_errors(instance)) for argv in ([b"MULTI"], *commands)]
     return all(sent) and sentinel.send(instance, [b"EXEC"], on_reply)

@@ -19,7 +19,7 @@ from miniredis.resp.errors import ReplyError
 from miniredis.sentinel import coordinated, fencing
 from miniredis.sentinel.instances import Address, FailoverStep, Instance, Reconfiguration, Role
 from miniredis.sentinel.quorum import elected
-from miniredis.sentinel.state import Sentinel, ignore
+from miniredis.sentinel.state import Sentinel
 from miniredis.sentinel.timing import DESYNCHRONIZATION_MS
 
 #: How long to wait for the offsets of fenced replicas.
@@ -30,6 +30,8 @@ REPEAT_MS = 1000
 
 def start_if_needed(sentinel: Sentinel, primary: Instance, now_ms: int) -> bool:
     """Start a failover if the primary is objectively down and the last attempt was not too recent."""
+    if not primary.is_down:
+        primary.last_abort = ""
     if not primary.is_agreed_down or primary.in_failover:
         return False
     wait_ms = primary.settings.failover_timeout_ms * 2
@@ -78,10 +80,9 @@ def proceed(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
         _send_promotion(sentinel, primary, now_ms)
     elif state == FailoverStep.WAIT_PROMOTION:
         if now_ms - primary.failover_changed_ms > primary.settings.failover_timeout_ms:
-            sentinel.event("warning", "-failover-abort-slave-timeout", primary)
             if primary.is_coordinated:
                 coordinated.take_back(sentinel, primary)
-            abort(primary, now_ms)
+            _give_up(sentinel, primary, "-failover-abort-slave-timeout", now_ms)
         elif primary.is_coordinated:
             _wait_for_primary(sentinel, primary, now_ms)
         else:
@@ -98,6 +99,12 @@ def abort(primary: Instance, now_ms: int) -> None:
     primary.promoted = primary.fence = None
 
 
+def _give_up(sentinel: Sentinel, primary: Instance, event: str, now_ms: int) -> None:
+    sentinel.event("warning", event, primary)
+    primary.last_abort = event
+    abort(primary, now_ms)
+
+
 def _enter(primary: Instance, state: FailoverStep, now_ms: int) -> None:
     primary.failover_state = state
     primary.failover_changed_ms = now_ms
@@ -108,8 +115,7 @@ def _wait_start(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     if leader != sentinel.my_id and not primary.is_forced and not primary.is_coordinated:
         patience_ms = min(sentinel.timing["election-timeout"], primary.settings.failover_timeout_ms)
         if now_ms - primary.failover_started_ms > patience_ms:
-            sentinel.event("warning", "-failover-abort-not-elected", primary)
-            abort(primary, now_ms)
+            _give_up(sentinel, primary, "-failover-abort-not-elected", now_ms)
         return
     sentinel.event("warning", "+elected-leader", primary)
     if sentinel.crash_after_election:
@@ -143,8 +149,7 @@ def _wait_for_fence(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
 
 def _take_choice(sentinel: Sentinel, primary: Instance, chosen: Instance | None, now_ms: int) -> None:
     if chosen is None:
-        sentinel.event("warning", "-failover-abort-no-good-slave", primary)
-        abort(primary, now_ms)
+        _give_up(sentinel, primary, "-failover-abort-no-good-slave", now_ms)
         return
     sentinel.event("warning", "+selected-slave", chosen)
     primary.promoted = chosen
@@ -152,14 +157,20 @@ def _take_choice(sentinel: Sentinel, primary: Instance, chosen: Instance | None,
     sentinel.event("notice", "+failover-state-send-slaveof-noone", chosen)
 
 
-def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int) -> Instance | None:
-    """The replica to promote: reachable and in recent contact, then by priority, replication offset and run id."""
-    timing = sentinel.timing
+def longest_link_down_ms(primary: Instance, now_ms: int) -> int:
+    """A replica that has been without its primary for longer is not promoted."""
     longest_down_ms = primary.settings.down_after_ms * 10
     if primary.is_down:
         # A primary that has come back as a replica counts as down only much later than its replicas lose it.
         demoted_ms = primary.reported_role_ms if primary.reported_role == Role.REPLICA else now_ms
         longest_down_ms += now_ms - min(primary.down_since_ms, demoted_ms)
+    return longest_down_ms
+
+
+def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int) -> Instance | None:
+    """The replica to promote: reachable and in recent contact, then by priority, replication offset and run id."""
+    timing = sentinel.timing
+    longest_down_ms = longest_link_down_ms(primary, now_ms)
     freshness_ms = timing["ping-period"] * 5 if primary.is_down else timing["info-period"] * 3
     good = [
         replica
@@ -172,6 +183,7 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int) -> Instan
         and now_ms - replica.info_ms <= freshness_ms
         and replica.primary_link_down_ms <= longest_down_ms
     ]
+    good = [each for each in good if not each.link.refuses_promotion()] or good
     # A member of a min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
     return min([each for each in good if each.sync.takes_part()] or good, key=_worth, default=None)
 
@@ -186,8 +198,7 @@ def _send_promotion(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     assert promoted is not None
     if not promoted.is_connected:
         if now_ms - primary.failover_changed_ms > primary.settings.failover_timeout_ms:
-            sentinel.event("warning", "-failover-abort-slave-timeout", primary)
-            abort(primary, now_ms)
+            _give_up(sentinel, primary, "-failover-abort-slave-timeout", now_ms)
         return
     if primary.is_coordinated:
         _ask_primary(sentinel, primary, promoted, now_ms)
@@ -239,7 +250,7 @@ def _wait_for_takeover(sentinel: Sentinel, primary: Instance, now_ms: int) -> No
     if now_ms - primary.promotion_asked_ms >= REPEAT_MS and not promoted.is_down:
         primary.promotion_asked_ms = now_ms
         for argv in ([b"MULTI"], [b"SLAVEOF", b"NO", b"ONE"], [b"CONFIG", b"REWRITE"], [b"EXEC"]):
-            sentinel.send(promoted, argv, ignore)
+            sentinel.send(promoted, argv, sentinel.log_errors(promoted))
 
 
 def promoted_reports(sentinel: Sentinel, primary: Instance, promoted: Instance, now_ms: int) -> None:

@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 from miniredis.sentinel.information import read_information
 from miniredis.sentinel.instances import Fence, Instance, Role
-from miniredis.sentinel.state import Sentinel, ignore
+from miniredis.sentinel.state import Sentinel
 
 
 def is_needed(primary: Instance, chosen: Instance) -> bool:
@@ -26,7 +26,9 @@ def begin(sentinel: Sentinel, primary: Instance) -> Fence | None:
         return None
     for replica in fence.replicas:
         if replica.reported_role == Role.REPLICA:
-            sentinel.send(replica, [b"SLAVEOF", sentinel.shown(primary.address).encode(), b"0"], ignore)
+            sentinel.send(
+                replica, [b"SLAVEOF", sentinel.shown(primary.address).encode(), b"0"], sentinel.log_errors(replica)
+            )
         sentinel.send(replica, [b"INFO"], _offset_taker(primary, replica, fence))
     return fence
 
@@ -60,7 +62,7 @@ def lift(sentinel: Sentinel, primary: Instance, fence: Fence) -> None:
     target = [sentinel.shown(primary.address).encode(), b"%d" % primary.address.port]
     for replica in fence.replicas:
         if replica.reported_role == Role.REPLICA:
-            sentinel.send(replica, [b"SLAVEOF", *target], ignore)
+            sentinel.send(replica, [b"SLAVEOF", *target], sentinel.log_errors(replica))
 
 
 def _is_quorum(primary: Instance, witnesses: list[Instance]) -> bool:

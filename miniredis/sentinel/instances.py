@@ -9,7 +9,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Protocol
+from typing import Final, Protocol
+
+from miniredis.resp.errors import ReplyError
+
+#: The words of an error for a command that the user may not run, or that has another name.
+_REFUSALS: Final = ("NOPERM", "ERR unknown command")
+#: Commands whose first argument belongs to their name.
+_CONTAINERS: Final = (b"CONFIG", b"CLIENT", b"SENTINEL")
+#: The commands without which a replica is not promoted.
+_OF_PROMOTION: Final = frozenset(["INFO", "MULTI", "SLAVEOF", "CONFIG REWRITE", "CLIENT KILL", "EXEC"])
+#: The commands that are sent or rehearsed regularly, so that the end of a refusal shows.
+_REPEATED: Final = _OF_PROMOTION | {"PUBLISH", "SUBSCRIBE", "SENTINEL IS-MASTER-DOWN-BY-ADDR"}
 
 
 class Role(StrEnum):
@@ -56,6 +67,11 @@ class Channel(Protocol):
     def close(self) -> None: ...
 
 
+def error_text(reply: ReplyError) -> str:
+    """The text of an error without the arguments that it repeats, which may be a password."""
+    return reply.message.partition(b", with args")[0][:200].decode("utf-8", "replace")
+
+
 class Address:
     """The address of a server: the host as configured, and its IP address."""
 
@@ -95,6 +111,31 @@ class InstanceLink:
         self.unanswered_since_ms: int = now_ms
         self.pinged_ms: int = 0
         self.answered_ms: int = now_ms  # time of the last reply to PING, even an error
+        #: Whether the command connection has had a good reply to PING.
+        self.has_answered = False
+        #: Why there has been no good reply to PING since the last one; empty until an attempt has failed.
+        self.failure = ""
+        #: The errors for commands that the server refuses, by their names.
+        self.refusals: dict[str, str] = {}
+        #: Why the certificate of the server would be refused at its announced address; empty if it would not.
+        self.address_refusal = ""
+        #: Of a sentinel: it reports that it cannot take part in a failover.
+        self.is_disabled = False
+        #: The connection of a running rehearsal (rehearsal.py), and when the last one began.
+        self.rehearsal: Channel | None = None
+        self.rehearsed_ms: int = 0
+
+    def note_reply(self, argv: list[bytes], reply: object) -> None:
+        """Note whether the server refuses this command."""
+        name = b" ".join(argv[: 2 if argv[0] in _CONTAINERS else 1]).decode().upper()
+        text = error_text(reply) if isinstance(reply, ReplyError) else ""
+        if name in _REPEATED and any(words in text for words in _REFUSALS):
+            self.refusals[name] = text
+        elif not text:
+            self.refusals.pop(name, None)
+
+    def refuses_promotion(self) -> bool:
+        return not _OF_PROMOTION.isdisjoint(self.refusals)
 
     def is_broken(self, kind: Role) -> bool:
         """Whether a needed connection is missing."""
@@ -194,6 +235,8 @@ class Instance:
         self.failover_started_ms: int = 0
         self.failover_changed_ms: int = 0
         self.failover_delay_logged: int = 0
+        #: The event with which the last failover was aborted, since the primary has been down.
+        self.last_abort = ""
         self.is_forced = False
         #: The primary itself hands over to the replica, see coordinated.py.
         self.is_coordinated = False
@@ -234,6 +277,11 @@ class Instance:
     @property
     def is_connected(self) -> bool:
         return not self.link.is_broken(self.kind)
+
+    def as_named_there(self, argv: list[bytes]) -> list[bytes]:
+        """A command with the name that `sentinel rename-command` gives it."""
+        renamed = self.settings.renamed.get(argv[0].lower()) if self.kind != Role.SENTINEL else None
+        return argv if renamed is None else [renamed, *argv[1:]]
 
     def present_address(self) -> Address:
         """The address of the primary; during a failover, that of the promoted replica once it is a primary."""

@@ -164,9 +164,12 @@ def answer_question(
     return [1 if is_down else 0, leader or b"*", leader_epoch]
 
 
-def check_quorum(primary: Instance) -> tuple[int, bool, bool]:
-    """(reachable sentinels including this one; whether they reach the quorum; whether they can authorise a failover)"""
-    usable = 1 + sum(1 for other in primary.sentinels.values() if not other.is_down and other.is_connected)
+def check_quorum(primary: Instance, unfit: int = 0) -> tuple[int, bool, bool]:
+    """(usable sentinels including this one; whether they reach the quorum; whether they can authorise a failover)
+
+    `unfit` sentinels are reachable, but of no use.
+    """
+    usable = 1 + sum(1 for other in primary.sentinels.values() if not other.is_down and other.is_connected) - unfit
     voters = len(primary.sentinels) + 1
     return usable, usable >= primary.settings.quorum, usable >= voters // 2 + 1
 

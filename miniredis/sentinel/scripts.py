@@ -40,6 +40,8 @@ class ScriptQueue:
     def __init__(self, timing: Timing) -> None:
         self.timing = timing
         self.jobs: list[Job] = []
+        #: Why a script has failed, by its path, until it succeeds.
+        self.failures: dict[bytes, str] = {}
 
     def add(self, argv: list[bytes]) -> None:
         """Add a script; if the queue is full, the oldest waiting one is dropped."""
@@ -48,6 +50,7 @@ class ScriptQueue:
             for job in self.jobs:
                 if job.pid == 0:
                     self.jobs.remove(job)
+                    self.failures[job.argv[0]] = "Calls are dropped, because too many wait"
                     break
 
     def running(self) -> int:
@@ -65,6 +68,7 @@ class ScriptQueue:
             try:
                 job.pid = start(job.argv)
             except OSError as problem:
+                self.failures[job.argv[0]] = f"It cannot be started: {problem.strerror}"
                 report("-script-error", f"{job.argv[0].decode(errors='replace')} {problem.strerror} 0")
                 if job.tries < MAX_TRIES:
                     self._try_again(job, now_ms)
@@ -87,6 +91,14 @@ class ScriptQueue:
         else:
             return
         job.pid = 0
+        if exit_status == 0:
+            self.failures.pop(job.argv[0], None)
+        elif exit_status is None:
+            self.failures[job.argv[0]] = (
+                "It ran too long, and was killed" if job.was_killed else "A signal has ended it"
+            )
+        else:
+            self.failures[job.argv[0]] = f"It has exited with {exit_status}"
         # A script ended by a signal is retried too, unless we sent the signal.
         if (exit_status is None and not job.was_killed) or exit_status == 1:
             if job.tries < MAX_TRIES:

@@ -7,6 +7,7 @@ stops.
 
 from __future__ import annotations
 
+import errno
 import os
 import subprocess
 from collections.abc import Callable
@@ -20,12 +21,15 @@ from twisted.python.failure import Failure
 
 from miniredis import operating_system
 from miniredis.config.config import Config
+from miniredis.config.reader import ConfigError
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.replies import OK
-from miniredis.sentinel import watch
-from miniredis.sentinel.instances import Address, Channel, Instance, Role
+from miniredis.sentinel import health, watch
+from miniredis.sentinel.instances import Address, Channel, Instance, OnReply, Role
 from miniredis.sentinel.link import CONNECT_TIMEOUT_S, SubscriptionChannel, TcpChannel
+from miniredis.sentinel.rehearsal import rehearse
 from miniredis.sentinel.state import Sentinel
 from miniredis.sentinel.state_lines import read_state, write_state
 from miniredis.sentinel.timing import TICK_MS
@@ -35,6 +39,8 @@ from miniredis.server.outgoing import Wrap, without_tls
 WATCHDOG_S = 1.0
 #: Events of these levels are not logged.
 SILENT_LEVELS = ("debug",)
+#: The list of problems is brought up to date once in this many ticks.
+TICKS_A_REPORT = 5
 
 
 class SentinelService(Service):
@@ -49,6 +55,7 @@ class SentinelService(Service):
         self._ticks = 0
         self._ticks_seen = -1
         self._watchdog: Any = None
+        self._file_seemed_writable = True
         self._scripts: dict[int, subprocess.Popen[bytes]] = {}
         engine.parts.add(self)
         engine.role.mode = b"sentinel"
@@ -62,20 +69,12 @@ class SentinelService(Service):
     def startService(self) -> None:
         self.running = 1
         sentinel = self.sentinel
-        if not self._save_first():
-            self.engine.log("warning", "Sentinel config file is not writable: nothing would survive a restart.")
+        sentinel.save()
         self.engine.log("notice", f"Sentinel ID is {sentinel.my_id.decode()}")
         for primary in sentinel.primaries.values():
             sentinel.event("warning", "+monitor", primary, f"quorum {primary.settings.quorum}")
         self._begin()
         self._watchdog = self.reactor.callLater(WATCHDOG_S, self._watch_loop)
-
-    def _save_first(self) -> bool:
-        try:
-            self.save()
-        except OSError:
-            return False
-        return True
 
     def stopService(self) -> None:
         self.running = 0
@@ -124,17 +123,47 @@ class SentinelService(Service):
             self._run_scripts(now_ms)
         except Exception as defect:
             self.engine.log.defect("the sentinel's scripts failed", defect)
+        if self._ticks % TICKS_A_REPORT == 1:
+            try:
+                self._check_health(now_ms)
+            except Exception as defect:
+                self.engine.log.defect("the sentinel's check of its problems failed", defect)
+
+    # -- standing problems
+
+    def _check_health(self, now_ms: int) -> None:
+        sentinel = self.sentinel
+        self.check_file()
+        rehearse(sentinel, now_ms)
+        for instance in sentinel.instances():
+            link, shown = instance.link, sentinel.shown(instance.address)
+            link.address_refusal = ""
+            is_renamed = instance.kind != Role.SENTINEL and shown != instance.address.host
+            if is_renamed and link.has_answered and isinstance(link.commands, TcpChannel):
+                link.address_refusal = link.commands.refusal_as(shown)
+        health.report(sentinel, self.engine.problems, now_ms)
+
+    def check_file(self) -> None:
+        """Save again after a failure, and when the file seems to have become unwritable: a vote would be too late."""
+        path = self.engine.process.config_file
+        seemed_writable, self._file_seemed_writable = self._file_seemed_writable, not path or Disk().may_save(path)
+        if self.sentinel.save_failure or (seemed_writable and not self._file_seemed_writable):
+            self.sentinel.save()
+
+    def announced_host(self) -> str | None:
+        """The host at which other sentinels connect, empty for our address; None if this one works alone."""
+        primaries = self.sentinel.primaries.values()
+        has_others = any(each.sentinels or each.settings.quorum > 1 for each in primaries)
+        return self.sentinel.announce_host if has_others else None
 
     # -- the interface `Environment`
 
-    def connect(self, instance: Instance, opened: Callable[[str], None], lost: Callable[[], None]) -> Channel:
+    def connect(self, instance: Instance, opened: Callable[[str], None], lost: Callable[[str], None]) -> Channel:
         channel = TcpChannel(self._opening(instance, b"cmd"), opened, lost, self.engine.log.defect)
         self._connect(channel, instance)
         return channel
 
-    def subscribe(
-        self, instance: Instance, on_message: Callable[[bytes | None], None], lost: Callable[[], None]
-    ) -> Channel:
+    def subscribe(self, instance: Instance, on_message: OnReply, lost: Callable[[str], None]) -> Channel:
         channel = SubscriptionChannel(self._opening(instance, b"pubsub"), on_message, lost, self.engine.log.defect)
         self._connect(channel, instance)
         return channel
@@ -169,7 +198,10 @@ class SentinelService(Service):
         config = self.engine.config
         config.assign_lines("sentinel", write_state(self.sentinel))
         if self.engine.process.rewrite_config is not None:
-            self.engine.process.rewrite_config()
+            try:
+                self.engine.process.rewrite_config()
+            except ConfigError as problem:  # somebody has edited the file, or one that it includes
+                raise OSError(errno.EINVAL, f"it is no longer valid: {problem}") from problem
             self.engine.log("notice", "Sentinel new configuration saved on disk")
 
     def crash(self) -> None:
@@ -199,9 +231,8 @@ class SentinelService(Service):
         if name in sentinel.primaries:
             raise error(b"Duplicate master name.")
         primary = sentinel.add_primary(name, address, quorum, self.now_ms())
-        sentinel.save()
         sentinel.event("warning", "+monitor", primary, f"quorum {quorum}")
-        return OK
+        return save_and_reply(sentinel)
 
     # -- scripts
 
@@ -222,6 +253,13 @@ class SentinelService(Service):
 
     def _report_script(self, name: str, text: str) -> None:
         self.event("warning", name, text)
+
+
+def save_and_reply(sentinel: Sentinel) -> object:
+    """The reply to a command that has changed the state.  The change stays also if it cannot be saved."""
+    if not sentinel.save():
+        raise error(b"Failed to save config file. Check server logs.")
+    return OK
 
 
 def _cannot_be_resolved(failure: Failure) -> object:

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from random import Random
-from typing import Protocol
+from typing import Final, Protocol
 
+from miniredis.resp.errors import ReplyError
 from miniredis.sentinel.instances import (
     Address,
     Channel,
@@ -21,24 +22,29 @@ from miniredis.sentinel.instances import (
     OnReply,
     Role,
     SyncFacts,
+    error_text,
 )
 from miniredis.sentinel.scripts import ScriptQueue
 from miniredis.sentinel.timing import Timing
 
 DEFAULT_PORT = 26379
+#: A server saves its new role, and disconnects its clients so that they reconnect.
+AFTER_ROLE_CHANGE: Final = (
+    [b"CONFIG", b"REWRITE"],
+    [b"CLIENT", b"KILL", b"TYPE", b"normal"],
+    [b"CLIENT", b"KILL", b"TYPE", b"pubsub"],
+)
 
 
 class Environment(Protocol):
     """The environment of a sentinel: sockets and files in service.py, a simulated network in tests."""
 
-    def connect(self, instance: Instance, opened: Callable[[str], None], lost: Callable[[], None]) -> Channel:
-        """Open a command connection; `opened` gets the IP address, `lost` is called once when the connection ends."""
+    def connect(self, instance: Instance, opened: Callable[[str], None], lost: Callable[[str], None]) -> Channel:
+        """Open a command connection; `opened` gets the IP address, `lost` the cause of the connection's end."""
         ...
 
-    def subscribe(
-        self, instance: Instance, on_message: Callable[[bytes | None], None], lost: Callable[[], None]
-    ) -> Channel:
-        """Subscribe to hellos; `on_message` gets each message, and None for any other reply."""
+    def subscribe(self, instance: Instance, on_message: OnReply, lost: Callable[[str], None]) -> Channel:
+        """Subscribe to hellos; `on_message` gets each message, the error for SUBSCRIBE, and else None."""
         ...
 
     def event(self, level: str, name: str, text: str) -> None:
@@ -77,6 +83,8 @@ class Sentinel:
         self.in_tilt = False
         self.tilt_since_ms: int = 0
         self.ticked_ms: int = 0
+        #: Why the last attempt to save the state has failed; empty if it has not.
+        self.save_failure = ""
         self.crash_after_election = False
         self.crash_after_promotion = False
 
@@ -132,11 +140,11 @@ class Sentinel:
             self.disconnect(link)
 
     def disconnect(self, link: InstanceLink) -> None:
-        commands, subscription = link.commands, link.subscription
-        link.commands = link.subscription = None
-        link.is_open = False
+        channels = link.commands, link.subscription, link.rehearsal
+        link.commands = link.subscription = link.rehearsal = None
+        link.is_open = link.has_answered = False
         link.pending = 0
-        for channel in (commands, subscription):
+        for channel in channels:
             if channel is not None:
                 channel.close()
 
@@ -156,19 +164,27 @@ class Sentinel:
         channel = link.commands
         if channel is None:
             return False
-        primary = instance.primary or instance
-        renamed = primary.settings.renamed.get(argv[0].lower()) if instance.kind != Role.SENTINEL else None
-        if renamed is not None:
-            argv = [renamed, *argv[1:]]
         link.pending += 1
 
         def answered(reply: object) -> None:
             if link.commands is channel:
                 link.pending -= 1
+                link.note_reply(argv, reply)
                 on_reply(reply)
 
-        channel.send(argv, answered)
+        channel.send(instance.as_named_there(argv), answered)
         return True
+
+    def log_errors(self, instance: Instance) -> OnReply:
+        """A receiver for the reply to a change of a server.  Many servers have no file for CONFIG REWRITE."""
+
+        def take(reply: object) -> None:
+            for each in reply if isinstance(reply, list) else [reply]:
+                if isinstance(each, ReplyError) and b"without a config file" not in each.message:
+                    text = f"Reconfiguring {self.describe(instance)} has failed: {error_text(each)}"
+                    self.environment.event("warning", "", text)
+
+        return take
 
     def follow(self, instance: Instance, target: Address | None) -> bool:
         """Make a server replicate `target`, or make it a primary if that is None.
@@ -178,15 +194,8 @@ class Sentinel:
         words = [b"NO", b"ONE"]
         if target is not None:
             words = [self.shown(target).encode(), b"%d" % target.port]
-        commands = (
-            [b"MULTI"],
-            [b"SLAVEOF", *words],
-            [b"CONFIG", b"REWRITE"],
-            [b"CLIENT", b"KILL", b"TYPE", b"normal"],
-            [b"CLIENT", b"KILL", b"TYPE", b"pubsub"],
-            [b"EXEC"],
-        )
-        sent = [self.send(instance, argv, ignore) for argv in commands]
+        commands = [b"MULTI"], [b"SLAVEOF", *words], *AFTER_ROLE_CHANGE, [b"EXEC"]
+        sent = [self.send(instance, argv, self.log_errors(instance)) for argv in commands]
         return all(sent)
 
     # -- events, scripts and the saved state
@@ -220,13 +229,17 @@ class Sentinel:
             self.scripts.add([script, primary.name.encode(), role, b"start", *places])
 
     def save(self) -> bool:
-        """Write the state to disk; log a failure and return False."""
+        """Write the state to disk; note a failure and return False."""
         try:
             self.environment.save()
         except OSError as problem:
             reason = problem.strerror or str(problem)
-            self.environment.event("warning", "", f"WARNING: the configuration could not be saved on disk: {reason}")
+            if reason != self.save_failure:
+                text = f"WARNING: the configuration could not be saved on disk: {reason}"
+                self.environment.event("warning", "", text)
+            self.save_failure = reason
             return False
+        self.save_failure = ""
         return True
 
     def enter_epoch(self, epoch: int) -> None:
@@ -254,6 +267,7 @@ class Sentinel:
         primary.rebooted_ms = 0
         primary.script_kill_sent = False
         primary.leader = b""
+        primary.last_abort = ""
         primary.failover_state = FailoverStep.NONE
         primary.failover_changed_ms = primary.failover_started_ms = 0
         primary.is_forced = primary.is_coordinated = False

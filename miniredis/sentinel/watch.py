@@ -12,7 +12,7 @@ from miniredis.resp.replies import Status
 from miniredis.sentinel import failover, quorum
 from miniredis.sentinel.hello import CHANNEL, Hello, parse_hello
 from miniredis.sentinel.information import Information, read_information
-from miniredis.sentinel.instances import Address, Channel, FailoverStep, Instance, Role
+from miniredis.sentinel.instances import Address, Channel, FailoverStep, Instance, Role, error_text
 from miniredis.sentinel.state import Sentinel, ignore
 from miniredis.sentinel.timing import RECONNECT_SILENT_MS
 
@@ -96,8 +96,10 @@ def drop_silent_links(sentinel: Sentinel, instance: Instance, now_ms: int) -> No
         and now_ms - link.unanswered_since_ms > down_after_ms // 2
         and now_ms - link.answered_ms > down_after_ms // 2
     ):
+        if link.pinged_ms > link.answered_ms or not link.failure:  # else its error says more
+            link.failure = "It does not answer PING" if link.is_open else "The attempt to connect has timed out"
         link.commands = None
-        link.is_open = False
+        link.is_open = link.has_answered = False
         link.pending = 0
         commands.close()
     subscription = link.subscription
@@ -146,16 +148,21 @@ class _Commands:
         if link.commands is not self.channel:
             return
         link.is_open = True
+        link.rehearsed_ms = 0
         for owner in link.owners:
             if reached:
                 owner.address.ip = reached
             owner.info_ms = 0  # the server may have restarted: send INFO at once
 
-    def lost(self) -> None:
-        if self.link.commands is self.channel:
-            self.link.commands = None
-            self.link.is_open = False
-            self.link.pending = 0
+    def lost(self, cause: str = "The connection was lost") -> None:
+        link = self.link
+        if link.commands is not self.channel:
+            return
+        if not link.has_answered:  # a working connection also ends by CLIENT KILL; the next attempt tells more
+            link.failure = cause
+        link.commands = None
+        link.is_open = link.has_answered = False
+        link.pending = 0
 
 
 class _Subscription:
@@ -172,15 +179,17 @@ class _Subscription:
         self.channel = self.sentinel.environment.subscribe(self.instance, self.receive, self.lost)
         self.link.subscription = self.channel
 
-    def receive(self, message: bytes | None) -> None:
+    def receive(self, message: object) -> None:
         if self.link.subscription is not self.channel:
             return
         now_ms = self.sentinel.ticked_ms
         self.link.heard_subscription_ms = now_ms
-        if message is not None:
+        self.link.note_reply([b"SUBSCRIBE"], message)
+        if isinstance(message, bytes):
             take_hello(self.sentinel, message, now_ms)
 
-    def lost(self) -> None:
+    def lost(self, cause: str = "") -> None:
+        """The command connection meets the same cause, and notes it."""
         if self.link.subscription is self.channel:
             self.link.subscription = None
 
@@ -269,9 +278,12 @@ class _Answers:
         if code in (b"PONG", b"LOADING", b"MASTERDOWN"):
             link.available_ms = now_ms
             link.unanswered_since_ms = 0
+            link.has_answered, link.failure = True, ""
             if code == b"PONG":
                 instance.rebooted_ms = 0
-        elif code == b"BUSY" and instance.is_down and not instance.script_kill_sent:
+            return
+        link.failure = f"It answers {error_text(reply) if isinstance(reply, ReplyError) else 'PING without PONG'}"
+        if code == b"BUSY" and instance.is_down and not instance.script_kill_sent:
             # A script blocks the server: kill it, which works if it has written nothing.
             instance.script_kill_sent = self.sentinel.send(instance, [b"SCRIPT", b"KILL"], ignore)
 

@@ -8,6 +8,7 @@ from typing import Any, Final
 from twisted.internet import error
 from twisted.internet.interfaces import IAddress
 from twisted.internet.protocol import ClientFactory, Protocol, connectionDone
+from twisted.protocols.policies import ProtocolWrapper
 from twisted.python.failure import Failure
 
 #: Gets a factory and the host that it connects to; returns the factory to use, with TLS if it is configured.
@@ -85,8 +86,9 @@ class OutgoingProtocol(Protocol):
 
     def refusal_as(self, host: str) -> str:
         """Why the certificate of this peer would be refused on a connection to `host`; empty if it would not."""
-        handle = self.transport.getHandle() if self.connected and hasattr(self.transport, "failVerification") else None
-        return "" if handle is None else str(handle.refusal_as(host) or "")
+        transport: Any = self.transport
+        has_tls = self.connected and isinstance(self.transport, ProtocolWrapper)
+        return str(transport.getHandle().refusal_as(host) or "") if has_tls else ""
 
     def abort(self) -> None:
         """Close the connection at once, or end the attempt; `connectionLost` or `connection_failed` follows."""

@@ -62,6 +62,8 @@ def test_a_leader_needs_the_quorum_and_a_majority_of_all_sentinels():
                 each.link.commands, each.down_since_ms = Stub(), int(at >= votes)
             assert quorum.elected(sentinel, primary, EPOCH, NOW) == (b"m" if votes >= least else b"")
             assert quorum.check_quorum(primary) == (votes, votes >= needed, 2 * votes > count)
+            assert quorum.check_quorum(primary, votes) == (0, False, False)
+            assert quorum.check_quorum(primary, 1)[0] == votes - 1
 
 
 def test_our_own_vote_of_another_epoch_does_not_count():

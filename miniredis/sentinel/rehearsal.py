@@ -1,0 +1,90 @@
+"""Finds out before a failover whether the servers and the other sentinels would accept its commands.
+
+A server checks the name of a command and the user's rights when it queues the command in a transaction.  So the
+sentinel queues a promotion on a connection of its own, and closes the connection without EXEC.  DISCARD and ACL DRYRUN
+would need rights that the user of a sentinel usually lacks.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final
+
+from miniredis.resp.replies import Status
+from miniredis.sentinel.health import is_disabled
+from miniredis.sentinel.instances import Instance, InstanceLink, Role
+from miniredis.sentinel.state import AFTER_ROLE_CHANGE, Sentinel, ignore
+
+#: The interval between rehearsals on a server, and the one while it refuses a command.
+PERIOD_MS: Final = 60_000
+RETRY_MS: Final = 5_000
+
+
+def rehearse(sentinel: Sentinel, now_ms: int) -> None:
+    """Begin the rehearsals that are due."""
+    for instance in sentinel.instances():
+        link = instance.link
+        if instance.kind == Role.SENTINEL:
+            period_ms = sentinel.timing["publish-period"]
+        else:
+            period_ms = RETRY_MS if link.refusals else PERIOD_MS
+        is_ready = link.has_answered and not link.unanswered_since_ms and not (instance.primary or instance).in_failover
+        if is_ready and not 0 <= now_ms - link.rehearsed_ms < period_ms:
+            link.rehearsed_ms = now_ms
+            if instance.kind == Role.SENTINEL:
+                _ask_sentinel(sentinel, instance)
+            else:
+                _queue_promotion(sentinel, instance)
+
+
+def _ask_sentinel(sentinel: Sentinel, other: Instance) -> None:
+    """Ask for its opinion without a vote, and for its problems; its user need not have the right to INFO."""
+
+    def take_problems(reply: object) -> None:
+        other.link.is_disabled = isinstance(reply, bytes) and is_disabled(reply)
+        other.link.refusals.pop("INFO", None)
+
+    assert other.primary is not None
+    address = other.primary.address
+    place = [sentinel.shown(address).encode(), b"%d" % address.port]
+    sentinel.send(other, [b"SENTINEL", b"is-master-down-by-addr", *place, b"0", b"*"], ignore)
+    sentinel.send(other, [b"INFO", b"problems"], take_problems)
+
+
+def _queue_promotion(sentinel: Sentinel, server: Instance) -> None:
+    link = server.link
+    _end(link)
+    channel = link.rehearsal = sentinel.environment.connect(server, ignore, ignore)
+    queued = [[b"SLAVEOF", b"NO", b"ONE"], *AFTER_ROLE_CHANGE]
+
+    def note(argv: list[bytes], reply: object) -> None:
+        link.note_reply(argv, reply)
+        if argv is queued[-1]:
+            _end(link)
+
+    def send(argv: list[bytes]) -> None:
+        channel.send(server.as_named_there(argv), partial(note, argv))
+
+    def begun(reply: object) -> None:
+        """Outside of a transaction the commands would run."""
+        if isinstance(reply, Status) and reply.text == b"OK":
+            for argv in queued:
+                send(argv)
+        else:
+            _end(link)
+
+    def tried_empty(reply: object) -> None:
+        link.note_reply([b"EXEC"], reply)
+        if reply == []:
+            channel.send(server.as_named_there([b"MULTI"]), begun)
+        else:
+            _end(link)
+
+    send([b"MULTI"])
+    channel.send(server.as_named_there([b"EXEC"]), tried_empty)
+
+
+def _end(link: InstanceLink) -> None:
+    channel, link.rehearsal = link.rehearsal, None
+    if channel is not None:
+        channel.close()
