@@ -145,6 +145,7 @@ class MiniRedisService(OrderedService):
 
         service = SentinelService(self.engine, self.reactor)
         service.wrap = self.tls.wrap_link
+        self.tls.sentinel_host = service.announced_host
         return service
 
     def _new_cluster(self) -> ClusterService:

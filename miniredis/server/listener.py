@@ -8,7 +8,7 @@ import socket
 import sys
 from contextlib import closing, suppress
 from functools import lru_cache
-from typing import Any
+from typing import Any, Final
 
 from twisted.internet.address import IPv4Address, IPv6Address, UNIXAddress
 from twisted.internet.defer import Deferred, succeed
@@ -19,6 +19,7 @@ from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from miniredis import operating_system
+from miniredis.dispatch.stats.problems import ProblemKind, Problems
 from miniredis.private_names import accept_descriptor
 from miniredis.server.hub import HubReader
 from miniredis.server.protocol import session_factory
@@ -30,6 +31,17 @@ NO_DELAY = socket.IPPROTO_TCP, socket.TCP_NODELAY
 PAUSE_WITHOUT_DESCRIPTORS_S = 0.1
 #: A host and a port, or a socket that listens already.
 Address = tuple[str, int] | socket.socket
+#: The errors of `accept` for which the server is the cause.  Any other concerns one connection, which has ended.
+EXHAUSTED: Final = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
+#: The errors for an address or a protocol that this machine does not have.
+NO_SUCH_ADDRESS: Final = (errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT, errno.EPROTONOSUPPORT, errno.ENOPROTOOPT)
+
+NOT_ACCEPTING: Final = ProblemKind(
+    "connections_not_accepted",
+    "Raise the limit of open files (ulimit -n, LimitNOFILE), or lower maxclients.",
+    expiry_ms=60_000,
+)
+NOT_LISTENING: Final = ProblemKind("not_listening", "Free that address and restart the server, or remove the address.")
 
 
 class ListenFailed(Exception):
@@ -40,6 +52,16 @@ def bind_addresses(words: list[bytes]) -> list[tuple[str, bool]]:
     """The hosts that a directive such as `bind` names, each with whether it is optional."""
     hosts = [(word.decode().removeprefix("-"), word.startswith(b"-")) for word in words]
     return [({"*": "0.0.0.0", "::*": "::"}.get(host, host), is_optional) for host, is_optional in hosts]
+
+
+def skip_optional(problems: Problems, failure: CannotListenError) -> str:
+    """Go on without an optional address.  If the machine has it, enter a problem and return its subject."""
+    problem = failure.socketError
+    if isinstance(problem, socket.gaierror) or getattr(problem, "errno", None) in NO_SUCH_ADDRESS:
+        return ""
+    subject = f"{failure.interface}:{failure.port}"
+    problems.enter(NOT_LISTENING, subject, f"The optional address cannot be used: {problem}")
+    return subject
 
 
 def bind_tcp(host: str, port: int, backlog: int, keepalive_s: int | None = None) -> socket.socket:
@@ -119,8 +141,9 @@ class Listener:
             except BlockingIOError:
                 return
             except OSError as problem:
-                if problem.errno in (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM):
+                if problem.errno in EXHAUSTED:
                     self._pause_accepting()
+                self._report(problem)
                 return
             # The base class of sockets is in C; the methods that `socket.socket` adds are slow and not needed.
             accepted: Any = socket.SocketType(*self._kind, descriptor)
@@ -129,6 +152,10 @@ class Listener:
 
     def _take(self, accepted: socket.socket, address: Any) -> None:
         raise NotImplementedError
+
+    def _report(self, problem: OSError) -> None:
+        if problem.errno in EXHAUSTED:
+            self.sessions.engine.problems.enter(NOT_ACCEPTING, "", f"Accepting a connection failed: {problem.strerror}")
 
     def _pause_accepting(self) -> None:
         """Pause accepting: without free descriptors the socket stays readable, and the reactor would spin."""
@@ -237,5 +264,6 @@ class UnixSessionPort(Listener):
                     self.reactor.adoptStreamConnection(accepted.fileno(), accepted.family, self.factory)
             else:
                 add_client(self._reader.hub, self.factory, accepted, *self._addresses)
-        except OSError:  # the peer has already disconnected, or no descriptor is free for the copy
+        except OSError as problem:  # the peer has already disconnected, or no descriptor is free for the copy
             accepted.close()
+            self._report(problem)

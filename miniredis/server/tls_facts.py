@@ -29,16 +29,19 @@ def read_facts(config: Config) -> dict[str, CertificateFacts]:
     """
     found = {}
     for kind, directive in FILES.items():
-        path = config.string(directive)
-        if path:
-            try:
-                with open(path, "rb") as file:
-                    chain = x509.load_pem_x509_certificates(plain_text(file.read()))
-            except (OSError, ValueError, NotText):
-                continue
+        if chain := read_certificates(config.string(directive)):
             first = min(chain, key=_end_of) if kind == "ca" else chain[0]
             found[kind] = CertificateFacts(f"{first.serial_number:X}", _end_of(first))
     return found
+
+
+def read_certificates(path: str) -> list[x509.Certificate]:
+    """The certificates of a file that OpenSSL has accepted; none without a path, or if only OpenSSL can read them."""
+    try:
+        with open(path, "rb") as file:
+            return x509.load_pem_x509_certificates(plain_text(file.read()))
+    except (OSError, ValueError, NotText):
+        return []
 
 
 def _end_of(certificate: x509.Certificate) -> int:

@@ -15,8 +15,10 @@ from typing import Any, Final, cast
 
 from OpenSSL import SSL
 
+from miniredis.dispatch.acl.protected_mode import PROTECTED, refusal_by_count
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.server.hub import HubReader
 from miniredis.server.hub_loop import READABLE, WRITABLE, HubConnection
 from miniredis.server.listener import Address, SessionPort
@@ -30,6 +32,10 @@ HANDSHAKE_SECONDS: Final = 10
 #: Time for handshakes in one turn of the reactor.
 HANDSHAKES_NS: Final = 4_000_000
 TIMED_OUT: Final = "the handshake timed out"
+#: A client without TLS gets this reason as an error.
+REFUSED_AS_REMOTE: Final = ProblemKind(
+    "tls_clients_refused", "Set a password for the default user, or protected-mode no.", expiry_ms=60_000
+)
 
 
 class Handshakes:
@@ -241,10 +247,12 @@ class TlsSessionPort(SessionPort):
 
     def _enter(self, accepted: socket.socket, peer: Any, local: Any) -> None:
         engine = self.handshakes.engine
-        if self.sessions.admit(peer.host):
+        if refusal := self.sessions.admit(peer.host):
+            if PROTECTED in refusal:
+                engine.problems.enter(REFUSED_AS_REMOTE, "", "Protected mode closes connections from other machines")
             accepted.close()  # no error can be sent before the handshake
         elif len(self.handshakes) + len(engine.clients.sessions) >= engine.config.int("maxclients"):
-            engine.stats.counters.rejected_connections += 1
+            refusal_by_count(engine)
             accepted.close()
         else:
             self.handshakes.begin(Handshake(self, accepted, peer, local))

@@ -12,7 +12,7 @@ from twisted.internet.error import CannotListenError
 
 from miniredis.dispatch.executor import Engine
 from miniredis.server.endpoint import close_ports
-from miniredis.server.listener import ListenFailed, bind_addresses
+from miniredis.server.listener import ListenFailed, bind_addresses, skip_optional
 from miniredis.web.figures import ProcessFigures
 from miniredis.web.origin import is_loopback
 
@@ -75,7 +75,8 @@ class WebService(Service):
             try:
                 self._ports.append(self.reactor.listenTCP(port, QuietSite(resource, self.reactor), interface=host))
             except Exception as problem:
-                if is_optional:
+                if is_optional and isinstance(problem, CannotListenError):
+                    skip_optional(self.engine.problems, problem)
                     continue
                 self.engine.log("warning", f"Could not create the {name} listening socket {host}:{port}: {problem}")
                 raise

@@ -549,7 +549,8 @@ def test_changed_certificate_files_are_reloaded_unless_they_are_invalid(
     assert later() == before
     shutil.copy(others / "redis.crt", folder)
     assert later() == before
-    assert [text for level, text in edge.memory.logged if level == "warning"][-1].endswith("key values mismatch")
+    assert "key values mismatch" in [text for level, text in edge.memory.logged if level == "warning"][-1]
+    assert [each.kind.name for each in edge.engine.problems.listed()] == ["certificate_not_reloaded"]
     warnings = len(edge.memory.logged)
     assert later() == before
     assert len(edge.memory.logged) == warnings  # the warning is logged once

@@ -32,6 +32,8 @@ class Inherited:
         self.unix: list[socket.socket] = []
         self.tls: list[socket.socket] = []
         self.http: dict[str, list[socket.socket]] = {name: [] for name in HTTP_NAMES}
+        #: The descriptors that are no listening stream sockets.
+        self.unusable: list[int] = []
 
     def has_clients(self) -> bool:
         """Whether there is a socket for Redis clients."""
@@ -68,7 +70,7 @@ def first_environment() -> dict[str, str]:
 
 
 def inherited_sockets(descriptors: Sequence[int], environment: Mapping[str, str] = os.environ) -> Inherited:
-    """These descriptors as sockets.  Descriptors that are not listening stream sockets are ignored."""
+    """These descriptors as sockets."""
     found = Inherited()
     names = environment.get("LISTEN_FDNAMES", "").split(":")
     for place, descriptor in enumerate(descriptors):
@@ -76,9 +78,10 @@ def inherited_sockets(descriptors: Sequence[int], environment: Mapping[str, str]
         try:
             given = socket.socket(fileno=descriptor)
         except OSError:
+            found.unusable.append(descriptor)
             continue
         if given.type != socket.SOCK_STREAM or not given.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
-            given.detach()
+            found.unusable.append(given.detach())
             continue
         given.setblocking(False)  # noqa: FBT003
         name = names[place] if place < len(names) else ""

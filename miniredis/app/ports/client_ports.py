@@ -19,7 +19,15 @@ from miniredis.operating_system import Feature, has
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.server.busy import BusyTurns
 from miniredis.server.endpoint import close_ports
-from miniredis.server.listener import Address, ListenFailed, UnixSessionPort, bind_addresses, listen_tcp
+from miniredis.server.listener import (
+    NOT_LISTENING,
+    Address,
+    ListenFailed,
+    UnixSessionPort,
+    bind_addresses,
+    listen_tcp,
+    skip_optional,
+)
 from miniredis.server.protocol import SessionFactory
 
 PORT_REFUSED = b"Unable to listen on this port. Check server logs."
@@ -47,6 +55,8 @@ class PortsService(Service):
         #: Ports that no directive describes.
         self._added: list[Any] = []
         self._sessions = sessions
+        #: For "tcp" and "tls": the optional addresses that are listed as problems.
+        self._skipped: dict[str, list[str]] = {}
         config.on_change("port", partial(self._reopen, PORT_REFUSED, "tcp"))
         config.on_change("tls-port", partial(self._reopen, PORT_REFUSED, "tls"))
         config.on_change("bind", partial(self._reopen, b"Failed to bind to specified addresses.", "tcp", "tls"))
@@ -57,6 +67,13 @@ class PortsService(Service):
             return
         self.is_open = True
         inherited = self.inherited
+        for descriptor in inherited.unusable:
+            self._sessions.engine.problems.enter(
+                NOT_LISTENING,
+                f"descriptor {descriptor}",
+                "The descriptor from systemd is no listening stream socket",
+                "Use ListenStream= and Accept=no in the socket unit.",
+            )
         if inherited.has_clients():
             self.tcp += [self._listen("tcp", listening) for listening in inherited.tcp]
             self.unix += [UnixSessionPort(self.reactor, self.factory, listening) for listening in inherited.unix]
@@ -131,6 +148,9 @@ class PortsService(Service):
         """Open the ports of "tcp" or "tls" anew, on each address of `bind`.  Raises `ListenFailed`."""
         ports = self.tls.ports if kind == "tls" else self.tcp
         close_ports(ports)
+        problems = self._sessions.engine.problems
+        for subject in self._skipped.pop(kind, []):
+            problems.remove(NOT_LISTENING, subject)
         port = self.config.int("tls-port" if kind == "tls" else "port")
         if port == 0:
             return
@@ -139,6 +159,7 @@ class PortsService(Service):
                 ports.append(self._listen(kind, (host, port)))
             except CannotListenError as problem:
                 if is_optional:
+                    self._skipped.setdefault(kind, []).append(skip_optional(problems, problem))
                     continue
                 reason = getattr(problem.socketError, "strerror", None) or str(problem)
                 if host.startswith("#"):

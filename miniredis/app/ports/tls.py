@@ -5,15 +5,20 @@ pyOpenSSL is large, so it is imported only if TLS is configured.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from miniredis.config.values import Refused
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.server.busy import BusyTurns
 from miniredis.server.endpoint import close_ports
 from miniredis.server.listener import Address, listen_tcp
+
+if TYPE_CHECKING:
+    from miniredis.app.ports.own_certificates import OwnCertificates
 
 #: A change of these directives requires new TLS contexts.
 NAMES: Final = (
@@ -23,6 +28,9 @@ NAMES: Final = (
     "tls-dh-params-file", "tls-session-caching", "tls-session-cache-timeout", "tls-check-hostname",
     "tls-expected-peer-name", "tls-groups",
 )  # fmt: skip
+NOT_RELOADED: Final = ProblemKind("certificate_not_reloaded", "Correct the file, then send SIGHUP.")
+#: The interval of the checks of our own certificates.
+CHECK_NS: Final = 1_000_000_000
 
 
 class TlsFailed(Exception):
@@ -45,6 +53,10 @@ class ServerTls:
         self._stamps: list[tuple[str, int, int, int]] = []
         self._next_look_ns = 0
         self._facts: dict[str, Any] = {}
+        self._own: OwnCertificates | None = None
+        self._next_check_ns = 0
+        #: For a sentinel: the host that it announces, empty for its address; None if it needs no other sentinel.
+        self.sentinel_host: Callable[[], str | None] | None = None
         engine.stats.info_sources.setdefault(b"tls", []).append(self._fields)
         for name in NAMES:
             self.config.on_change(name, self.changed)
@@ -64,6 +76,7 @@ class ServerTls:
         """Replace all contexts; if that raises `TlsFailed`, the old ones stay in use."""
         if not self.is_wanted():
             return
+        from miniredis.app.ports.own_certificates import OwnCertificates
         from miniredis.server.tls_context import BadTls, build_contexts, file_stamps
 
         self._stamps = file_stamps(self.config)
@@ -74,6 +87,27 @@ class ServerTls:
         from miniredis.server.tls_facts import read_facts
 
         self._facts = read_facts(self.config)
+        self._own = OwnCertificates(self.engine)
+        self._next_check_ns = 0
+        self.engine.problems.remove(NOT_RELOADED)
+
+    def _check_own(self, own: OwnCertificates) -> None:
+        from miniredis.app.ports.own_certificates import EXPIRING, LACKS_HOST
+
+        config, problems = self.config, self.engine.problems
+        if not self.is_wanted():
+            for kind in (EXPIRING, LACKS_HOST, NOT_RELOADED):
+                problems.retain(kind)
+            return
+        own.check_expiry()
+        if config.flag("cluster-enabled") and (config.flag("tls-cluster") or config.flag("tls-replication")):
+            own.check_host(config.string("cluster-announce-ip"))
+        elif not config.flag("tls-replication") or (self.sentinel_host is not None and self.sentinel_host() is None):
+            problems.retain(LACKS_HOST)
+        elif self.sentinel_host is not None:
+            own.check_host(self.sentinel_host())
+        else:  # sentinels and FAILOVER reach a replica as it announces itself, a primary as they are told
+            own.check_host(config.string("replica-announce-ip") if self.engine.role.is_replica else None)
 
     def _fields(self) -> list[tuple[str, object]]:
         fields: list[tuple[str, object]] = []
@@ -102,22 +136,26 @@ class ServerTls:
         try:
             self.configure()
         except TlsFailed as problem:
-            self.engine.log("warning", f"Keeping the current TLS certificates: {problem}")
+            self.engine.problems.enter(NOT_RELOADED, "", f"Keeping the current TLS certificates: {problem}")
         else:
             self.engine.log("notice", "Reloaded the TLS certificates.")
 
     def tick(self) -> None:
-        """Periodic work: end handshakes that have timed out, and reload changed files."""
+        """Periodic work: end handshakes that have timed out, check our certificates, and reload changed files."""
         if self.handshakes is not None:
             self.handshakes.tick()
         interval_s = self.config.int("tls-auto-reload-interval")
         now_ns = self.engine.time.monotonic_ns()
+        if self._own is not None and now_ns >= self._next_check_ns:
+            self._next_check_ns = now_ns + CHECK_NS
+            self._check_own(self._own)
         if self.contexts is None or interval_s == 0 or now_ns < self._next_look_ns:
             return
         self._next_look_ns = now_ns + interval_s * 1_000_000_000
         from miniredis.server.tls_context import file_stamps
 
-        if file_stamps(self.config) != self._stamps:
+        # A file that was unreadable may have got other permissions, which its stamp does not show.
+        if file_stamps(self.config) != self._stamps or self.engine.problems.find(NOT_RELOADED):
             self.reload()
 
     # -- clients
