@@ -6,6 +6,7 @@ Created at the start in cluster mode, and added to the parts of the engine.
 from __future__ import annotations
 
 from miniredis.cluster.figures import add_figures
+from miniredis.cluster.health import ClusterHealth
 from miniredis.cluster.held_messages import HeldMessages
 from miniredis.cluster.host import EngineEnvironment, settings_of
 from miniredis.cluster.local_node import LocalNode
@@ -62,7 +63,8 @@ class Cluster(LocalNode):
         self.orders = Orders(self.ownership)
         self.inquiries = Inquiries(self.ownership)
         world.on_tick += [self.migrations.tick, self.ownership.tick, self.inquiries.tick]
-        world.on_tick += [Orphans(self.ownership).tick, Resignation(self).tick]
+        world.on_tick += [Orphans(self.ownership).tick, Resignation(self).tick, ClusterHealth(self).tick]
+        self.participant.enter_problem = engine.problems.enter
         engine.role.node_options[RECORD_OPTION] = self._answer_inquiry
         engine.parts.add(self)
         engine.role.mode = b"cluster"

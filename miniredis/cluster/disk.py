@@ -35,9 +35,12 @@ class NodesFile:
                 raise
             has_lock_file = self._disk.exists(self.path + ".lock")
             self._lock = self._disk.open_read(self.path + ".lock" if has_lock_file else self.path)
-        with suppress(OSError):
+        try:
             if operating_system.try_lock(self._lock):
                 return
+        except OSError:  # the file system has no locks
+            self.unlock()
+            raise
         self.unlock()
         raise NodesFileInUse(self.path)
 
@@ -58,6 +61,9 @@ class NodesFile:
             return plain_text(data) or data
         except FileNotFoundError:
             return b""
+
+    def seems_writable(self) -> bool:
+        return self._disk.may_save(self.path)
 
     def save(self, text: bytes, sync: bool) -> None:
         """Save the file.  Without `sync` a power cut may bring the old one back.  Raises `OSError`."""

@@ -39,7 +39,8 @@ def cluster_info_fields(cluster: LocalNode, migrations: Migrations) -> Fields:
     nodes = list(view.nodes.values())
     voters = [node for node in nodes if not node.is_replica and node.slots]
     fields: Fields = [
-        ("cluster_state", "ok" if view.is_up else "fail"),
+        # A node that cannot save its vote goes on serving, but takes no part in a failover.
+        ("cluster_state", "ok" if view.is_up and not cluster.participant.is_unsaved else "fail"),
         ("cluster_slots_assigned", assigned),
         ("cluster_slots_ok", works),
         ("cluster_slots_pfail", pfail),

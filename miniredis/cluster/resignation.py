@@ -46,6 +46,8 @@ class Resignation:
 
         def check(reply: object) -> None:
             if reply is None or isinstance(reply, ReplyError):
+                reason = "no answer" if reply is None else reply.message.decode(errors="replace")
+                engine.log("warning", f"Replica {heir.id.decode()} does not take over: {reason}")
                 self._ask_next()
 
         def answered(reply: object) -> None:

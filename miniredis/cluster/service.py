@@ -17,14 +17,20 @@ from miniredis.cluster.disk import NodesFile, NodesFileInUse
 from miniredis.cluster.host import EngineEnvironment
 from miniredis.cluster.protocol.node import ClusterNode, Link
 from miniredis.cluster.protocol.nodes_file import BadNodesFile
-from miniredis.cluster.protocol.participant import TICK_MS
+from miniredis.cluster.protocol.participant import TICK_MS, Participant
 from miniredis.config.saved_text import NotText
 from miniredis.config.values import Refused
 from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
-from miniredis.server.listener import ListenFailed, bind_addresses
+from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.server.listener import ListenFailed, bind_addresses, skip_optional
 
 MIN_CONNECT_S: Final = 0.5
+#: The interval at which nodes.conf is checked, and saved again after a failure.
+CHECK_FILE_MS: Final = 1000
+NOT_SAVED: Final = ProblemKind(
+    "cluster_state_not_saved", "Let the node write cluster-config-file, and make room on that disk."
+)
 
 
 class ClusterFailed(ListenFailed):
@@ -55,12 +61,16 @@ class ClusterService(Service):
         self._fatal = fatal
         self.file = NodesFile(config.string("cluster-config-file"), disk)
         self.world = EngineEnvironment(engine, SystemRandom(), self._connect, self._save)
-        self.bus = Bus(reactor, config.text("cluster-secret"), self.world.now_ms, engine.log)
+        self.bus = Bus(reactor, config.text("cluster-secret"), self.world.now_ms, engine.problems)
         self.bus.begin_turn = engine.begin_turn
         self.bus.wall_ms = engine.time.wall_ms
         self.cluster: Cluster | None = None
         self._ticks = LoopingCall(self._tick)
         self._ticks.clock = reactor
+        self._next_check_ms = 0
+        self._file_seemed_writable = True
+        #: Whether the running save has no change to keep, so that its failure need not stop the server.
+        self._is_trial = False
 
     def privilegedStartService(self) -> None:
         """Lock and read nodes.conf, and listen on the bus port.  Raises `ClusterFailed`."""
@@ -134,6 +144,7 @@ class ClusterService(Service):
                     raise ClusterFailed(
                         f"Failed listening on port {port} (cluster): {problem.socketError}"
                     ) from problem
+                skip_optional(self.engine.problems, problem)
         if bound == 0:
             raise ClusterFailed(f"Failed listening on port {port} (cluster)")
         source = addresses[0][0]
@@ -172,9 +183,22 @@ class ClusterService(Service):
             self.cluster.participant.tick()
             if not self.cluster.view.is_up:
                 self.world.redirect_waiting()
+            if self.world.now_ms() >= self._next_check_ms:
+                self._next_check_ms = self.world.now_ms() + CHECK_FILE_MS
+                self._check_file(self.cluster.participant)
         except Exception as defect:
             self.engine.stats.counters.unexpected_errors += 1
             self.engine.log.defect("a tick of the cluster failed", defect)
+
+    def _check_file(self, participant: Participant) -> None:
+        """Save again after a failure, and when the file seems to have become unwritable: a vote would be too late."""
+        seemed_writable, self._file_seemed_writable = self._file_seemed_writable, self.file.seems_writable()
+        if participant.is_unsaved or (seemed_writable and not self._file_seemed_writable):
+            self._is_trial = True
+            try:
+                participant.save_now()
+            finally:
+                self._is_trial = False
 
     def _failed(self, failure: Any) -> None:
         self.engine.log("warning", f"the cluster's ticks have stopped: {failure.getTraceback()}")
@@ -187,8 +211,11 @@ class ClusterService(Service):
         try:
             self.file.save(text, sync)
         except OSError as problem:
-            self.engine.log("warning", f"Could not write {self.file.path}: {problem.strerror}")
-            if self.engine.config.text("cluster-config-save-behavior") == b"sync":
+            cause = f"Could not write {self.file.path}: {problem.strerror}"
+            self.engine.problems.enter(NOT_SAVED, "", f"{cause}.  This node takes no part in a failover")
+            if self.engine.config.text("cluster-config-save-behavior") == b"sync" and not self._is_trial:
+                self.engine.log("warning", cause)
                 self._fatal("Fatal: can't update cluster config file.")
             return False
+        self.engine.problems.remove(NOT_SAVED)
         return True

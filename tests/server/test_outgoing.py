@@ -45,7 +45,7 @@ def connect_replication(reactor: Reactor) -> None:
 
 
 def connect_bus(reactor: Reactor) -> None:
-    bus = Bus(reactor, b"", lambda: 0, lambda level, text: None)
+    bus = Bus(reactor, b"", lambda: 0, MemoryServer().engine.problems)
     bus.wrap = reactor.wrap
     bus.source_address = "10.0.0.7"
     node = ClusterNode(b"a" * 40, 0, 0)

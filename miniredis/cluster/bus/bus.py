@@ -27,18 +27,28 @@ from miniredis.cluster.bus.binary_codec import (
     decode,
 )
 from miniredis.cluster.bus.codec import BadFrame, Decoder, encode, holds_all, sender_of
-from miniredis.cluster.bus.seal import NONCE_BYTES, NotAuthentic, Seal
+from miniredis.cluster.bus.seal import HELLO, NONCE_BYTES, NotAuthentic, Seal
 from miniredis.cluster.protocol.messages import MAX_PUBLISHED, Message, Publish
 from miniredis.cluster.protocol.node import ClusterNode, Link
 from miniredis.cluster.protocol.participant import Participant
+from miniredis.dispatch.stats.problems import ProblemKind, Problems
 from miniredis.private_names import unsent_bytes
 from miniredis.server.endpoint import close_ports
-from miniredis.server.outgoing import OutgoingProtocol, Wrap, without_tls
+from miniredis.server.outgoing import OutgoingProtocol, Wrap, describe_failure, remedy_for, without_tls
 
 #: The default limit for frames that wait for a slow peer; the configuration can change it.
 HARD_LIMIT_BYTES: Final = 256 * 1024 * 1024
 #: Longer published messages are thrown away: Redis lets its clients publish up to 512 MB.
 MAX_KEPT: Final = MAX_PUBLISHED + 4096
+
+PEER_REFUSED: Final = ProblemKind(
+    "cluster_peer_refused",
+    "Give all nodes the same cluster-secret and tls-cluster, and let only them reach the bus port.",
+    expiry_ms=60_000,
+)
+LINK_OVERFLOW: Final = ProblemKind(
+    "cluster_link_overflow", "Publish less, or raise cluster-link-sendbuf-limit.", expiry_ms=60_000
+)
 
 
 class FrameReceiver(LineReceiver):
@@ -121,6 +131,8 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
         self.writes_lines = bool(bus.secret) or (link.node is not None and link.node.reads_lines_only)
         self.reads_binary = not self.writes_lines
         self.has_received = False
+        #: Why we have refused a frame and closed the connection.
+        self._refusal = ""
         #: Bytes of lines that are not yet a complete message.
         self._received = 0
 
@@ -141,7 +153,11 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
             super().dataReceived(data)  # type: ignore[no-untyped-call]
         except (BadFrame, NotAuthentic) as problem:
             self.bus.refused += 1
-            self.bus.log("warning", f"A frame from {self.link.peer_ip.decode()} was refused: {problem}")
+            peer = self.link.peer_ip.decode()
+            self._refusal = f"A frame from {peer} was refused: {problem}"
+            if isinstance(problem, NotAuthentic):
+                self._refusal += " (cluster-secret)"
+            self.bus.problems.enter(PEER_REFUSED, peer, self._refusal)
             self.drop()
 
     def frame_received(self, frame: bytes, is_binary: bool) -> None:
@@ -157,6 +173,8 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
                 self.bus.link_ready(self.link)
                 return None
             line = self.seal.open(line)
+        elif line.startswith(HELLO):
+            raise NotAuthentic("only the other node has a secret")
         message = self.decoder.decode(line, self.bus.knows(sender_of(line)))
         if not self.has_received:
             # A node that answers a binary frame with a line reads both formats; one that begins with a line may be
@@ -181,8 +199,9 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
         self.has_received = True
         self.writes_lines = writes_lines
         node = self.link.node
-        if node is not None and not writes_lines:
-            node.reads_lines_only = False
+        if node is not None:
+            node.link_failure = ""
+            node.reads_lines_only = node.reads_lines_only and writes_lines
 
     def drop(self) -> None:
         """Close the connection at once, and ignore the data that it has already received."""
@@ -200,12 +219,24 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
         self.transport.write(data)
         return len(data)
 
+    def _note_failure(self, reason: Failure) -> None:
+        """Keep the reason why a link has ended before its first frame, unless the node no longer wanted it."""
+        link, cause = self.link, self._refusal or describe_failure(reason)
+        if link.is_closed or self.has_received:
+            return
+        if link.node is not None:
+            link.node.link_failure = cause
+        elif "certificate" in cause:
+            self.bus.problems.enter(PEER_REFUSED, link.peer_ip.decode(), cause, remedy_for(cause))
+
     def connection_failed(self, reason: Failure) -> None:
+        self._note_failure(reason)
         self.link.protocol = None
         self.bus.link_gone(self.link)
 
     def connectionLost(self, reason: Failure = connectionDone) -> None:
         super().connectionLost()
+        self._note_failure(reason)
         node = self.link.node
         if node is not None and not self.has_received and not self.link.is_closed and not self.bus.secret:
             # The node may not have understood the first frame: begin the next link to it in the other format.
@@ -235,6 +266,8 @@ class BusLink(Link):
         limit = self.bus.send_limit_bytes or HARD_LIMIT_BYTES
         if self.unsent_bytes() > limit:
             self.bus.limit_exceeded += 1
+            cause = "The link was closed and its messages are lost, because too many waited to be sent"
+            self.bus.problems.enter(LINK_OVERFLOW, self.peer_ip.decode(), cause)
             protocol.drop()
 
     def close(self) -> None:
@@ -268,11 +301,11 @@ class Answering(Factory):
 class Bus:
     """All bus connections of one node.  `reactor` listens, connects and schedules."""
 
-    def __init__(self, reactor: Any, secret: bytes, now_ms: Callable[[], int], log: Callable[[str, str], None]) -> None:
+    def __init__(self, reactor: Any, secret: bytes, now_ms: Callable[[], int], problems: Problems) -> None:
         self.reactor = reactor
         self.secret = secret
         self.now_ms = now_ms
-        self.log = log
+        self.problems = problems
         #: Unix time, which binary frames contain.
         self.wall_ms = now_ms
         self.uses_tls = False

@@ -14,12 +14,18 @@ from miniredis.cluster.ownership.ownership import Ownership
 from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, format_mask, parse_record
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.ranges import mask_of, ranges_of
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.resp.errors import ReplyError
 
 RECORD_OPTION: Final = b"slot-record"
 RETRY_MS: Final = 300
 #: The time that a node without a record must run after its answer before we rely on its claims.
 GRACE_MS: Final = 1000
+UNANSWERED: Final = ProblemKind(
+    "cluster_inquiry_failing",
+    "Open the way to that node's port, and set masterauth and masteruser to a user that may send REPLCONF.",
+    grace_ms=10_000,
+)
 
 
 def record_question(offers: list[Transfer]) -> list[bytes]:
@@ -55,6 +61,7 @@ class Inquiries:
         nodes = self._nodes_to_ask()
         self._next_ms = {node: self._next_ms.get(node, 0) for node in nodes}
         self._answered_ms = {key: at_ms for key, at_ms in self._answered_ms.items() if key[0] in nodes}
+        self.world.engine.problems.retain(UNANSWERED, [node.id.decode() for node in nodes])
         for node in nodes:
             if node not in self._asking and self.world.now_ms() >= self._next_ms[node]:
                 self._ask(node)
@@ -107,10 +114,19 @@ class Inquiries:
         def answered(reply: object) -> None:
             self._asking.discard(node)
             self._next_ms[node] = world.now_ms() + RETRY_MS
+            self._note_answer(node, reply)
             decide(reply)
 
         self._asking.add(node)
         ask_once(world.engine, node, record_question([each for each in transfers if each.kind == Kind.OFFER]), answered)
+
+    def _note_answer(self, node: ClusterNode, reply: object) -> None:
+        problems = self.world.engine.problems
+        if isinstance(reply, bytes) or keeps_no_record(reply):
+            problems.remove(UNANSWERED, node.id.decode())
+            return
+        reason = reply.code().decode(errors="replace") if isinstance(reply, ReplyError) else "no answer"
+        problems.enter(UNANSWERED, node.id.decode(), f"It does not tell which slots its shard owns: {reason}")
 
     def _decide_transfer(self, transfer: Transfer, node: ClusterNode, reply: object) -> None:
         ownership = self.ownership

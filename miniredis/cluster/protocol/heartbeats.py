@@ -20,18 +20,20 @@ from miniredis.cluster.protocol.node import (
 )
 from miniredis.cluster.protocol.sending import Sender
 from miniredis.cluster.protocol.view import ClusterView
+from miniredis.dispatch.stats.problems import ProblemKind
 
 TICKS_A_SECOND = 10
 #: The number of random nodes of which the one with the oldest pong is pinged.
 PING_SAMPLE = 5
+COPIED_NODE = ProblemKind(
+    "cluster_node_copied", "Stop the copy, or start it without the nodes.conf of the other node.", expiry_ms=60_000
+)
 
 
 class Heartbeats(Sender):
     def __init__(self, world: Environment, view: ClusterView) -> None:
         super().__init__(world, view)
         self._ticks = 0
-        #: The IDs of nodes whose copies were reported in the log.
-        self._copied: set[bytes] = set()
 
     # -- links
 
@@ -121,10 +123,9 @@ class Heartbeats(Sender):
             self.ping(sender)
         elif self.world.now_ms() - sender.ping_sent_ms > self.world.settings.node_timeout_ms // 2:
             return False
-        if sender.id not in self._copied:
-            self._copied.add(sender.id)
-            address = f"{link.peer_ip.decode()}:{header.port or header.tls_port}"
-            self.world.log("warning", f"Ignoring {address} while node {sender.id.decode()}, whose ID it has, answers.")
+        address = f"{link.peer_ip.decode()}:{header.port or header.tls_port}"
+        cause = f"Ignoring {address} while node {sender.id.decode()}, whose ID it has, answers."
+        self.enter_problem(COPIED_NODE, address, cause)
         link.close()
         return True
 

@@ -10,6 +10,8 @@ Frames of an unknown node are answered, so that it can learn our name, and other
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from miniredis.cluster.protocol.failures import FailureDetector
 from miniredis.cluster.protocol.messages import NO_AGE, Gossip, Header
 from miniredis.cluster.protocol.node import (
@@ -47,6 +49,7 @@ class Membership:
         self.meets_all_until_ms = 0
         #: The nodes that were met while they were on our blacklist, with the time at which that entry would have ended.
         self._rejoined: dict[bytes, int] = {}
+        self.on_failed_handshake: Callable[[ClusterNode], None] = lambda node: None
 
     # -- meeting
 
@@ -69,6 +72,7 @@ class Membership:
         handshakes = [node for node in self.view.nodes.values() if node.flags & HANDSHAKE]
         for node in handshakes:
             if node.created_ms < oldest_ms:
+                self.on_failed_handshake(node)
                 self.view.remove(node)
 
     def was_met(self, header: Header, link: Link) -> None:

@@ -55,6 +55,7 @@ class ClusterNode:
         "inbound",
         "ip",
         "link",
+        "link_failure",
         "offset",
         "orphaned_ms",
         "ping_sent_ms",
@@ -103,6 +104,8 @@ class ClusterNode:
         #: The primaries that reported it as failing, and when.
         self.failure_reports: dict[bytes, int] = {}
         self.link: Link | None = None  # the link that we opened
+        #: Why our last link to it has failed; empty once it has answered.
+        self.link_failure = ""
         self.inbound: Link | None = None  # the link that it opened
         #: It rejected a binary frame: our links to it begin with lines.
         self.reads_lines_only = False

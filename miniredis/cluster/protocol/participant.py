@@ -45,6 +45,8 @@ class Participant(Heartbeats):
         self.election = Election(view)
         self.desertion = Desertion(view)
         self.takeovers = 0
+        #: Whether the last attempt to save has failed: then this node can neither vote nor ask for votes.
+        self.is_unsaved = False
         self.announce()
 
     def announce(self) -> None:
@@ -204,9 +206,11 @@ class Participant(Heartbeats):
     def save_now(self, sync: bool = True) -> bool:
         view = self.view
         if not self.world.save(render(view, self.world.wall_offset_ms()), sync):
-            self.world.log("warning", "The cluster's state could not be saved.")
+            if not self.is_unsaved:
+                self.world.log("warning", "The cluster's state could not be saved.")
+            self.is_unsaved = True
             return False
-        view.is_dirty = view.must_sync = False
+        view.is_dirty = view.must_sync = self.is_unsaved = False
         return True
 
     # -- called by commands

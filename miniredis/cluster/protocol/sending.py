@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import Final
+
 from miniredis.cluster.protocol import messages
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.failures import FailureDetector
@@ -24,6 +27,9 @@ from miniredis.cluster.protocol.node import (
     Link,
 )
 from miniredis.cluster.protocol.view import ClusterView
+from miniredis.dispatch.stats.problems import ProblemKind
+
+MESSAGE_DROPPED: Final = ProblemKind("cluster_message_dropped", "Publish shorter messages.", expiry_ms=60_000)
 
 
 class Counters:
@@ -63,6 +69,8 @@ class Sender:
         self.membership = Membership(view, self.failures)
         self.manual = ManualFailover(view)
         self.counters = Counters()
+        #: Enters a problem with its subject and cause; a node without a server only logs it.
+        self.enter_problem: Callable[[ProblemKind, str, str], None] = lambda _, __, cause: world.log("warning", cause)
 
     @property
     def myself(self) -> ClusterNode:
@@ -123,7 +131,7 @@ class Sender:
     def publish(self, channel: bytes, message: bytes, is_sharded: bool) -> None:
         """Send a message published by our client to the other nodes; a sharded one only to those of the shard."""
         if len(channel) + len(message) > messages.MAX_PUBLISHED:
-            self.world.log("warning", "A published message is too long for the other nodes.")
+            self.enter_problem(MESSAGE_DROPPED, "", "A published message is too long for the other nodes.")
             return
         head = self.myself.head()
         published = Publish(self.header(), channel, message, is_sharded)
