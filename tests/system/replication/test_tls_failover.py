@@ -5,7 +5,9 @@ from __future__ import annotations
 import signal
 import socket
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
+from threading import Thread
 from typing import Any
 
 import pytest
@@ -161,6 +163,93 @@ def test_sentinels_replace_a_killed_primary(
     client = replica.client()
     assert client.get("k") == b"v"
     assert client.set("after", "v")
+
+
+class Writer(Thread):
+    """Increments a counter on the primary that the sentinels name, until `is_stopped`."""
+
+    def __init__(self, sentinels: list[TlsProcess], files: Path) -> None:
+        super().__init__(daemon=True)
+        names = {"ssl_ca_certs": "ca.crt", "ssl_certfile": "client.crt", "ssl_keyfile": "client.key"}
+        options: Any = {"ssl": True, "socket_timeout": 20} | {key: str(files / name) for key, name in names.items()}
+        kind: Any = redis.sentinel.Sentinel
+        found = kind([("127.0.0.1", each.tls_port) for each in sentinels], sentinel_kwargs=options, **options)
+        self.client = found.master_for(NAME)
+        self.acknowledged = 0
+        self.is_stopped = False
+
+    def run(self) -> None:
+        while not self.is_stopped:
+            with suppress(redis.RedisError):
+                self.client.incr("counter")
+                self.acknowledged += 1
+
+    def wait_for_writes(self) -> None:
+        goal = self.acknowledged + 200
+        until(lambda: self.acknowledged >= goal, "the writes have stopped")
+
+
+@pytest.mark.alone
+def test_twistd_servers_fail_over_under_load_without_a_problem(
+    run: Run, tmp_path: Path, files: Path, count: Callable[[str, int], None]
+) -> None:
+    twistd = [program("twistd"), "-n", "--pidfile=", "miniredis"]
+    primary = run(twistd, *SECURE)
+    follow = ["--replicaof", "127.0.0.1", str(primary.tls_port)]
+    servers = [primary, *[run(twistd, *SECURE, *follow, wait=False) for _ in range(2)]]
+    until(lambda: primary.cli("INFO", "replication").count("state=online") == 2, "no sync")
+    sentinels = []
+    for number in range(3):
+        config = tmp_path / f"sentinel{number}.conf"
+        settings = {"monitor": f"127.0.0.1 {primary.tls_port} 2", "down-after-milliseconds": "2000"}
+        settings |= {"failover-timeout": "4000", "parallel-syncs": "2"}
+        config.write_text("".join(f"sentinel {name} {NAME} {value}\n" for name, value in settings.items()))
+        sentinels.append(run([*twistd, str(config), "--sentinel"], "--tls-replication", "yes", wait=False))
+    for sentinel in sentinels:
+        sentinel.wait_ready()
+        assert sentinel.cli("SENTINEL", "DEBUG", "info-period", "1000", "publish-period", "500") == "OK\n"
+    clients = {each: each.client() for each in servers + sentinels}
+
+    def agreed_primary(old: TlsProcess | None, replicas: int) -> TlsProcess:
+        def candidates() -> list[TlsProcess]:
+            ports = {clients[each].sentinel_master(NAME)["port"] for each in sentinels}
+            return [each for each in servers if ports == {each.tls_port} and each is not old]
+
+        until(lambda: bool(candidates()), "the sentinels do not agree")
+        new = candidates()[0]
+        until(lambda: new.cli("INFO", "replication").count("state=online") == replicas, "the replicas do not follow")
+        return new
+
+    for sentinel in sentinels:
+        until(lambda each=sentinel: "OK 3 usable" in each.cli("SENTINEL", "CKQUORUM", NAME), "they do not meet")
+    writer = Writer(sentinels, files)
+    writer.start()
+    try:
+        writer.wait_for_writes()
+        assert sentinels[0].cli("SENTINEL", "FAILOVER", NAME, "COORDINATED") == "OK\n"
+        second = agreed_primary(primary, 2)
+        writer.wait_for_writes()
+        acknowledged = writer.acknowledged
+        assert int(clients[second].get("counter")) >= acknowledged
+        for each, client in clients.items():
+            assert client.info("problems") == {"problems": 0}
+            assert "Problem " not in each.output  # the log has each problem that was ever listed
+
+        for sentinel in sentinels:
+            until(
+                lambda each=sentinel: (
+                    [replica["master-port"] for replica in clients[each].sentinel_slaves(NAME)] == [second.tls_port] * 2
+                ),
+                "the replicas are not seen",
+            )
+        kill(second)
+        count("kills", 1)
+        third = agreed_primary(second, 1)
+        writer.wait_for_writes()
+        assert int(clients[third].get("counter")) > acknowledged
+    finally:
+        writer.is_stopped = True
+        writer.join()
 
 
 def test_a_client_finds_the_primary_by_tls_sentinels(run: Run, tmp_path: Path, files: Path) -> None:
