@@ -143,7 +143,7 @@ def pending_scripts(ctx: Context, argv: list[bytes]) -> object:
     return sentinel_of(ctx).scripts.reply(ctx.now_ms)
 
 
-@command("CKQUORUM", 3, "2.8.4", "Tells whether enough sentinels are reachable for a failover.", "primary-name")
+@command("CKQUORUM", 3, "2.8.4", "Tells whether a failover could happen.", "primary-name")
 def ckquorum(ctx: Context, argv: list[bytes]) -> object:
     found = find_primary(ctx, argv[2])
     service_of(ctx).check_file()

@@ -95,8 +95,11 @@ def _link_findings(instance: Instance) -> Iterator[Finding]:
     if link.refusals:
         yield COMMAND_REFUSED, subject, _first_refusal(instance), ""
     if link.address_refusal:
-        cause = f"Other servers will be sent to its IP address after a failover. {link.address_refusal}"
-        yield ADDRESS_NOT_CERTIFIED, subject, cause, ""
+        yield ADDRESS_NOT_CERTIFIED, subject, _uncertified(instance), ""
+
+
+def _uncertified(instance: Instance) -> str:
+    return f"After a failover the others are sent to its IP address. {instance.link.address_refusal}"
 
 
 def _title(instance: Instance) -> str:
@@ -175,10 +178,19 @@ def _why_no_successor(primary: Instance, now_ms: int) -> str:
     for replica in primary.replicas.values():
         if replica.priority == 0:
             continue
-        reason = _link_failure(replica) or (_first_refusal(replica) if replica.link.refuses_promotion() else "")
-        if not reason and replica.primary_link_down_ms > longest_link_down_ms(primary, now_ms):
-            reason = "It has lost its primary too long ago"
+        reason = _why_not_promotable(primary, replica, now_ms)
         if not reason:
             return ""
         first = first or f"The {_title(replica)} is not usable. {reason}"
     return first
+
+
+def _why_not_promotable(primary: Instance, replica: Instance, now_ms: int) -> str:
+    if failure := _link_failure(replica):
+        return failure
+    if replica.link.refuses_promotion():
+        return _first_refusal(replica)
+    if replica.link.address_refusal:
+        return _uncertified(replica)
+    is_outdated = replica.primary_link_down_ms > longest_link_down_ms(primary, now_ms)
+    return "It has lost its primary too long ago" if is_outdated else ""

@@ -15,9 +15,13 @@ from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, read_lines
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.environment import TimeSource
+from miniredis.resp.errors import ReplyError
+from miniredis.sentinel.failover import select_replica
+from miniredis.sentinel.link import TcpChannel
 from miniredis.sentinel.service import SentinelService
 from miniredis.testing.memory import MemoryServer
 from sentinel.test_service import Client
+from sentinel.world import small_world
 
 from cluster.wires import Wires
 
@@ -156,6 +160,27 @@ def test_a_right_that_a_failover_needs_is_missed_beforehand(right):
     admin.call(b"ACL", b"SETUSER", b"default", b"+@all")
     assert group.after(6) == {}
     assert b"slaveof:calls=1" not in admin.call(b"INFO", b"commandstats")
+
+
+def test_a_name_that_is_announced_as_an_uncertified_address_prevents_a_failover(monkeypatch):
+    monkeypatch.setattr(TcpChannel, "refusal_as", lambda self, host: f"The certificate is not for {host}")
+    group = Group()
+    group.after(1)
+    (replica,) = group.first.sentinel.primaries["m"].replicas.values()
+    replica.address.host = "db.example"
+    assert "announce-hostnames yes" in group.after(1)["sentinel_announces_uncertified_address"]
+    assert "is not for 127.0.0.1" in group.verdict()
+    Client(group.first)("SENTINEL CONFIG SET announce-hostnames yes")
+    assert group.after(1) == {}
+
+
+def test_a_replica_that_accepts_the_promotion_is_preferred():
+    world = small_world(sentinels=1, quorum=1)
+    sentinel = world.sentinels()[0].sentinel
+    primary = sentinel.primaries["m"]
+    best = select_replica(sentinel, primary, world.now_ms())
+    best.link.note_reply([b"SLAVEOF"], ReplyError(b"NOPERM no permissions"))
+    assert select_replica(sentinel, primary, world.now_ms()) not in (best, None)
 
 
 def test_a_forbidden_channel_of_hellos_is_listed():
