@@ -59,14 +59,11 @@ class Mirror:
         self._follow_stopped_stream()
 
     def _follow_stopped_stream(self) -> None:
-        """A replica stops at a command whose value it cannot read, also within a transaction, and keeps its data."""
+        """A replica stops at a command whose value it cannot read.  What it serves then must still be of one moment."""
         before, self._errors = self._errors, self.engine.stats.counters.unexpected_errors
         if before != self._errors:
-            if not self.engine.role.is_replica or Cause.DISK not in self.world.causes:
-                self.world.require(Cause.DISK in self.world.causes, f"{self.machine} has counted an unexpected error")
-                return
-            for area in self.site.areas:
-                self.ledger.add_moment(area, stored_in(self.machine, area))
+            self.world.require(Cause.DISK in self.world.causes, f"{self.machine} has counted an unexpected error")
+            self.world.counts["torn transactions"] += self.engine.storage.is_torn
 
     def adopt(self, area: int, used=()) -> None:
         """`used`: the places that are copied in any case, with what their states leave out."""

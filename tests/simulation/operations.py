@@ -125,6 +125,9 @@ async def replace_replica(site, chance) -> None:
             await other.call("CLUSTER", "FORGET", old_id)
         await site.introduce(machine)
         await site.insist(machine, "CLUSTER", "REPLICATE", site.id_of(primary))
+        if site.is_synchronous and chance.random() < 0.5:
+            site.world.causes.add(Cause.FAILOVER)  # refused, unless the snapshot has come already
+            await machine.call("CLUSTER", "FAILOVER", chance.choice(["TAKEOVER", "FORCE"]))
         await machine.call("CLUSTER", "SAVECONFIG")
     await site.demand(site.problem)
 

@@ -6,6 +6,7 @@ from pkgutil import walk_packages
 from twisted.internet.defer import gatherResults
 from twisted.logger import globalLogBeginner
 
+from miniredis.persistence.history.keeper import NO_HISTORY
 from simulation import system
 from simulation.audit import audit
 from simulation.calls import KINDS, repertoire
@@ -119,12 +120,26 @@ async def _recover(site) -> None:
             world.require(world.now < began + PATIENCE_S, f"No progress after the mishaps: {problem}")
             await site.repair()
             checks = 0
+    await site.demand(lambda: _standing_problem(site))
     for client in site.clients:
         client.forget_primaries()
     await _each_client_steps(site)
     world.tell("operator", "finds all healthy")
     world.causes, site.last_event = set(), world.now
     await _each_client_steps(site)
+
+
+def _standing_problem(site) -> str:
+    """A problem that a server lists although all is healthy again.  Events end by their own expiry."""
+    for machine in site.machines + site.sentinels:
+        if machine.is_ready:
+            with machine.process.inspected():
+                listed, config = machine.engine.problems.listed(), machine.engine.config
+            for each in listed:
+                is_configured = each.kind is NO_HISTORY and not config.flag("appendonly")
+                if not each.kind.expiry_ms and not is_configured:
+                    return f"{machine} lists {each.title()}: {each.cause}"
+    return ""
 
 
 async def _each_client_steps(site) -> None:
