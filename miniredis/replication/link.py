@@ -6,6 +6,7 @@ from typing import Final
 
 from twisted.internet import tcp
 from twisted.internet.protocol import connectionDone
+from twisted.protocols.policies import ProtocolWrapper
 from twisted.python.failure import Failure
 
 from miniredis.dispatch.executor import Engine
@@ -85,7 +86,8 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
             self.transport.resumeProducing()
 
     def read_pending(self) -> None:
-        socket = self._connector.transport if self.connected else None  # below TLS
+        is_tls = isinstance(self.transport, ProtocolWrapper)
+        socket = self.transport.transport if is_tls else self.transport
         if not isinstance(socket, tcp.Connection):
             return
         for _ in range(PENDING_READS):
