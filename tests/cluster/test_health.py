@@ -71,6 +71,17 @@ def test_a_replica_that_gets_no_votes_says_so():
     assert second.logged().count("could not be saved") == 1
 
 
+def test_a_census_that_gets_no_answer_is_listed_while_slots_lack_an_owner():
+    joined = formed(2)  # these nodes have no ports for clients
+    first, second = nodes_of(joined)
+    second.call("CLUSTER", "DELSLOTS", 16383)
+    joined.run(25)
+    assert "cluster_census_failing" in listed(first)
+    second.call("CLUSTER", "ADDSLOTS", 16383)
+    joined.run(3)
+    assert listed(first) == {}
+
+
 def test_a_node_that_cannot_save_serves_keys_but_is_not_ok(wires, tmp_path):
     (folder := tmp_path / "node").mkdir()
     server = Server(wires, 7001, folder).start()

@@ -18,6 +18,7 @@ from miniredis.cluster.ownership.record import Kind, format_mask, parse_mask
 from miniredis.cluster.protocol.node import FAIL, NOADDR, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.resp.errors import error
 
 CENSUS_OPTION: Final = b"slot-census"
@@ -27,6 +28,12 @@ VACATED_NOTE: Final = b"vacated"
 FIRST_PAUSE_MS: Final = 700
 LONGEST_PAUSE_MS: Final = 10_000
 UNREACHABLE: Final = PFAIL | FAIL | NOADDR
+CENSUS_FAILING: Final = ProblemKind(
+    "cluster_census_failing",
+    "Let this node reach the port for clients of that node.",
+    grace_ms=10_000,
+    expiry_ms=30_000,
+)
 
 
 @dataclass(frozen=True)
@@ -92,6 +99,8 @@ class Orphans:
         if suspects & ~self._suspects:
             self._found, self._since_ms, self._pause_ms = 0, now_ms, FIRST_PAUSE_MS
         self._suspects = suspects
+        if not suspects:
+            self.world.engine.problems.retain(CENSUS_FAILING)
         if suspects and not self._is_asking and now_ms >= self._since_ms + self._pause_ms:
             self._take_census()
 
@@ -174,6 +183,8 @@ class Orphans:
             elif keeps_no_record(reply) or is_refused(reply):
                 others |= self._report_for(node).yours & self.world.record.given
             else:
+                cause = "Slots stay without an owner, because this primary does not tell which slots it holds"
+                self.world.engine.problems.enter(CENSUS_FAILING, node.id.decode(), cause)
                 return 0
             heard.add(node.shard_id)
         # A silent shard may have acknowledged writes to the slots.
