@@ -15,7 +15,7 @@ import hiredis
 import pytest
 
 import miniredis
-from released import content, extensions, queries, segments, slots
+from released import content, extensions, pages, queries, segments, slots
 
 from oracle.servers import ServerProcess, free_port
 from oracle.wire import SocketConnection
@@ -36,6 +36,10 @@ WITH_EXTENSIONS = pytest.mark.parametrize(
 #: The releases that also stored segments and a cluster with moved slots.
 WITH_SEGMENTS = pytest.mark.parametrize(
     "stored", [name for name in RELEASES if (FILES / name / "segments.zip").exists()], indirect=True
+)
+#: The releases that also stored pages, and a rewritten configuration with an included file.
+WITH_PAGES = pytest.mark.parametrize(
+    "stored", [name for name in RELEASES if (FILES / name / "pages.zip").exists()], indirect=True
 )
 MODULES = [word for name in content.MODULES for word in ("--loadmodule", f"miniredis.modules.{name}")]
 
@@ -189,6 +193,27 @@ def test_released_segments_are_loaded_completely(stored: Path, start: Start, set
     shutil.unpack_archive(stored / "segments.zip", stored / "segments")
     call = start(*settings, folder="segments")
     assert segments.read(call) == json.loads((stored / "segments.json").read_text())
+
+
+@WITH_PAGES
+@pytest.mark.parametrize("settings", [pages.SETTINGS, ("--appendonly", "yes")], ids=["on disk", "in memory"])
+def test_released_pages_patches_and_expiries_are_loaded(stored: Path, start: Start, settings: tuple[str, ...]) -> None:
+    shutil.unpack_archive(stored / "pages.zip", stored / "pages")
+    assert b"#FORMAT:6 segments" in (stored / "pages/appendonlydir/appendonly.aof.manifest").read_bytes()
+    call = start(*settings, folder="pages")
+    assert pages.read(call) == json.loads((stored / "pages.json").read_text())
+
+
+@WITH_PAGES
+def test_a_released_rewritten_configuration_keeps_its_users_and_loses_its_copies(stored: Path, start: Start) -> None:
+    file = stored / "rewritten" / "redis.conf"
+    file.write_text(file.read_text().replace("include ", f"include {file.parent}/"))
+    call = start(str(file), folder="rewritten")
+    assert call("ACL", "DRYRUN", "till", "SET", "key", "value") == b"OK"
+    assert b"kind=password_overridden,subject=user till" in call("INFO", "problems")
+    assert call("CONFIG", "REWRITE") == b"OK"
+    assert re.findall(r"(?m)^user (\w+)", file.read_text()) == ["till"]
+    assert call("AUTH", "shop", "spring") == call("AUTH", "till", "summer") == b"OK"
 
 
 @WITH_SEGMENTS

@@ -16,7 +16,7 @@ from released.tables import COUNT, Table, result_of
 
 RESULTS = {
     release: [*map(json.loads, (Path(__file__).parent / "files" / commit / "tables.jsonl").read_text().splitlines())]
-    for release, commit in {"0.3": "3299fbaa", "0.4": "8f8a466b", "0.5": "d5e0b395"}.items()
+    for release, commit in {"0.3": "3299fbaa", "0.4": "8f8a466b", "0.5": "d5e0b395", "0.6": "1ebbb7c0"}.items()
 }
 LATEST = list(RESULTS)[-1]
 #: These tables have each layout in each format twice; the others run at night.
@@ -52,14 +52,14 @@ def test_a_table_is_found_by_its_values_as_in_each_release_that_was_right(server
     "seeds", [range(1500), pytest.param(range(1500, layouts.COUNT), marks=pytest.mark.nightly)], ids=str
 )
 def test_a_header_is_found_where_a_release_found_it_and_no_row_is_lost_silently(seeds):
-    of_0_4, of_0_5 = (
+    of_0_4, of_0_5, of_0_6 = (
         "".join((Path(__file__).parent / "files" / commit / "layouts.txt").read_text().split())
-        for commit in ("8f8a466b", "d5e0b395")
+        for commit in ("8f8a466b", "d5e0b395", "1ebbb7c0")
     )
     for seed in seeds:
         verdict, told = layouts.verdict_of(seed)
         if verdict != layouts.RIGHT:
-            assert of_0_5[seed] != layouts.RIGHT, layouts.layout(seed)
+            assert layouts.RIGHT not in (of_0_5[seed], of_0_6[seed]), layouts.layout(seed)
         if verdict == layouts.TOO_LOW:
             assert "--header-line" in told and of_0_5[seed] == layouts.TOO_LOW, layouts.layout(seed)
         if of_0_4[seed] == layouts.RIGHT:

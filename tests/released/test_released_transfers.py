@@ -12,9 +12,9 @@ from released import transfers
 
 pytestmark = pytest.mark.slow
 
-EARLIER, LATER, NEWEST = (
+EARLIER, LATER, *NEWEST = (
     json.loads((Path(__file__).parent / "files" / release / "transfers.json").read_text())
-    for release in ("3299fbaa", "8f8a466b", "d5e0b395")
+    for release in ("3299fbaa", "8f8a466b", "d5e0b395", "1ebbb7c0")
 )
 #: The cases in which 0.3 and 0.4 differ, and in which parts.  The later result holds; --like 0.3 gives the other.
 DIFFERENCES = {
@@ -49,7 +49,7 @@ def server():
 @pytest.mark.parametrize("name", transfers.CASES)
 def test_a_released_command_line_gives_the_same_result(server, name):
     result = transfers.run_case(name, server)
-    assert result == NEWEST[name]
+    assert [result] * len(NEWEST) == [each[name] for each in NEWEST]
     if name in STOPPED:
         remove_notes(result, "'id' does not give the keys")
         assert result == EARLIER[name]
@@ -82,6 +82,6 @@ def test_an_option_gives_the_result_of_0_4(server, name):
 def test_the_releases_differ_only_in_the_listed_cases():
     assert list(EARLIER) == list(transfers.FIRST_CASES)
     assert list(LATER) == [*transfers.FIRST_CASES, *transfers.LATER_CASES]
-    assert list(NEWEST) == list(transfers.CASES)
+    assert all(list(each) == list(transfers.CASES) for each in NEWEST)
     parts = {name: {part for part in old if old[part] != LATER[name][part]} for name, old in EARLIER.items()}
     assert {name: differing for name, differing in parts.items() if differing} == DIFFERENCES

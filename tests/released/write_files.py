@@ -19,7 +19,7 @@ from pathlib import Path
 from subprocess import PIPE
 
 import reference_servers
-from released import content, extensions, folders, queries, segments, slots
+from released import content, extensions, folders, pages, queries, segments, slots
 
 from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
@@ -156,6 +156,30 @@ class Writer:
         server.process.wait()
         shutil.make_archive(str(self.target / "segments"), "zip", server.folder, "appendonlydir")
 
+    def write_pages(self) -> None:
+        """The files of a killed server with pages, patches and records for expiries."""
+        server, call = self.start(*pages.SETTINGS)
+        pages.write(call, rewrite_log)
+        call("WAITAOF", 1, 0, 0)
+        self.write_json("pages.json", pages.read(call))
+        server.process.kill()
+        server.process.wait()
+        (server.folder / "appendonlydir" / "appendonly.aof.reserve").unlink()  # it only keeps room on the disk
+        shutil.make_archive(str(self.target / "pages"), "zip", server.folder, "appendonlydir")
+
+    def write_rewritten_includes(self) -> None:
+        """A configuration after CONFIG REWRITE: the user `shop` is as in the included file, `till` has changed."""
+        folder = self.target / "rewritten"
+        folder.mkdir()
+        (folder / "users.conf").write_text("user shop on >spring ~* +@all\nuser till on >spring ~* +get\n")
+        path = folder / "redis.conf"
+        path.write_text(f"include {folder}/users.conf\n")
+        server, call = self.start(str(path))
+        call("ACL", "SETUSER", "till", "resetpass", ">summer", "+set")
+        call("CONFIG", "REWRITE")
+        server.stop()
+        path.write_text(path.read_text().replace(f"{folder}/", "").replace(str(server.folder), "."))
+
     def write_moved_slots(self) -> None:
         """Two primaries after an atomic migration, and amid one by keys.  Each has a snapshot and a log."""
         nodes = [self.start(*slots.SETTINGS, "--appendonly", "yes", port=free_node_port()) for _ in slots.NODES]
@@ -259,6 +283,8 @@ def main() -> None:
         for name in folders.WRITERS:
             writer.write_folder_with_history(name)
         writer.write_segments()
+        writer.write_pages()
+        writer.write_rewritten_includes()
         writer.write_moved_slots()
         writer.write_transfers()
         writer.write_group()
