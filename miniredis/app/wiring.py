@@ -44,7 +44,7 @@ def follow_config(engine: Engine) -> None:
             engine.delivery.event_stream = EventStream(
                 engine.keyspace,
                 engine.admission,
-                engine.log,
+                engine.problems,
                 classes,
                 key=config.text("stream-keyspace-events-key"),
                 pattern=config.text("stream-keyspace-events-match"),

@@ -40,6 +40,12 @@ def _flush_later(ctx: Context, argv: list[bytes]) -> bool:
     return mode == b"async"
 
 
+def _count_freed(ctx: Context, keys: int, later: bool) -> None:
+    """Count the keys in `lazyfreed_objects`, as Redis does unless it cannot wait.  Large tables count themselves."""
+    if keys < LARGE and (later or ctx.may_block):
+        ctx.keyspace.discarded.freed += keys
+
+
 @group.command(
     "FLUSHDB",
     flags="write",
@@ -54,6 +60,7 @@ def flushdb(ctx: Context, argv: list[bytes]) -> object:
     later = _flush_later(ctx, argv)
     keys = ctx.keyspace.flush(ctx.db.index)
     ctx.flushed(ctx.db.index, keys)
+    _count_freed(ctx, keys, later)
     return OK if later or keys < LARGE else ctx.server.wait_until_freed(ctx, OK)
 
 
@@ -73,6 +80,7 @@ def flushall(ctx: Context, argv: list[bytes]) -> object:
     for database in ctx.keyspace.databases:
         keys = ctx.keyspace.flush(database.index)
         ctx.flushed(database.index, keys)
+        _count_freed(ctx, keys, later)
         most = max(most, keys)
     ctx.server.flushed_all(ctx)
     return OK if later or most < LARGE else ctx.server.wait_until_freed(ctx, OK)

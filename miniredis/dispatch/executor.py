@@ -120,7 +120,7 @@ class Engine(Server):
         self.stats = ServerStatistics(keyspace, commands, self.clients, time, self.log)
         self.timer = CallTimer(self.stats, time)
         self.memory = MemoryUsage(keyspace, self.clients.memory, self.stats)
-        self.client_limits = ClientLimits(self.clients, config, self.stats, time, self.log)
+        self.client_limits = ClientLimits(self.clients, config, self.stats, time, self.log, self.problems)
         self.monitors = Monitors(self.timer, time)
         self.pubsub = PubSub()
         self.notifications = KeyspaceNotifications(self.pubsub, keyspace)

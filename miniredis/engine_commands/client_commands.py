@@ -210,7 +210,10 @@ def end_session(session: Session, ctx: Context) -> None:
     reply="status",
 )
 def client_no_evict(ctx: Context, argv: list[bytes]) -> object:
-    session_of(ctx).no_evict = is_on(argv[2])
+    session, engine = session_of(ctx), engine_of(ctx)
+    session.no_evict = is_on(argv[2])
+    if engine.clients.memory.is_exceeded():
+        engine.client_limits.evict_now(session)
     return OK
 
 

@@ -103,6 +103,8 @@ class SnapshotLoader:
         self.aux: dict[bytes, bytes] = {}
         self.keys: int = 0
         self.expired: int = 0
+        #: Count an expired key as expired, not as loaded, also if it is stored so that others learn of its deletion.
+        self.counts_expired: bool = False
         #: Raise FormatError for a key that exists, instead of replacing it.
         self.refuse_existing: bool = False
         #: False: only check the input, store nothing.
@@ -154,7 +156,7 @@ class SnapshotLoader:
         if not self.keeps_keys or not database.takes_keys_unseen():
             return 0
         rules = None if database.access is None else database.access.rules()
-        least_ms = self._keyspace.now_ms if self._drop_expired else 0
+        least_ms = self._keyspace.now_ms if self._drop_expired or self.counts_expired else 0
         database.note_keys()
         keys = reader.load_into(database.table, most, least_ms, rules, database.volatile_keys.table)
         self.keys += keys
@@ -174,7 +176,8 @@ class SnapshotLoader:
 
     def _put(self, reader: RdbReader) -> None:
         expiry_ms = reader.expiry_ms
-        if expiry_ms >= 0 and self._drop_expired and expiry_ms < self._keyspace.now_ms:
+        is_expired = 0 <= expiry_ms < self._keyspace.now_ms
+        if is_expired and self._drop_expired:
             self.expired += 1
             self._keyspace.databases[reader.db].kept.pop(reader.key)
             return
@@ -194,4 +197,7 @@ class SnapshotLoader:
                 access.set_frequency(key, reader.frequency)
             elif not access.counts and reader.idle_s >= 0:
                 access.set_idle(key, reader.idle_s * 1000)
-        self.keys += 1
+        if is_expired and self.counts_expired:
+            self.expired += 1
+        else:
+            self.keys += 1

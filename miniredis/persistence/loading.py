@@ -257,6 +257,7 @@ class Loading:
             # Expired keys must be loaded too if commands of a log follow: these assume the complete data.
             drops_expired = not file.is_log and not file.copy_path
             loader = SnapshotLoader(self.engine.keyspace, drops_expired, verify, file.size)
+            loader.counts_expired = drops_expired and not self.engine.role.is_replica
             # Neither this server nor Redis writes a key twice, and Redis does not start with such a file either.
             loader.refuse_existing = not file.is_log or self.engine.keyspace.total_keys() == 0
             loader.reader.feed(first)

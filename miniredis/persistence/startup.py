@@ -13,6 +13,7 @@ from miniredis.data_folder import names
 from miniredis.data_folder.folder import Folder
 from miniredis.data_folder.settings import demand_known_format
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
@@ -215,6 +216,9 @@ class Startup:
         engine.delivery.refresh_listening()
         engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
         self.is_reloading = True
+        # A slow script of the log lets other clients in.
+        earlier_gate = engine.admission.gates & GATE_LOADING
+        engine.admission.gates |= GATE_LOADING
         try:
             while not loading.step():
                 pass
@@ -225,6 +229,7 @@ class Startup:
             own.drop()
         finally:
             self.is_reloading = False
+            engine.admission.gates = engine.admission.gates & ~GATE_LOADING | earlier_gate
             loading.close()
             engine.keyspace.set_expire_policy(policy)
             engine.delivery.log_sinks = sinks

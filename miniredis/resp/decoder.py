@@ -96,6 +96,10 @@ class RequestDecoder:
             total += command_size(argv)
         return total
 
+    def awaited_bytes(self) -> int:
+        """Bytes of a big argument that were announced and have not arrived."""
+        return 0 if self._room is None else max(int(self._bulk_length - self._filled - self._queue_bytes), 0)
+
     def is_gathering(self) -> bool:
         """Whether a big argument is incomplete, so that `receive_from` can receive it in place."""
         return self._room is not None and self._filled < self._bulk_length + 2 and self._queue is None

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+import pytest
+
 from commands.conftest import CommandServer
 
 
@@ -23,3 +25,16 @@ def test_config_resetstat_resets_the_count_of_freed_objects() -> None:
     assert freed() >= 5000
     client.run("CONFIG RESETSTAT")
     assert freed() == 0
+
+
+@pytest.mark.parametrize(
+    ("requests", "freed"),
+    [("FLUSHALL SYNC", 3), ("FLUSHDB", 3), ("MULTI;FLUSHALL ASYNC;EXEC", 3), ("MULTI;FLUSHALL SYNC;EXEC", 0)],
+)
+def test_the_keys_of_a_flush_count_as_in_redis(requests: str, freed: int) -> None:
+    server = CommandServer()
+    client = server.client()
+    server.engine.keyspace.discarded.free(1 << 30)
+    for request in ["CONFIG RESETSTAT", "MSET a 1 b 2 c 3", *requests.split(";")]:
+        client.run(request)
+    assert b"lazyfreed_objects:%d\r\n" % freed in client.run("INFO memory")

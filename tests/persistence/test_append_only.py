@@ -763,6 +763,19 @@ def test_stopping_writes_the_rest_of_the_log(start: Start) -> None:
     assert start(appendonly="yes").digest() == server.digest()
 
 
+def test_clients_get_loading_while_debug_loadaof_runs_a_slow_script(start: Start, folder: Path) -> None:
+    server = start(appendonly="yes")
+    client, other, engine = server.client(), server.client(), server.engine
+    client.run("CONFIG SET busy-reply-threshold 0")
+    with increment(folder).open("ab") as log:
+        log.write(b"*3\r\n$4\r\nEVAL\r\n$22\r\nfor i=1,3000000 do end\r\n$1\r\n0\r\n")
+    replies: list[bytes] = []
+    engine.process.while_busy = lambda: engine.run_interlude(lambda: replies.append(other.run("PING")))
+    assert client.run("DEBUG LOADAOF") == b"+OK\r\n"
+    assert {reply.split()[0] for reply in replies} == {b"-LOADING"}
+    assert other.run("PING") == b"+PONG\r\n"
+
+
 def test_debug_loadaof_loads_the_log_again(start: Start, folder: Path) -> None:
     server = start(appendonly="yes")
     fill(server)

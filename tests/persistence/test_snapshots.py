@@ -286,6 +286,16 @@ def test_expired_and_empty_keys_of_a_snapshot_are_not_loaded(start: Start, tmp_p
     assert start().said("1 empty keys were left out")
 
 
+def test_expired_keys_that_stay_for_replicas_count_as_expired(start: Start, tmp_path: Path) -> None:
+    expired = b"\xfc" + (1).to_bytes(8, "little") + b"\x00\x04gone\x01x"
+    origin = b"\xfa\x07repl-id\x28" + b"a" * 40
+    (tmp_path / "dump.rdb").write_bytes(b"REDIS0009" + origin + b"\x00\x01k\x01v" + expired + b"\xff" + bytes(8))
+    server = start()
+    info = server.client().run("INFO persistence")
+    assert b"rdb_last_load_keys_expired:1" in info and b"rdb_last_load_keys_loaded:1" in info
+    assert server.engine.keyspace.total_keys() == 2
+
+
 class FewLibraries:
     """Stores libraries without running Lua."""
 

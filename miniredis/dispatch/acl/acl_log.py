@@ -87,8 +87,8 @@ class AclLog:
         del self.entries[self.longest :]
 
     def resize(self, longest: int) -> None:
+        """As in Redis, the entries above a lower limit stay until the next new one."""
         self.longest = longest
-        del self.entries[longest:]
 
     def reset(self) -> None:
         self.entries.clear()

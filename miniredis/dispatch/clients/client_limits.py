@@ -14,6 +14,7 @@ from miniredis.config.config import Config
 from miniredis.dispatch.clients.clients import ClientTable, describe, memory_of, output_bytes
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.environment import EngineLog, TimeSource
+from miniredis.dispatch.stats.problems import ProblemKind, Problems
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.resp.decoder import BIG_ARGUMENT
 
@@ -34,18 +35,32 @@ UNAUTHENTICATED_BYTES: Final = 64 * 1024
 READ_AHEAD_BYTES: Final = 256 * 1024
 ALL_READ_AHEAD_BYTES: Final = 16 * 1024 * 1024
 
+#: The subject is the directive whose limit was exceeded.
+CLOSED_AT_LIMIT: Final = ProblemKind(
+    "clients_closed_at_limit",
+    "The log names each client. Raise that limit, or let the clients send less and read their replies sooner.",
+    expiry_ms=60_000,
+)
+
 
 class ClientLimits:
     """The client limits of one server; 0 means no limit."""
 
     def __init__(
-        self, clients: ClientTable, config: Config, stats: ServerStatistics, time: TimeSource, log: EngineLog
+        self,
+        clients: ClientTable,
+        config: Config,
+        stats: ServerStatistics,
+        time: TimeSource,
+        log: EngineLog,
+        problems: Problems,
     ) -> None:
         self._clients = clients
         self._config = config
         self._stats = stats
         self._time = time
         self._log = log
+        self._problems = problems
         #: (hard bytes, soft bytes, soft seconds) of normal clients, replicas and subscribers.
         self.output: list[tuple[int, int, int]] = [(0, 0, 0), (0, 0, 0), (0, 0, 0)]
         self.query_bytes: int = 1 << 30
@@ -95,7 +110,7 @@ class ClientLimits:
             is_over = True
         if is_over:
             self._stats.counters.output_limit_disconnections += 1
-            self._log_disconnection("overcoming of output buffer limits", session)
+            self._log_disconnection("overcoming of output buffer limits", "client-output-buffer-limit", session)
         return is_over
 
     def query_exceeded(self, session: Session, complete: int = 0) -> bool:
@@ -110,11 +125,13 @@ class ClientLimits:
             self.recount(session)
         if complete + session.decoder.pending_bytes() + session.queued_bytes > self.query_bytes:
             self._stats.counters.query_limit_disconnections += 1
-            self._log_disconnection("reaching the max query buffer length", session)
+            self._log_disconnection("reaching the max query buffer length", "client-query-buffer-limit", session)
             return True
         memory = self._clients.memory
-        if 0 < memory.limit < memory.total + complete:
-            self._evict(session, complete)
+        # Redis takes the memory for a big argument when it is announced, and so evicts its sender at that time.
+        coming = complete + session.decoder.awaited_bytes()
+        if 0 < memory.limit < memory.total + coming:
+            self._evict(session, coming)
             return session.closing
         return False
 
@@ -134,9 +151,11 @@ class ClientLimits:
         self._disconnect(session)
         return False
 
-    def _log_disconnection(self, why: str, session: Session) -> None:
+    def _log_disconnection(self, why: str, directive: str, session: Session) -> None:
         text = describe(session, self._clients).decode("utf-8", "replace")
-        self._log("warning", f"Client {text} closed for {why}.")
+        self._log("notice", f"Client {text} closed for {why}.")
+        if session.decoder.authenticated:  # anybody can exceed the limits that hold before AUTH
+            self._problems.enter(CLOSED_AT_LIMIT, directive, f"Clients were closed for {why}")
 
     def check_clients(self) -> None:
         """Disconnect clients that were idle, or above a soft limit, for too long; called periodically.
@@ -170,7 +189,7 @@ class ClientLimits:
         self._evict_if_exceeded()
 
     def evict_now(self, caller: Session) -> None:
-        """Meet a lowered `maxmemory-clients` within the caller's command; the caller gets its reply in any case."""
+        """Meet `maxmemory-clients` within the caller's command; the caller gets its reply in any case."""
         self._evict(None, 0, caller)
 
     def _evict_soon(self) -> None:
@@ -202,6 +221,7 @@ class ClientLimits:
             self._stats.counters.evicted_clients += 1
             text = describe(session, self._clients).decode("utf-8", "replace")
             self._log("notice", f"Evicting client: {text}")
+            self._problems.enter(CLOSED_AT_LIMIT, "maxmemory-clients", "Clients were evicted for their memory")
             if session is caller:
                 session.close_after_output()
             else:

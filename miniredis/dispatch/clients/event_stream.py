@@ -11,8 +11,8 @@ from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.dispatch.admission import Admission
-from miniredis.dispatch.environment import EngineLog
 from miniredis.dispatch.sinks import Replay
+from miniredis.dispatch.stats.problems import ProblemKind, Problems
 from miniredis.keyspace.database import Database, value_memory
 from miniredis.keyspace.effects import NOTIFY_KEY_MISS, NOTIFY_STREAM, Event
 from miniredis.keyspace.keyspace import Keyspace
@@ -23,6 +23,10 @@ from miniredis.resp.glob import Glob
 MEMORY_DIVISOR: Final = 10
 #: No text in an entry takes more than this part of that memory, so that one event cannot displace all unread ones.
 TEXT_DIVISOR: Final = 16
+
+DROPPED: Final = ProblemKind(
+    "keyspace_events_dropped", "Delete that key, or choose another stream-keyspace-events-key.", expiry_ms=60_000
+)
 
 
 def entries_of(event: Event) -> list[list[bytes]]:
@@ -58,7 +62,7 @@ class EventStream:
         self,
         keyspace: Keyspace,
         admission: Admission,
-        log: EngineLog,
+        problems: Problems,
         classes: int,
         key: bytes,
         pattern: bytes,
@@ -67,7 +71,7 @@ class EventStream:
     ) -> None:
         self._keyspace = keyspace
         self._admission = admission
-        self._log = log
+        self._problems = problems
         #: A read must not become a write: it may run while writes are paused.
         self.classes = classes & ~NOTIFY_KEY_MISS
         self._key = key
@@ -76,7 +80,7 @@ class EventStream:
         self._max_bytes = maxmemory // MEMORY_DIVISOR
         #: By how many bytes the streams may grow before all of them are measured again.
         self._room: int = 0
-        self._has_warned = False
+        self._has_dropped = False
 
     def append(self, events: list[Event]) -> list[Replay]:
         """Append the chosen events, add an event for each stream that changed, and return the commands to log."""
@@ -103,7 +107,7 @@ class EventStream:
         try:
             stream.add(entry_id, entry)
         except UnreadableValue:
-            self._warn("cannot be read from the disk")
+            self._warn(database, "cannot be read from the disk")
             return
         _trim(stream, self._max_length)
         argv = [b"XADD", self._key, b"MAXLEN", b"%d" % stream.size(), format_id(entry_id), *entry]
@@ -139,27 +143,28 @@ class EventStream:
         self._room = min(self._max_bytes - total, self._max_bytes // TEXT_DIVISOR)
 
     def _stream_in(self, database: Database) -> StreamValue | None:
-        """The stream, which is created if need be; None, with one warning, while this server cannot write it."""
+        """The stream, which is created if need be; None, with a standing problem, while this server cannot write it."""
         key = self._key
         if not self._admission.owns_slot_of(key):
-            self._warn("is in a slot that this node does not serve")
+            self._warn(database, "is in a slot that this node does not serve")
             return None
         try:
             stream = database.table.get(key)
         except UnreadableValue:
-            self._warn("cannot be read from the disk")
+            self._warn(database, "cannot be read from the disk")
             return None
         if stream is None:
             stream = StreamValue(self._keyspace.limits)
             database.put(key, stream)
         if not isinstance(stream, StreamValue) or stream.last_id == MAX_ID:
-            self._warn("is not a stream that can take entries")
+            self._warn(database, "is not a stream that can take entries")
             return None
-        self._has_warned = False
+        if self._has_dropped:
+            self._problems.remove(DROPPED, f"db{database.index}")
         database.kept.set(key, value=True)
         return stream
 
-    def _warn(self, reason: str) -> None:
-        if not self._has_warned:
-            self._has_warned = True
-            self._log("warning", f"Keyspace events are dropped: stream-keyspace-events-key {reason}.")
+    def _warn(self, database: Database, reason: str) -> None:
+        cause = f"Keyspace events are dropped: stream-keyspace-events-key {reason}."
+        self._problems.enter(DROPPED, f"db{database.index}", cause)
+        self._has_dropped = True

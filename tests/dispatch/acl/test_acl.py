@@ -271,6 +271,8 @@ def test_acllog_max_len_bounds_the_acl_log() -> None:
         client.call(b"AUTH", b"user%d" % number, b"x")
     assert [entry.user for entry in server.engine.acl.log.entries] == [b"user9", b"user8", b"user7"]
     client.call(b"CONFIG", b"SET", b"acllog-max-len", b"1")
+    assert len(server.engine.acl.log.entries) == 3  # as in Redis, until the next new entry
+    client.call(b"AUTH", b"another", b"x")
     assert len(server.engine.acl.log.entries) == 1
     client.call(b"CONFIG", b"SET", b"requirepass", b"x")
     stranger = server.connect()

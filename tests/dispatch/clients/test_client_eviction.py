@@ -21,7 +21,7 @@ def server_with(limit: bytes) -> MemoryServer:
 
 def hold(client: MemoryClient, size: int) -> None:
     """Send the beginning of a request, which the server has to buffer."""
-    client.send(b"*2\r\n$3\r\nGET\r\n$%d\r\n" % (2 * size) + b"x" * size)
+    client.send(b"*2\r\n$3\r\nGET\r\n$%d\r\n" % (size + 1) + b"x" * size)
 
 
 def test_the_largest_clients_are_evicted_until_the_limit_is_met() -> None:
@@ -192,3 +192,20 @@ def test_unread_replies_are_limited_until_a_client_has_logged_in() -> None:
     is_over = server.engine.client_limits.output_exceeded
     assert not is_over(user.session, 70_000) and not is_over(stranger.session, 60_000)
     assert is_over(stranger.session, 70_000)
+
+
+def test_a_client_is_evicted_when_it_announces_an_argument_above_the_limit() -> None:
+    server = server_with(b"1mb")
+    other, sender = server.connect(), server.connect()
+    sender.send(b"*2\r\n$3\r\nGET\r\n$2000000\r\n" + b"x" * 1000)
+    assert sender.is_closed
+    assert b"kind=clients_closed_at_limit,subject=maxmemory-clients" in other.call(b"INFO", b"problems")
+
+
+def test_a_client_above_the_limit_is_evicted_when_it_ends_its_protection() -> None:
+    client = server_with(b"100kb").connect()
+    client.call(b"CLIENT", b"NO-EVICT", b"ON")
+    client.call(b"WATCH", b"x" * 60_000)
+    client.call(b"WATCH", b"y" * 60_000)
+    client.send(encode_command([b"CLIENT", b"NO-EVICT", b"OFF"]))
+    assert client.is_closed
