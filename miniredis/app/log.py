@@ -1,7 +1,7 @@
 """Writes log lines to a file, standard output or syslog, from the configured level on.
 
 The observer must not print or raise: Twisted would send that back to it as a new event.  Each line is written at once
-and without a buffer.  If the disk is full, lines are lost, but the server continues.
+and without a buffer.  If the disk is full, lines are lost, but the server continues and lists the problem.
 """
 
 from __future__ import annotations
@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Final
 
 from twisted.logger import ILogObserver, LogEvent
@@ -35,6 +34,9 @@ class LogFile:
         self._descriptor = self._open()
         #: Whether a file that was deleted is created again.
         self.is_made_again = True
+        #: The system's reasons if the last line was lost, and if the path could not be opened again.
+        self.write_failure = ""
+        self.open_failure = ""
 
     def _open(self) -> int:
         if not self.path:
@@ -42,12 +44,16 @@ class LogFile:
         return operating_system.open_file(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 
     def write(self, data: bytes) -> None:
-        """Append `data`; ignore errors of the system."""
+        """Append `data`; errors of the system are only noted."""
         if self._was_moved() and (self.is_made_again or not self._was_deleted()):
             self.reopen()
-        with suppress(OSError):
+        try:
             while data:
                 data = data[operating_system.write_text(self._descriptor, data) :]
+        except OSError as problem:
+            self.write_failure = problem.strerror or str(problem)
+        else:
+            self.write_failure = ""
 
     def _was_moved(self) -> bool:
         """Whether the path no longer names the open file: logrotate renames it and need not send a signal."""
@@ -58,10 +64,13 @@ class LogFile:
 
     def reopen(self) -> None:
         """Open the path again after its file was renamed; if that fails, keep writing to the old file."""
-        with suppress(OSError):
+        try:
             descriptor = self._open()
             self.close()
-            self._descriptor = descriptor
+        except OSError as problem:
+            self.open_failure = problem.strerror or str(problem)
+        else:
+            self._descriptor, self.open_failure = descriptor, ""
 
     def close(self) -> None:
         """Close the file; later writes are ignored."""
@@ -131,6 +140,10 @@ class ServerLog:
             for line in (event_text(event) + "\n" + event_failure(event)).split("\n"):
                 if line:
                     operating_system.write_system_log(_PRIORITIES[level], line.replace("\0", "\\x00"))
+
+    def failure(self) -> str:
+        """Why the last line did not reach the log; empty if it did."""
+        return self._file.write_failure or self._file.open_failure
 
     def leave_deleted(self) -> None:
         """Do not create the log file again if it is deleted."""

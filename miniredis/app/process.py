@@ -21,23 +21,24 @@ from typing import Any, Final
 from twisted.internet.defer import Deferred
 
 from miniredis import operating_system
+from miniredis.app.config_file import ConfigFile
 from miniredis.app.launcher import STANDARD_ERROR
 from miniredis.app.log import LogFile, ServerLog
 from miniredis.app.memory import WORTH_BYTES, growth_switch
 from miniredis.app.open_files import ClientCapacity, TooFewFiles
 from miniredis.app.platform import build_warning, lua_warning
 from miniredis.app.ports.activation import handed_over, inherited_sockets
-from miniredis.app.programs.options import Start, fatal, find_files, read_file
+from miniredis.app.programs.options import Start, fatal
 from miniredis.app.service import ListenFailed, MiniRedisService
 from miniredis.app.services.ordered import OrderedService
 from miniredis.app.supervisor import Supervisor
 from miniredis.config.reader import ConfigError
-from miniredis.config.rewriter import rewrite
 from miniredis.data_folder.folder import Folder
 from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.environment import is_failed_allocation
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.hooks import ShutdownRequest
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS, LockMode
 from miniredis.operating_system.allocator import Allocator, release_code_pages
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
@@ -47,6 +48,13 @@ from miniredis.resp.errors import ReplyError, error
 STOP_MS: Final = 1 << 40
 #: Encoded in advance, since there may be no memory for a line of the log.
 PANIC_LINE: Final = b"miniredis: out of memory or a fatal internal error; exiting without saving\n"
+
+#: While data cannot be saved, the folder is tried again after this time.
+FOLDER_CHECK_MS: Final = 5000
+CANNOT_SAVE: Final = ProblemKind(
+    "folder_not_writable", "Choose another folder by --dir, or keep nothing on disk by --save '' --appendonly no."
+)
+LOG_FAILS: Final = ProblemKind("log_not_written", "Make room for the logfile, or let this user write it.")
 
 
 class ServerProcess(OrderedService):
@@ -89,9 +97,13 @@ class ServerProcess(OrderedService):
         self.engine.process.restart = self._restart
         self.server.on_fatal = self._die
         self.log.on_unhandled = self._check_unhandled
+        self._config_file = ConfigFile(start, self.engine, self.server.disk)
         if start.config_file:
             self.engine.process.config_file = start.config_file
-            self.engine.process.rewrite_config = self._rewrite_config
+            self.engine.process.rewrite_config = self._config_file.rewrite
+            self.engine.process.store_users = self._config_file.store_users
+        self._folder_check_ms = 0
+        self.server.upkeep.rounds += [self._check_log, self._check_folder_again]
 
     def _release_code_pages(self) -> None:
         engine = self.engine
@@ -189,7 +201,7 @@ class ServerProcess(OrderedService):
         if save:
             try:
                 if self.start.config_file:
-                    self._rewrite_config()
+                    self._config_file.rewrite()
             except (OSError, ConfigError) as problem:
                 self.server.log("warning", f"Can't restart: the configuration was not written: {problem}")
                 return False
@@ -199,11 +211,6 @@ class ServerProcess(OrderedService):
         self.engine.time.sleep(delay_ms / 1000)
         os.chdir(self.start.folder)
         operating_system.replace_process([sys.executable, *sys.orig_argv[1:]])
-
-    def _rewrite_config(self, with_defaults: bool = False) -> None:
-        path = self.start.config_file
-        text = rewrite(read_file(path), self.config, find_files, with_defaults)
-        self.server.disk.save_state(path, text, is_shared=True)
 
     def _choose_port(self) -> None:
         """With port-file, and no port configured, choose a free port."""
@@ -225,7 +232,10 @@ class ServerProcess(OrderedService):
             None, [build_warning(), "" if self.config.sentinel else lua_warning(), *self.start.warnings]
         ):
             self.server.log("warning", line)
-        self._check_folder()
+        self._config_file.list_overridden(self.config.loaded_lines)
+        if self._keeps_data():
+            self._lock_folder()
+            self._check_folder()
         capacity, sessions = ClientCapacity(self.config, self.server.log), self.server.engine.clients.sessions
         self.server.engine.storage.reserve_descriptors = lambda count: capacity.reserve(count, len(sessions))
         try:
@@ -240,19 +250,37 @@ class ServerProcess(OrderedService):
             # The reasons are in the log.
             raise SystemExit(1) from problem
 
+    def _keeps_data(self) -> bool:
+        return not self.config.sentinel and bool(self.config.save_points() or self.config.flag("appendonly"))
+
     def _check_folder(self) -> None:
-        """Warn now if data cannot be saved, not only when the first snapshot fails and writes are refused."""
-        keeps_data = self.config.save_points() or self.config.flag("appendonly")
-        if self.config.sentinel or not keeps_data:
-            return
-        self._lock_folder()
-        reason = why_not_writable(".")
-        if reason:
-            self.server.log(
-                "warning",
-                f"The folder {os.getcwd()} cannot be written ({reason}): saving will fail, and writes will then be "
-                "refused. Choose another folder by --dir, or keep nothing on disk by --save '' --appendonly no.",
+        """Say now if data cannot be saved, not only when the first snapshot fails and writes are refused."""
+        problems, name = self.engine.problems, self.config.string("dbfilename")
+        self._folder_check_ms = problems.now_ms() + FOLDER_CHECK_MS
+        effect = "saving will fail, and writes will then be refused"
+        if reason := why_not_writable(".") if self._keeps_data() else "":
+            problems.enter(
+                CANNOT_SAVE, "", f"The folder {self.config.string('dir')} cannot be written ({reason}): {effect}"
             )
+        elif self.config.save_points() and not name:
+            problems.enter(CANNOT_SAVE, "", f"dbfilename is empty: {effect}", "Set dbfilename, or add --save ''.")
+        elif self.config.save_points() and operating_system.is_mounted_alone(name):
+            remedy = "Mount its folder instead, or add --save '' to only load it."
+            problems.enter(CANNOT_SAVE, "", f"{name} is mounted alone and cannot be replaced: {effect}", remedy)
+        else:
+            problems.remove(CANNOT_SAVE)
+
+    def _check_folder_again(self) -> None:
+        problems = self.engine.problems
+        if problems.find(CANNOT_SAVE) is not None and problems.now_ms() >= self._folder_check_ms:
+            self._check_folder()
+
+    def _check_log(self) -> None:
+        """The log cannot report its own failure: that would be one more event for it."""
+        if reason := self.log.failure():
+            self.engine.problems.enter(LOG_FAILS, "", f"The log cannot be written: {reason}")
+        else:
+            self.engine.problems.remove(LOG_FAILS)
 
     def _lock_folder(self) -> None:
         """Without the append-only file, whose lock would tell, each server would overwrite the other's data."""

@@ -20,6 +20,7 @@ from twisted.python.failure import Failure
 from miniredis import REDIS_VERSION, __version__, real_time
 from miniredis.app.acl_file import keep_users_in_file
 from miniredis.app.assembly import build_engine
+from miniredis.app.password_files import read_password_files
 from miniredis.app.platform import describe_platform, unavailable_directives
 from miniredis.app.ports.activation import Inherited
 from miniredis.app.ports.client_ports import PortsService
@@ -27,6 +28,7 @@ from miniredis.app.services.clients import ClientsService, PubSubService
 from miniredis.app.services.ordered import OrderedService
 from miniredis.app.services.upkeep import GC_THRESHOLDS as GC_THRESHOLDS
 from miniredis.app.services.upkeep import UpkeepService
+from miniredis.app.users import demand_default_password
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
 from miniredis.data_folder.disk import Disk
@@ -83,6 +85,7 @@ class MiniRedisService(OrderedService):
         source = source or TimeSource(
             _read_wall_us, monotonic_ns, reactor.callLater, real_time.clock.sleep, real_time.clock.thread_time_ns
         )
+        read_password_files(config)
         notes = [] if config.sentinel else follow_folder(config, disk)
         engine = build_engine(config, source, random or SystemRandom(), self.log)
         super().__init__(engine)
@@ -92,6 +95,7 @@ class MiniRedisService(OrderedService):
         keep_users_in_file(
             engine.acl, config.string("aclfile"), bool(config.lines("user") or config.lines("role")), disk
         )
+        demand_default_password(engine.acl, config)
         #: Called when the server cannot continue: its data cannot be loaded, or cannot be saved as configured.
         self.on_fatal: Callable[[str], object] = self._stop_at_once
         #: Called when the data is loaded and the server accepts commands.

@@ -5,12 +5,13 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 
 from twisted.application.service import Service
 from twisted.python import usage
 
 from miniredis.app.launcher import Twistd, stays_in_foreground
-from miniredis.app.process import ServerProcess
+from miniredis.app.process import ServerProcess, why_not_writable
 from miniredis.app.programs.local_cluster import LocalCluster
 from miniredis.app.programs.options import Start, start_or_exit
 from miniredis.app.reactor import install_reactor
@@ -53,6 +54,8 @@ class Options(usage.Options):
             twistd["pidfile"] = os.path.join(began, given)
             if path and os.path.abspath(path) != twistd["pidfile"]:
                 start.warnings.append(f"pidfile {path} has no effect: twistd uses {given}.")
+        if twistd.get("pidfile"):
+            _prepare_pid_file(start, twistd, is_needed=given != "twistd.pid")
         given = twistd.get("logfile") or ""
         if given:
             path = "" if given == "-" else os.path.join(began, given)
@@ -70,6 +73,18 @@ class Options(usage.Options):
         """The configuration, once parsed."""
         assert self.start is not None
         return self.start.config
+
+
+def _prepare_pid_file(start: Start, twistd: usage.Options, is_needed: bool) -> None:
+    """Keep twistd from refusing a start that Redis would make.  `is_needed`: twistd's own option names the file."""
+    path = twistd["pidfile"]
+    # In a container each start has the same process ID, so twistd would take a killed server for a live one.
+    with suppress(OSError, ValueError), open(path, "rb") as file:
+        if int(file.read()) == os.getpid():
+            os.unlink(path)
+    if not is_needed and (reason := why_not_writable(os.path.dirname(path))):
+        start.warnings.append(f"Failed to write PID file {path}: {reason}")
+        twistd["pidfile"] = ""
 
 
 def makeService(options: Options) -> Service:

@@ -92,6 +92,9 @@ def _parse_directives(asked: Invocation, words: list[bytes]) -> None:
     at = 0
     number = 0
     while at < len(words):
+        if words[at] == b"--":  # left by a template whose option is empty; Redis reads it as an empty line
+            at += 1
+            continue
         if not _is_directive(words[at]):
             raise UsageError(
                 f"'{words[at].decode('utf-8', 'backslashreplace')}' is neither a directive nor part of one"

@@ -72,6 +72,12 @@ class Config:
         self._given: dict[str, list[Line]] = {}
         #: The names that were given a value, even if it is the default.
         self.chosen: set[str] = set()
+        #: The lines that `load` has read.
+        self.loaded_lines: list[Line] = []
+        #: The directives whose passwords were read from files.
+        self.passwords_from_files: set[str] = set()
+        #: For each line that got its password from a file: its other words -> the words that name the file.
+        self.lines_from_files: dict[tuple[bytes, ...], list[bytes]] = {}
         #: Lines that may belong to a module: see `may_be_of_module`.
         self.unclaimed: list[Line] = []
         #: Adds the directives of built-in modules when one of them, or the list of all, is first needed.
@@ -329,6 +335,12 @@ class Config:
         """Set the lines of a directive that a subsystem maintains: users for ACL, the state of a sentinel."""
         self._change(self._named[name], tuple(tuple(words) for words in lines))
 
+    def replace_line(self, name: str, at: int, words: list[bytes]) -> None:
+        """Replace one line of a directive before it is used; errors about the lines still name their places."""
+        lines = self.lines(name)
+        lines[at] = words
+        self._values[name] = tuple(tuple(each) for each in lines)
+
     def _change(self, directive: Directive, value: object) -> None:
         self.chosen.add(directive.name)
         if value != self._values[directive.name]:
@@ -356,6 +368,7 @@ class Config:
         Repeated lines add up if the kind says so; otherwise the last one counts.
         """
         begun: set[str] = set()
+        self.loaded_lines = lines
         for line in self._with_module_arguments(lines):
             directive = self._named.get(line.name)
             if directive is None and may_be_of_module(line.name):
@@ -363,11 +376,13 @@ class Config:
                 continue
             if directive is None:
                 raise line.error(b"Bad directive or wrong number of arguments")
+            if directive.name == "sentinel" and not line.words:
+                continue  # as in Redis, only the command line chooses the mode
             if directive.name == "sentinel" and not self.sentinel:
                 raise line.error(b"sentinel directive while not in sentinel mode")
             words = line.words
             if len(words) == 1:
-                words = directive.words_of(words[0])
+                words = directive.words_in_line(words[0])
             current = self._values[directive.name]
             if directive.kind.adds_up and directive.name not in begun:
                 current = directive.kind.nothing()

@@ -25,7 +25,7 @@ REPLICATION: Final = DirectiveGroup(
             Text("password"),
             "",
             "Password for authentication with the primary.",
-            "sensitive",
+            "password",
             ["primaryauth"],
         ),
         Directive(
@@ -219,7 +219,7 @@ CLUSTER: Final = DirectiveGroup(
             Text("text"),
             "",
             "Secret shared by all nodes, with which they sign the messages of the cluster bus.",
-            "fixed sensitive own",
+            "fixed password own",
         ),
         Directive(
             "cluster-bus-port-protected-mode",
@@ -404,21 +404,29 @@ CLUSTER: Final = DirectiveGroup(
 SENTINEL: Final = DirectiveGroup(
     "Sentinel",
     "Only with --sentinel: the monitored primaries and the saved state of the sentinel.",
-    [Directive("sentinel", Lines("word ...", 1), "", "A line of the sentinel's configuration.")],
+    [
+        Directive(
+            "sentinel",
+            Lines("word ...", 1),
+            "",
+            "A line of the sentinel's configuration.",
+            password_options=["auth-pass", "sentinel-pass"],
+        )
+    ],
 )
 
 SECURITY: Final = DirectiveGroup(
     "Security",
     "Passwords, users and their permissions.",
     [
-        Directive("requirepass", Text("password"), "", "Password of the default user.", "sensitive"),
+        Directive("requirepass", Text("password"), "", "Password of the default user.", "password"),
         Directive("aclfile", _PATH, "", "File with the ACL users; `user` lines are then not allowed here.", "fixed"),
         Directive("role", Lines("name rule ...", 1), "", "An ACL role, in the syntax of ACL SETROLE.", "own"),
         Directive(
             "user",
             Lines("name rule ...", 1),
             "",
-            "An ACL user and its rules, in the syntax of ACL SETUSER.",
+            "An ACL user and its rules, in the syntax of ACL SETUSER; password-file=PATH adds the password in a file.",
             "sensitive",
         ),
         Directive(
@@ -438,11 +446,11 @@ TLS: Final = DirectiveGroup(
         Directive("tls-port", _PORT, "0", "TCP port for TLS connections; 0 for none."),
         Directive("tls-cert-file", _PATH, "", "Certificate of this server.", "reread"),
         Directive("tls-key-file", _PATH, "", "Private key for tls-cert-file.", "reread"),
-        Directive("tls-key-file-pass", Text("password"), "", "Password of tls-key-file.", "sensitive"),
+        Directive("tls-key-file-pass", Text("password"), "", "Password of tls-key-file.", "password"),
         Directive("tls-alt-cert-file", _PATH, "", "Second certificate, with another type of key.", _VALKEY_9_2),
         Directive("tls-alt-key-file", _PATH, "", "Private key for tls-alt-cert-file.", _VALKEY_9_2),
         Directive(
-            "tls-alt-key-file-pass", Text("password"), "", "Password of tls-alt-key-file.", f"sensitive {_VALKEY_9_2}"
+            "tls-alt-key-file-pass", Text("password"), "", "Password of tls-alt-key-file.", f"password {_VALKEY_9_2}"
         ),
         Directive(
             "tls-client-cert-file",
@@ -452,7 +460,7 @@ TLS: Final = DirectiveGroup(
             "reread",
         ),
         Directive("tls-client-key-file", _PATH, "", "Private key for tls-client-cert-file.", "reread"),
-        Directive("tls-client-key-file-pass", Text("password"), "", "Password of tls-client-key-file.", "sensitive"),
+        Directive("tls-client-key-file-pass", Text("password"), "", "Password of tls-client-key-file.", "password"),
         Directive("tls-ca-cert-file", _PATH, "", "File with the certificates of trusted authorities.", "reread"),
         Directive("tls-ca-cert-dir", _PATH, "", "Folder with the certificates of trusted authorities.", "reread"),
         Directive(

@@ -205,9 +205,9 @@ class Octal(OneWord):
     """File permissions: digits 0 to 7, at most 777."""
 
     def parse_word(self, word: bytes) -> object:
-        if not word or len(word) > 22 or word.strip(b"01234567"):
+        if len(word) > 22 or word.strip(b"01234567"):
             raise Refused(b"argument couldn't be parsed as an octal number")
-        number = int(word, 8)
+        number = int(word or b"0", 8)
         if number > 0o777:
             raise Refused(b"argument must be between 0 and 777 inclusive")
         return number

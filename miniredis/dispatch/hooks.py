@@ -36,6 +36,8 @@ class ProcessHooks:
         #: Writes the current configuration to that file, with True also all defaults; None without a file.  Raises
         #: `OSError` or `ConfigError`.
         self.rewrite_config: Callable[..., None] | None = None
+        #: Puts the present users into the configuration, without those that included files define.
+        self.store_users: Callable[[], None] | None = None
         #: Starts an orderly shutdown; returns a Deferred if that waits for replicas.
         self.shutdown: Callable[[ShutdownRequest], object] | None = None
         #: Ends the process at once with an error status, or only the server if another program runs it.

@@ -20,6 +20,7 @@ from miniredis.dispatch.acl.acl_users import (
 )
 from miniredis.dispatch.contexts import engine_of
 from miniredis.dispatch.registry import with_subcommands
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.resp.errors import (
     ReplyError,
     error,
@@ -30,6 +31,11 @@ from miniredis.resp.errors import (
 )
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK, MapReply, SetReply
+
+NOT_SAVED = ProblemKind(
+    "acl_file_not_saved",
+    "A restart would lose the changes of users. Make the aclfile writable, and run ACL SAVE again.",
+)
 
 group = CommandGroup("server")
 group.container("ACL", since="6.0.0", summary="Commands about users and their permissions.")
@@ -313,10 +319,11 @@ def acl_save(ctx: Context, argv: list[bytes]) -> object:
     if write is None:
         raise no_file()
     try:
-        write(b"".join([line + b"\n" for line in engine.acl.describe()]))
+        write(b"".join([line + b"\n" for line in engine.acl.file_lines()]))
     except OSError as problem:
-        engine.log("warning", f"ACL SAVE failed: {problem.strerror or problem}")
+        engine.problems.enter(NOT_SAVED, "", f"ACL SAVE failed: {problem.strerror or problem}")
         raise error(
             b"There was an error trying to save the ACLs. Please check the server logs for more information"
         ) from problem
+    engine.problems.remove(NOT_SAVED)
     return OK

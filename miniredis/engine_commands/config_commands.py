@@ -13,8 +13,13 @@ from miniredis.config.values import Choice, Flag, Integer, Text
 from miniredis.dispatch.acl.protected_commands import is_local
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.replies import OK, MapReply
+
+NOT_REWRITTEN = ProblemKind(
+    "config_not_saved", "A restart would lose the changes. Make the file writable, and run CONFIG REWRITE again."
+)
 
 group = CommandGroup("server")
 group.container("CONFIG", since="2.0.0", summary="Commands about the configuration.")
@@ -151,19 +156,24 @@ def write_configuration(engine: Engine, with_defaults: bool = False) -> object:
     rewrite = engine.process.rewrite_config
     if rewrite is None:
         raise error(b"The server is running without a config file")
-    engine.config.assign_lines("role", engine.acl.role_lines())
-    engine.config.assign_lines("user", engine.acl.config_lines())
     try:
+        if engine.process.store_users is not None:
+            engine.process.store_users()
+        else:
+            engine.config.assign_lines("role", engine.acl.role_lines())
+            engine.config.assign_lines("user", engine.acl.config_lines())
         if with_defaults:
             rewrite(with_defaults)
         else:
             rewrite()
     except OSError as problem:
         reason = problem.strerror or str(problem)
-        engine.log("warning", f"CONFIG REWRITE failed: {reason}")
+        engine.problems.enter(NOT_REWRITTEN, "", f"CONFIG REWRITE failed: {reason}")
         raise error(b"Rewriting config file: " + reason.encode()) from problem
     except ConfigError as wrong:
-        engine.log("warning", f"CONFIG REWRITE failed: {wrong.where} line {wrong.number}: {wrong}")
+        cause = f"CONFIG REWRITE failed: {wrong.where} line {wrong.number}: {wrong}"
+        engine.problems.enter(NOT_REWRITTEN, "", cause, "Correct that line, and run CONFIG REWRITE again.")
         raise error(b"Rewriting config file: " + wrong.reason) from wrong
+    engine.problems.remove(NOT_REWRITTEN)
     engine.log("notice", "CONFIG REWRITE executed with success.")
     return OK

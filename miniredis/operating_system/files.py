@@ -108,6 +108,18 @@ def write_text(descriptor: int, text: bytes) -> int:
     return os.write(descriptor, text)
 
 
+def is_mounted_alone(path: str) -> bool:
+    """Whether the file is a mount point, which cannot be replaced; only Linux tells.  Raises nothing."""
+    wanted = os.fsencode(os.path.realpath(path))
+    for sign in b"\\ \t\n":
+        wanted = wanted.replace(bytes([sign]), b"\\%03o" % sign)
+    try:
+        with open("/proc/self/mountinfo", "rb") as mounts:
+            return any(line.split(b" ")[4:5] == [wanted] for line in mounts)
+    except OSError:
+        return False
+
+
 def is_at(descriptor: int, path: str, size: int | None = None) -> bool:
     """Whether `path` still names this open file, and the file has `size` bytes if that is given.  Raises nothing."""
     try:

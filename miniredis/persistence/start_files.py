@@ -122,7 +122,7 @@ class StartFiles:
             return self._preloaded(*preloaded.partition(":")[::2])
         wants_log = self.engine.config.flag("appendonly")
         path = self.snapshots.path()
-        has_snapshot = self.disk.exists(path)
+        has_snapshot = bool(self.engine.config.text("dbfilename")) and self.disk.exists(path)
         if not has_snapshot and not wants_log and not self.engine.config.save_points():
             self._compare_with_log((b"", b""))
             return []

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.config.config import NAMED
 from miniredis.config.reader import ConfigError
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.numbers import parse_int64
@@ -18,6 +19,8 @@ from miniredis.sentinel.timing import DEFAULTS
 
 #: Lines that are read first, because others depend on them.
 _FIRST: Final = ("myid", "deny-scripts-reconfig", *GLOBAL_OPTIONS)
+
+_PASSWORDS: Final = NAMED["sentinel"].password_options
 
 _Reader = Callable[[Sentinel, list[bytes], int], None]
 
@@ -34,16 +37,18 @@ def read_state(sentinel: Sentinel, lines: list[list[bytes]], now_ms: int) -> Non
         return 0 if name in _FIRST else 1 if name == "monitor" else 2
 
     for words in sorted(lines, key=rank):
+        # The password may come from a file of its own, and no message shows one.
+        shown = b" ".join([b"sentinel", *(words[:-1] if _name(words) in _PASSWORDS and len(words) > 1 else words)])
         try:
             _read(sentinel, words, now_ms)
         except Invalid as wrong:
             reason = b"Invalid value in a sentinel line."
-            raise ConfigError("", 0, b"sentinel " + b" ".join(words), reason) from wrong
+            raise ConfigError("", 0, shown, reason) from wrong
         except _Wrong as wrong:
-            raise ConfigError("", 0, b"sentinel " + b" ".join(words), str(wrong).encode()) from wrong
+            raise ConfigError("", 0, shown, str(wrong).encode()) from wrong
         except ReplyError as wrong:
             reason = wrong.message.removeprefix(b"ERR ")
-            raise ConfigError("", 0, b"sentinel " + b" ".join(words), reason) from wrong
+            raise ConfigError("", 0, shown, reason) from wrong
 
 
 def _name(words: list[bytes]) -> str:

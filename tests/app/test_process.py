@@ -721,3 +721,60 @@ def test_the_log_names_directives_without_effect_once(start: Start, tmp_path: Pa
     process.config.set_many([(b"search-workers", b"2"), (b"dynamic-hz", b"no")])
     lines = [line for line in (tmp_path / "log").read_text().splitlines() if "have no effect" in line]
     assert [line.rpartition(": ")[2] for line in lines] == ["io-threads, search-workers", "dynamic-hz"]
+
+
+def test_a_folder_that_cannot_be_written_is_a_problem_until_it_can(
+    start: Start, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    process = start("--port", "0")
+    with monkeypatch.context() as patches:
+        patches.setattr("miniredis.app.process.why_not_writable", lambda folder: "Read-only file system")
+        patches.setattr("miniredis.app.process.FOLDER_CHECK_MS", 0)
+        process.privilegedStartService()
+    process.startService()
+    assert [each.title() for each in process.engine.problems.listed()] == ["folder_not_writable"]
+    process.reactor.advance(1)
+    assert process.engine.problems.listed() == []
+
+
+@pytest.mark.parametrize(("save", "problems"), [("", 0), ("60 1", 1)])
+def test_a_server_starts_with_an_empty_dbfilename(start: Start, save: str, problems: int) -> None:
+    process = start("--port", "0", "--dbfilename", "", "--save", save)
+    process.server.on_fatal = pytest.fail
+    process.privilegedStartService()
+    process.startService()
+    process.reactor.advance(1)
+    assert process.server.persistence.persistence.startup.loaded is not None
+    assert len(process.engine.problems.listed()) == log_of(process).count("dbfilename is empty") == problems
+
+
+def test_a_log_that_cannot_be_written_is_a_problem_until_it_can(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
+    def no_room(descriptor: int, data: bytes) -> int:
+        raise OSError(28, "No space left on device")
+
+    process = start("--port", "0")
+    with monkeypatch.context() as patches:
+        patches.setattr("miniredis.operating_system.write_text", no_room)
+        process.startService()
+        process.reactor.advance(1)
+    assert [each.cause for each in process.engine.problems.listed()] == [
+        "The log cannot be written: No space left on device."
+    ]
+    process.server.log("notice", "There is room again")
+    process.reactor.advance(1)
+    assert process.engine.problems.listed() == []
+
+
+@pytest.mark.parametrize(("given", "is_kept"), [("twistd.pid", False), ("own.pid", True)])
+def test_twistd_needs_a_writable_pid_file_only_if_its_option_names_one(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, given: str, is_kept: bool
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("miniredis.app.tap.why_not_writable", lambda folder: "Read-only file system")
+    monkeypatch.setattr("miniredis.app.tap.install_reactor", lambda: None)
+    (tmp_path / given).write_text(str(os.getpid()))  # that of a killed server in the same container
+    options = Options()
+    options.parent = twistd = {"nodaemon": True, "pidfile": given}
+    options.parseOptions([])
+    assert bool(twistd["pidfile"]) == is_kept
+    assert not (tmp_path / given).exists()

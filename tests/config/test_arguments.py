@@ -92,8 +92,8 @@ def test_an_error_in_an_argument_shows_its_directive() -> None:
         ["a.conf", "stray"],
         ["a.conf", "stray", "--hz", "1"],
         ["-p", "0"],
-        ["--"],
-        ["--port", "0", "--"],
+        ["--", "6379"],
+        ["--port", "0", "--", "1"],
         ["-", "-", "-"],
     ],
 )
@@ -150,3 +150,21 @@ def test_help_shows_every_directive_with_an_effect() -> None:
     assert "--io-threads" not in text
     assert "--key-load-delay" not in text
     assert all(len(line) <= 140 for line in text.splitlines())
+
+
+@pytest.mark.parametrize(
+    ("name", "word", "value"),
+    [
+        ("save", '""', b""),
+        ("save", "''", b""),
+        ("save", ' "900"  1 ', b"900 1"),
+        ("bind", '"127.0.0.1"', b"127.0.0.1"),
+        ("shutdown-on-sigterm", "nosave  now", b"nosave now"),
+        ("unixsocketperm", "", b"0"),
+        ("requirepass", '"word"', b'"word"'),
+        ("listen-endpoint", "unix:/o'neil's tcp:1", b"unix:/o'neil's tcp:1"),
+    ],
+)
+def test_a_word_with_quotes_that_no_shell_removed_is_split_as_by_redis(name: str, word: str, value: bytes) -> None:
+    config = parse_arguments(["--", f"--{name}", word, "--"]).configuration(b"sentinel\n", b"", lambda pattern: [])
+    assert config.render(name) == value

@@ -16,7 +16,7 @@ TEXTS = [
 ]
 
 #: Their names are built from two words where they are read.
-READ_BY_PARTS = {"metrics-bind", "web-bind"}
+READ_BY_PARTS = {"metrics-bind", "web-bind", *[f"{each.name}-file" for each in all_directives() if each.is_password]}
 
 
 def is_read(names: list[str]) -> bool:

@@ -71,6 +71,8 @@ EXCUSED = {
         supervised
         pidfile log* syslog-* *defrag* cluster-local shutdown-on-sigint loadmodule enable-module-command aclfile role
         enable-protected-configs""",
+    "They only give another directive its value at the start, from a real file.": """requirepass-file masterauth-file
+        cluster-secret-file""",
     "They change only what a command reports about the server.": """availability-zone key-memory-histograms
         slowlog-entry-*
         commandlog-large-* latency-tracking-info-percentiles search-_*""",

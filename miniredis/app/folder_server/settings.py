@@ -60,14 +60,14 @@ class Settings:
         #: The password of the loopback ports; empty with Unix sockets.
         self.secret = "" if launch.sockets else self._secret()
         directives = {**DEFAULTS, **self.remembered, **self.keywords}
-        if self.secret and directives.get("requirepass", [[""]]) == [[""]]:
+        if self.secret and not _names_password(directives):
             directives["requirepass"] = [[self.secret]]
         self.config = _configuration(directives)
         self.config.assign("dir", os.fsencode(folder.path))
 
     def has_password(self) -> bool:
         """Whether `db.url` has a password.  One that only CONFIG SET gave is not part of it."""
-        return bool(self.secret) or self.keywords.get("requirepass", [[""]]) != [[""]]
+        return bool(self.secret) or _names_password(self.keywords)
 
     def _secret(self) -> str:
         known = self.folder.read("secret")
@@ -144,6 +144,10 @@ class Settings:
             with suppress(OSError):
                 self.folder.write(SETTINGS_FILE, settings_text(lasting), is_lasting=True)
                 self.remembered = lasting
+
+
+def _names_password(directives: Directives) -> bool:
+    return any(directives.get(name, [[""]]) != [[""]] for name in ("requirepass", "requirepass-file"))
 
 
 def remembered(folder: Folder) -> Directives:

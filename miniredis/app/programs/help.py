@@ -43,6 +43,7 @@ SENTINEL_LINES: Final = {
     "failover-timeout <name> <ms>": "Time for the steps of a failover.  [180000]",
     "parallel-syncs <name> <count>": "Replicas that follow a new primary at the same time.  [1]",
     "auth-pass <name> <password>": "Password for the primary and its replicas.",
+    "auth-pass-file <name> <path>": "File that has that password.",
     "auth-user <name> <user>": "User for the primary and its replicas.",
     "notification-script <name> <path>": "Program to call for every warning.",
     "client-reconfig-script <name> <path>": "Program to call when the primary has changed.",
@@ -54,14 +55,15 @@ SENTINEL_LINES: Final = {
     "announce-port <port>": "Port under which other sentinels find this one.",
     "sentinel-user <user>": "User for other sentinels.",
     "sentinel-pass <password>": "Password for other sentinels.",
+    "sentinel-pass-file <path>": "File that has that password.",
     "deny-scripts-reconfig <yes|no>": "Do not allow SENTINEL SET to change scripts.  [yes]",
 }
 #: Directives of an ordinary server that a sentinel uses, too.
 SENTINEL_DIRECTIVES: Final = (
     "port", "bind", "protected-mode", "unixsocket", "maxclients", "timeout", "tcp-keepalive", "dir", "daemonize",
-    "supervised", "pidfile", "logfile", "loglevel", "log-format", "syslog-enabled", "requirepass", "aclfile", "user",
-    "tls-port", "tls-replication", "tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-ca-cert-file",
-    "tls-ca-cert-dir", "tls-auth-clients", "tls-check-hostname",
+    "supervised", "pidfile", "logfile", "loglevel", "log-format", "syslog-enabled", "requirepass", "requirepass-file",
+    "aclfile", "user", "tls-port", "tls-replication", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
+    "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-check-hostname",
 )  # fmt: skip
 
 CLUSTER_USAGE: Final = """\
@@ -150,6 +152,9 @@ def hint_for(problem: ConfigError) -> str:
     directives = by_name(all_directives())
     if name in directives:
         return f"Expected: {name} {directives[name].kind.describe()}"
+    if (known := name.partition("=")[0]) in directives:
+        start = "" if problem.where else "--"
+        return f"A blank separates a directive from its value: {start}{known} {directives[known].kind.describe()}"
     from difflib import get_close_matches  # seldom needed
 
     close = get_close_matches(name, directives, 1)

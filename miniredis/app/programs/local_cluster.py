@@ -22,12 +22,18 @@ from twisted.python.failure import Failure
 
 from miniredis import operating_system
 from miniredis.app.log import ServerLog
+from miniredis.app.password_files import read_password
 from miniredis.app.process import open_log_file
 from miniredis.app.programs.cluster_forming import ANSWER_S, Access, Forming
-from miniredis.app.programs.options import Start, find_files
+from miniredis.app.programs.options import Start, fatal, find_files
+from miniredis.app.users import user_lines
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
+from miniredis.config.directive import FROM_FILE
+from miniredis.config.reader import ConfigError
 from miniredis.config.rewriter import rewrite, written_line
+from miniredis.config.values import Refused
+from miniredis.dispatch.acl.acl import PASSWORD_FILE
 from miniredis.modules.files import is_file_name
 
 FIRST_PORT: Final = 30001
@@ -59,18 +65,24 @@ def node_config(config: Config) -> bytes:
     folder = config.text("dir")
     for directive in config.directives():
         name = directive.name
-        if config.is_default(name) or name in OF_PARENT:
+        if config.is_default(name) or name in OF_PARENT or name in config.passwords_from_files:
             continue
         if name == "loadmodule":
             theirs.assign_lines(name, [[_module_path(folder, path), *words] for path, *words in config.lines(name)])
+        elif name == "user":
+            theirs.assign_lines(name, [[_user_rule(folder, word) for word in words] for words in user_lines(config)])
         elif directive.file_only:
             theirs.assign_lines(name, config.lines(name))
-        elif name in SHARED_FILES:
+        elif name in SHARED_FILES or name.removesuffix(FROM_FILE) in config.passwords_from_files:
             theirs.assign(name, os.path.join(folder, config.text(name)))
         else:
             theirs.assign(name, config.render(name))
-    if config.is_default("masterauth"):
-        theirs.assign("masterauth", _default_password(config))  # or the replicas could not log in
+    if config.is_default("masterauth"):  # the replicas must be able to log in
+        rule = _default_password_rule(config)
+        if rule.startswith(PASSWORD_FILE):
+            theirs.assign("masterauth-file", os.path.join(folder, rule.removeprefix(PASSWORD_FILE)))
+        else:
+            theirs.assign("masterauth", rule[1:])
     of_modules = [written_line(line.name, line.words) + b"\n" for line in config.unclaimed]
     return rewrite(b"", theirs, find_files) + b"".join(of_modules)
 
@@ -79,11 +91,28 @@ def _module_path(folder: bytes, path: bytes) -> bytes:
     return os.path.join(folder, path) if is_file_name(os.fsdecode(path)) else path
 
 
+def _user_rule(folder: bytes, rule: bytes) -> bytes:
+    path = rule.removeprefix(PASSWORD_FILE)
+    return rule if path == rule else PASSWORD_FILE + os.path.join(folder, path)
+
+
+def _default_password_rule(config: Config) -> bytes:
+    """The ACL rule that gives the default user a password in clear text or from a file; `>` if there is none."""
+    rules = [rule for name, *rules in user_lines(config) if name == b"default" for rule in rules]
+    if found := [rule for rule in rules if rule.startswith((b">", PASSWORD_FILE))]:
+        return found[-1]
+    path = config.text("requirepass-file")
+    return PASSWORD_FILE + path if path else b">" + config.text("requirepass")
+
+
 def _default_password(config: Config) -> bytes:
-    """A password of the default user, if the configuration has one in clear text."""
-    rules = [rule for name, *rules in config.lines("user") if name == b"default" for rule in rules]
-    passwords = [rule[1:] for rule in rules if rule.startswith(b">")]
-    return passwords[-1] if passwords else config.text("requirepass")
+    rule = _default_password_rule(config)
+    if not rule.startswith(PASSWORD_FILE):
+        return rule[1:]
+    try:
+        return read_password(config, rule.removeprefix(PASSWORD_FILE))
+    except Refused as refused:
+        fatal(ConfigError("", 0, b"", refused.reason))
 
 
 def access_of(config: Config) -> Access:

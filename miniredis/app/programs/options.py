@@ -10,6 +10,7 @@ from typing import NoReturn
 
 from miniredis import REDIS_VERSION, operating_system
 from miniredis.app.launcher import Launcher
+from miniredis.app.password_files import read_password_files
 from miniredis.app.programs.help import hint_for, print_help, version_for
 from miniredis.config.arguments import Invocation, UsageError, parse_arguments
 from miniredis.config.config import Config
@@ -18,14 +19,14 @@ from miniredis.config.saved_text import NotText, plain_text
 from miniredis.config.windows_paths import quote_paths
 
 
-def find_files(pattern: bytes) -> list[tuple[str, bytes]]:
-    """The paths and texts of the files that an `include` names.
+def find_files(pattern: bytes, folder: str = "") -> list[tuple[str, bytes]]:
+    """The paths and texts of the files that an `include` names; a relative one starts from `folder`.
 
     A pattern may match no file; a plain name must exist.  Raises `OSError`.
     """
     name = pattern.decode(sys.getfilesystemencoding(), "surrogateescape")
-    names = sorted(glob.glob(name)) if glob.has_magic(name) else [name]
-    return [(each, read_file(each)) for each in names]
+    names = sorted(glob.glob(name, root_dir=folder or None)) if glob.has_magic(name) else [name]
+    return [(each, read_file(os.path.join(folder, each) if each else each)) for each in names]
 
 
 def read_file(path: str) -> bytes:
@@ -91,7 +92,16 @@ def read_start(asked: Invocation) -> Start:
     config.assign("dir", os.fsencode(current_folder()))
     if config.sentinel and not path:
         raise ConfigError("", 0, b"", b"Sentinel needs config file on disk to save state. Exiting...")
-    return Start(config, path, other_encoding(text, path), began)
+    read_password_files(config)
+    return Start(config, path, other_encoding(text, path) + hidden_includes(config), began)
+
+
+def hidden_includes(config: Config) -> list[str]:
+    return [
+        f"{name} is not included, since the folder of the start has such a file too. Give include an absolute path."
+        for line in config.loaded_lines
+        for name in line.hidden_files
+    ]
 
 
 def other_encoding(text: bytes, path: str) -> list[str]:

@@ -13,6 +13,7 @@ from typing import Final
 
 from miniredis.commands.declaration import Command
 from miniredis.config.config import Config
+from miniredis.config.values import Refused
 from miniredis.dispatch.acl.acl_log import AclLog
 from miniredis.dispatch.acl.acl_rules import UNKNOWN, RuleError, apply_role_rules, apply_rules, has_blanks
 from miniredis.dispatch.acl.acl_users import (
@@ -39,6 +40,8 @@ from miniredis.resp.errors import ReplyError
 DEFAULT: Final = b"default"
 #: The user name with which one Redis 8 cluster node authenticates to another; no ACL user can have a space in its name.
 NODE: Final = b"internal connection"
+#: A rule of files only: in ACL SETUSER it would let clients test guesses about the server's files.
+PASSWORD_FILE: Final = b"password-file="
 EVERYTHING: Final = [b"on", b"nopass", b"allkeys", b"allchannels", b"allcommands"]
 
 REASONS: Final[dict[int, bytes]] = {
@@ -92,6 +95,10 @@ class AccessControl(Rule):
         self.write_file: Callable[[bytes], None] | None = None
         #: The name of the ACL file, for error messages.
         self.file_name = b""
+        #: Returns the password in a file, or raises `Refused`.
+        self.read_password: Callable[[bytes], bytes] | None = None
+        #: For each user: the rules `#hash` for its passwords from files -> the paths of these files.
+        self._password_files: dict[bytes, dict[bytes, bytes]] = {}
         #: Local addresses whose clients need not give `requirepass`: the sockets that only a folder's owner can reach.
         self.private_addresses: set[bytes] = set()
         self.default: User = self._new_default()
@@ -352,6 +359,59 @@ class AccessControl(Rule):
     def _describe_users(self) -> list[bytes]:
         return [b"user " + name + b" " + self.users[name].describe() for name in sorted(self.users)]
 
+    def file_lines(self) -> list[bytes]:
+        """The lines for ACL SAVE."""
+        users = [self.stored_words(self.users[name]) for name in sorted(self.users)]
+        return self._describe_roles() + [b" ".join([b"user", *words]) for words in users]
+
+    def stored_words(self, user: User) -> list[bytes]:
+        """The name and the rules of a user, with the paths of its password files in place of their hashes."""
+        files = self._password_files.get(user.name, {})
+        for path in set(files.values()):
+            try:  # the password may have been changed both in the file and by ACL SETUSER
+                files[self._rule_from_file(path)] = path
+            except RuleError:
+                continue  # the rule stays, and the next start names the cause
+        words = [user.name]
+        for word in user.describe().split(b" "):
+            if word not in files:
+                words.append(word)
+            elif PASSWORD_FILE + files[word] not in words:
+                words.append(PASSWORD_FILE + files[word])
+        return words
+
+    def _rule_from_file(self, path: bytes) -> bytes:
+        if self.read_password is None:
+            raise RuleError(PASSWORD_FILE + path, b"This server reads no files")
+        try:
+            return b"#" + hash_password(self.read_password(path))
+        except Refused as refused:
+            raise RuleError(PASSWORD_FILE + path, refused.reason) from refused
+
+    def _with_passwords(self, name: bytes, words: list[bytes]) -> list[bytes]:
+        """The rules of a file, with the passwords of the files that they name.  Raises `RuleError`."""
+        rules = list(words)
+        for at, word in enumerate(words):
+            if word.lower().startswith(PASSWORD_FILE):
+                path = word[len(PASSWORD_FILE) :]
+                rules[at] = self._rule_from_file(path)
+                self._password_files.setdefault(name, {})[rules[at]] = path
+        return rules
+
+    def user_of_line(self, words: list[bytes]) -> User:
+        """A user that the server does not get, as a `user` line defines it.  Raises `RuleError`."""
+        user = User(words[0], self._commands, self.all_channels)
+        apply_rules(user, self._with_passwords(words[0], words[1:]), self.all_channels, self.roles)
+        return user
+
+    def default_by_requirepass(self) -> User:
+        """The default user as it is without a `user` line."""
+        user = self._new_default()
+        password = self._config.text("requirepass")
+        if password:
+            apply_rules(user, [b"resetpass", b">" + password], all_channels=True)
+        return user
+
     def role_lines(self) -> list[list[bytes]]:
         """The `role` lines for CONFIG REWRITE: none if an ACL file is used."""
         return [line.split(b" ")[1:] for line in self._describe_roles() if self.read_file is None]
@@ -360,13 +420,9 @@ class AccessControl(Rule):
         """The `user` lines for CONFIG REWRITE: none if an ACL file is used or if `requirepass` describes all users."""
         if self.read_file is not None:
             return []
-        expected = self._new_default()
-        password = self._config.text("requirepass")
-        if password:
-            apply_rules(expected, [b"resetpass", b">" + password], all_channels=True)
-        if len(self.users) == 1 and self.default.describe() == expected.describe():
+        if len(self.users) == 1 and self.default.describe() == self.default_by_requirepass().describe():
             return []
-        return [line.split(b" ")[1:] for line in self._describe_users()]
+        return [self.stored_words(self.users[name]) for name in sorted(self.users)]
 
     def load_lines(self, lines: list[list[bytes]]) -> None:
         """Apply the `user` lines of a configuration file, each a name and its rules.  Raises `AclError`."""
@@ -384,9 +440,8 @@ class AccessControl(Rule):
             seen.add(name)
             user = self.users.setdefault(name, User(name, self._commands, self.all_channels))
             try:
-                apply_rules(
-                    user, [b"reset", *words[1:]] if user is self.default else words[1:], self.all_channels, self.roles
-                )
+                rules = self._with_passwords(name, words[1:])
+                apply_rules(user, [b"reset", *rules] if user is self.default else rules, self.all_channels, self.roles)
             except RuleError as problem:
                 rule = b", rule '" + problem.rule + b"'" if problem.rule else b""
                 raise AclError(
@@ -398,6 +453,7 @@ class AccessControl(Rule):
         loaded: dict[bytes, User] = {}
         errors: list[bytes] = []
         roles: dict[bytes, User] = {}
+        earlier_files, self._password_files = self._password_files, {}
         lines = list(enumerate(text.split(b"\n"), start=1))
         # Roles first, so that a user may name one of a later line.
         for number, raw in sorted(lines, key=lambda line: line[1].lstrip()[:4].lower() != b"role"):
@@ -424,7 +480,7 @@ class AccessControl(Rule):
                 if is_role:
                     apply_role_rules(user, words[2:], self.all_channels)
                 else:
-                    apply_rules(user, words[2:], self.all_channels, roles)
+                    apply_rules(user, self._with_passwords(name, words[2:]), self.all_channels, roles)
             except RuleError as problem:
                 if problem.reason.startswith(b"Unmatched"):
                     errors.append(place + b": Unmatched parenthesis in selector definition.")
@@ -435,6 +491,7 @@ class AccessControl(Rule):
                 )
                 errors.append(place + b": " + operation + problem.reason + b". ")
         if errors:
+            self._password_files = earlier_files
             raise AclError(
                 b"".join(errors)
                 + b"WARNING: ACL errors detected, no change to the previously active ACL rules was performed"

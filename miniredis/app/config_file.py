@@ -1,0 +1,97 @@
+"""The configuration file of a running server: rewrites it, and lists the passwords of other files that do not count."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final
+
+from miniredis.app.password_files import differing_from_files
+from miniredis.app.programs.options import Start, find_files, read_file
+from miniredis.app.users import INHERIT, IncludedUsers, passwords_of
+from miniredis.config.reader import Line
+from miniredis.config.rewriter import Baseline, rewrite
+from miniredis.data_folder.disk import Disk
+from miniredis.dispatch.acl.acl import DEFAULT
+from miniredis.dispatch.acl.acl_rules import RuleError
+from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.problems import ProblemKind
+
+OVERRIDDEN: Final = ProblemKind(
+    "password_overridden",
+    "To use that password, delete the line that overrides it, and restart. Otherwise put the password that is in use "
+    "into the included file, and run CONFIG REWRITE.",
+)
+
+
+class ConfigFile:
+    def __init__(self, start: Start, engine: Engine, disk: Disk) -> None:
+        self._path = start.config_file
+        self._engine = engine
+        self._disk = disk
+        self._find_files = partial(find_files, folder=start.folder)
+        self._baseline = Baseline(engine.config, self._path)
+        self._users = IncludedUsers(engine.acl, engine.config)
+
+    def store_users(self) -> None:
+        """Put the present users into the configuration.  Raises `OSError` and `ConfigError`."""
+        self._users.store(self._baseline.read_files(read_file(self._path), self._find_files))
+
+    def rewrite(self, with_defaults: bool = False) -> None:
+        """Raises `OSError` and `ConfigError`."""
+        config = self._engine.config
+        text = rewrite(read_file(self._path), config, self._find_files, with_defaults, self._baseline)
+        lines = self._baseline.read_files(text, self._find_files)
+        self._disk.save_state(self._path, text, is_shared=True)
+        self._baseline.note_saved(config, lines)
+        self.list_overridden(lines)
+        for name in differing_from_files(config):
+            self._engine.log("warning", f"{name} is not stored, and {name}-file does not have its present value.")
+
+    def list_overridden(self, lines: list[Line]) -> None:
+        """List the passwords of included files that a line of CONFIG REWRITE overrides.
+
+        Such a line still counts: nothing tells a copy by a release up to 0.6 from a change that was meant.
+        """
+        found: dict[str, str] = {}
+        included: dict[str, Line] = {}
+        for line in lines:
+            if line.depth and (subject := self._subject(line)):
+                included[subject] = line
+        for line in lines:
+            # A rewrite also replaces `user` lines above its marker, and gives each of them this flag.
+            is_written = line.is_generated or (line.name == "user" and b"sanitize-payload" in line.words)
+            subject = self._subject(line) if is_written and not line.depth else ""
+            other = included.get(subject)
+            if other is None and subject == "user default":
+                other = included.get("requirepass")
+            if other is not None and self._overrides(line, other, lines):
+                place = f"Line {line.number} of {self._path}"
+                found[subject] = f"{place} overrides the password in line {other.number} of {other.where}"
+        self._engine.problems.retain(OVERRIDDEN, found)
+        for subject, cause in found.items():
+            self._engine.problems.enter(OVERRIDDEN, subject, cause)
+
+    def _subject(self, line: Line) -> str:
+        """Whose password the line sets; empty for other lines."""
+        directive = self._engine.config.find(line.name)
+        if directive is None or not line.words:
+            return ""
+        words = [word.decode("utf-8", "replace") for word in line.words]
+        if directive.name == "user":
+            return f"user {words[0]}"
+        if words[0].lower() in directive.password_options:
+            return " ".join([directive.name, words[0].lower(), *words[1:-1]])
+        return directive.name if directive.is_password else ""
+
+    def _overrides(self, line: Line, other: Line, lines: list[Line]) -> bool:
+        if line.name != "user":
+            return line.words[-1] != other.words[-1] and lines.index(line) > lines.index(other)
+        if INHERIT in line.words:
+            return False
+        password = other.words[0]
+        words = other.words if other.name == "user" else [DEFAULT, b">" + password if password else b"nopass"]
+        try:
+            own, theirs = self._engine.acl.user_of_line(line.words), self._engine.acl.user_of_line(words)
+        except RuleError:  # the start reports a line that it cannot use
+            return False
+        return own.enabled and passwords_of(own) != passwords_of(theirs)
