@@ -19,7 +19,10 @@ RUN pip install --no-cache-dir /wheels/*.whl \
     && rm -rf /wheels \
     && groupadd --system --gid 999 miniredis \
     && useradd --system --uid 999 --gid miniredis --home-dir /data --no-create-home miniredis \
-    && install -d -o miniredis -g miniredis /data
+    && install -d -o miniredis -g miniredis /data \
+    && for name in redis-server redis-sentinel valkey-server valkey-sentinel; do \
+        ln -s docker-entrypoint.sh "/usr/local/bin/$name"; \
+    done
 COPY deploy/docker-entrypoint.sh /usr/local/bin/
 USER miniredis
 # Where the server keeps its files, unless it is told of another folder.

@@ -182,6 +182,8 @@ OPEN = ["--protected-mode", "no"]
         (["plain.conf", "--port", "7"], ["plain.conf", *OPEN, "--port", "7"]),
         (["miniredis-server", "guarded.conf"], ["guarded.conf"]),
         (["--version"], ["--version"]),
+        (["valkey-server", "", "--port", "7"], [*OPEN, "--port", "7"]),
+        (["-", "--port", "7"], ["-", *OPEN, "--port", "7"]),
     ],
 )
 def test_arguments_of_the_image_are_passed_to_the_server(tmp_path: Path, given: list[str], started: list[str]) -> None:
@@ -194,6 +196,17 @@ def test_arguments_of_the_image_are_passed_to_the_server(tmp_path: Path, given: 
     command = ["sh", str(DEPLOY / "docker-entrypoint.sh"), *given]
     done = subprocess.run(command, env=environment, cwd=tmp_path, capture_output=True, text=True, check=True)
     assert done.stdout == "".join(f"{word}\n" for word in started)
+
+
+@pytest.mark.parametrize("name", ["redis-server", "redis-sentinel", "valkey-server", "valkey-sentinel"])
+def test_the_image_has_the_names_of_the_programs_of_redis(tmp_path: Path, name: str) -> None:
+    assert name in dict(docker_steps())["RUN"].replace(";", " ").split()
+    (tmp_path / name).symlink_to(DEPLOY / "docker-entrypoint.sh")
+    ours = tmp_path / f"miniredis-{name.partition('-')[2]}"
+    ours.write_text('#!/bin/sh\necho "$1"\n')
+    ours.chmod(0o755)
+    environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    assert subprocess.check_output(["sh", "-c", f"{name} my.conf"], env=environment, cwd=tmp_path) == b"my.conf\n"
 
 
 def test_another_program_can_be_run_in_the_image() -> None:
@@ -227,7 +240,15 @@ def test_compose_files_use_valid_server_options(path: Path) -> None:
 @pytest.mark.parametrize("path", COMPOSE, ids=lambda path: path.name)
 def test_compose_files_build_the_image_once_and_never_pull_it(path: Path) -> None:
     ours = [each for each in yaml.safe_load(path.read_text())["services"].values() if each["image"] == "miniredis"]
-    assert [("build" in each, each["pull_policy"]) for each in ours] == [(True, "build")] + [(False, "never")] * 5
+    others = 1 if path.name == "compose-password.yaml" else 5
+    assert [("build" in each, each["pull_policy"]) for each in ours] == [(True, "build")] + [(False, "never")] * others
+
+
+def test_password_files_of_a_compose_file_are_secrets_of_their_services() -> None:
+    project = yaml.safe_load((DEPLOY / "compose-password.yaml").read_text())
+    for service in project["services"].values():
+        paths = {line.words[0].decode() for line in parse_arguments(service["command"]).lines if "-file" in line.name}
+        assert paths == {f"/run/secrets/{name}" for name in service["secrets"] if name in project["secrets"]} != set()
 
 
 def test_compose_files_have_six_cluster_nodes_and_three_sentinels() -> None:
