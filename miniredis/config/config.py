@@ -335,7 +335,7 @@ class Config:
         """Set the lines of a directive that a subsystem maintains: users for ACL, the state of a sentinel."""
         self._change(self._named[name], tuple(tuple(words) for words in lines))
 
-    def replace_line(self, name: str, at: int, words: list[bytes]) -> None:
+    def replace_line(self, name: str, at: Number, words: list[bytes]) -> None:
         """Replace one line of a directive before it is used; errors about the lines still name their places."""
         lines = self.lines(name)
         lines[at] = words

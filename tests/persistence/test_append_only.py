@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import subprocess
 from collections.abc import Callable
+from functools import partial
+from itertools import count
 from pathlib import Path
 
 import pytest
@@ -766,7 +768,7 @@ def test_stopping_writes_the_rest_of_the_log(start: Start) -> None:
 def test_clients_get_loading_while_debug_loadaof_runs_a_slow_script(start: Start, folder: Path) -> None:
     server = start(appendonly="yes")
     client, other, engine = server.client(), server.client(), server.engine
-    client.run("CONFIG SET busy-reply-threshold 0")
+    engine.time.monotonic_ns = partial(next, count(engine.time.monotonic_ns(), 10**9))
     with increment(folder).open("ab") as log:
         log.write(b"*3\r\n$4\r\nEVAL\r\n$22\r\nfor i=1,3000000 do end\r\n$1\r\n0\r\n")
     replies: list[bytes] = []
