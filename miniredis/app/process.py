@@ -21,7 +21,7 @@ from typing import Any, Final
 from twisted.internet.defer import Deferred
 
 from miniredis import operating_system
-from miniredis.app.config_file import ConfigFile
+from miniredis.app.configuration.config_file import ConfigFile
 from miniredis.app.launcher import STANDARD_ERROR
 from miniredis.app.log import LogFile, ServerLog
 from miniredis.app.memory import WORTH_BYTES, growth_switch

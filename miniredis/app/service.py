@@ -20,7 +20,7 @@ from twisted.python.failure import Failure
 from miniredis import REDIS_VERSION, __version__, real_time
 from miniredis.app.acl_file import keep_users_in_file
 from miniredis.app.assembly import build_engine
-from miniredis.app.password_files import read_password_files
+from miniredis.app.configuration.password_files import read_password_files
 from miniredis.app.platform import describe_platform, unavailable_directives
 from miniredis.app.ports.activation import Inherited
 from miniredis.app.ports.client_ports import PortsService

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from miniredis.app.password_files import read_password
+from miniredis.app.configuration.password_files import read_password
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, Line
 from miniredis.dispatch.acl.acl import DEFAULT, PASSWORD_FILE, AccessControl, AclError

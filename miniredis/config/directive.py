@@ -5,7 +5,7 @@
 fixed      only a configuration file or the command line can set it
 protected  CONFIG SET needs enable-protected-configs
 sensitive  never shown in logs, MONITOR or SLOWLOG
-password   sensitive, and the table gets a directive NAME-file that reads the value from a file (app/password_files.py)
+password   sensitive, and the table gets a directive NAME-file, which reads the value from a file
 reread     the name of a file, which CONFIG SET reads again even if the name does not change
 hidden     CONFIG GET shows it only by its exact name
 accepted   parsed and shown, but without effect

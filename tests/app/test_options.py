@@ -109,8 +109,7 @@ def test_each_program_has_its_own_help(capsys: pytest.CaptureFixture[str]) -> No
 
 def test_the_help_of_the_sentinel_lists_every_configurable_line() -> None:
     named = {form.split()[0] for form in SENTINEL_LINES}
-    from_files = ["auth-pass-file", "sentinel-pass-file"]
-    assert named == {"monitor", "deny-scripts-reconfig", *from_files, *GLOBAL_OPTIONS, *PRIMARY_OPTIONS}
+    assert named == {"monitor", "deny-scripts-reconfig", *GLOBAL_OPTIONS, *PRIMARY_OPTIONS}
 
 
 def test_a_configuration_error_names_file_and_line(capsys: pytest.CaptureFixture[str], here: Path) -> None:

@@ -34,7 +34,7 @@ def test_each_password_directive_reads_its_file_and_is_not_rewritten(site: Insta
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-@pytest.mark.parametrize("end", ["", "\n", "\r\n", "\n\n"])
+@pytest.mark.parametrize("end", ["", "\n", "\r\n", "\n \n"])
 def test_marks_and_line_ends_are_no_part_of_the_password(site: Installation, encoding: str, end: str) -> None:
     (site.folder / "secret").write_bytes(f' pä"ss #word{end}'.encode(encoding))
     assert start_or_exit(["--requirepass-file", "secret"], "x").config.string("requirepass") == ' pä"ss #word'

@@ -42,8 +42,7 @@ SENTINEL_LINES: Final = {
     "down-after-milliseconds <name> <ms>": "Time without a reply after which it counts as down.  [30000]",
     "failover-timeout <name> <ms>": "Time for the steps of a failover.  [180000]",
     "parallel-syncs <name> <count>": "Replicas that follow a new primary at the same time.  [1]",
-    "auth-pass <name> <password>": "Password for the primary and its replicas.",
-    "auth-pass-file <name> <path>": "File that has that password.",
+    "auth-pass <name> <password>": "Password for the primary and its replicas; auth-pass-file takes a path.",
     "auth-user <name> <user>": "User for the primary and its replicas.",
     "notification-script <name> <path>": "Program to call for every warning.",
     "client-reconfig-script <name> <path>": "Program to call when the primary has changed.",
@@ -54,15 +53,14 @@ SENTINEL_LINES: Final = {
     "announce-ip <address>": "Address under which other sentinels find this one.",
     "announce-port <port>": "Port under which other sentinels find this one.",
     "sentinel-user <user>": "User for other sentinels.",
-    "sentinel-pass <password>": "Password for other sentinels.",
-    "sentinel-pass-file <path>": "File that has that password.",
+    "sentinel-pass <password>": "Password for other sentinels; sentinel-pass-file takes a path.",
     "deny-scripts-reconfig <yes|no>": "Do not allow SENTINEL SET to change scripts.  [yes]",
 }
 #: Directives of an ordinary server that a sentinel uses, too.
 SENTINEL_DIRECTIVES: Final = (
     "port", "bind", "protected-mode", "unixsocket", "maxclients", "timeout", "tcp-keepalive", "dir", "daemonize",
-    "supervised", "pidfile", "logfile", "loglevel", "log-format", "syslog-enabled", "requirepass", "requirepass-file",
-    "aclfile", "user", "tls-port", "tls-replication", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
+    "supervised", "pidfile", "logfile", "loglevel", "log-format", "syslog-enabled", "requirepass", "aclfile", "user",
+    "tls-port", "tls-replication", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
     "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-check-hostname",
 )  # fmt: skip
 

@@ -21,8 +21,8 @@ from twisted.logger import Logger, LogLevel
 from twisted.python.failure import Failure
 
 from miniredis import operating_system
+from miniredis.app.configuration.password_files import read_password
 from miniredis.app.log import ServerLog
-from miniredis.app.password_files import read_password
 from miniredis.app.process import open_log_file
 from miniredis.app.programs.cluster_forming import ANSWER_S, Access, Forming
 from miniredis.app.programs.options import Start, fatal, find_files

@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from typing import NoReturn
 
 from miniredis import REDIS_VERSION, operating_system
+from miniredis.app.configuration.password_files import read_password_files
 from miniredis.app.launcher import Launcher
-from miniredis.app.password_files import read_password_files
 from miniredis.app.programs.help import hint_for, print_help, version_for
 from miniredis.config.arguments import Invocation, UsageError, parse_arguments
 from miniredis.config.config import Config

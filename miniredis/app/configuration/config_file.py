@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from miniredis.app.password_files import differing_from_files
+from miniredis.app.configuration.password_files import differing_from_files
 from miniredis.app.programs.options import Start, find_files, read_file
 from miniredis.app.users import INHERIT, IncludedUsers, passwords_of
 from miniredis.config.reader import Line

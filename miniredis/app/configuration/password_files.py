@@ -33,18 +33,18 @@ def read_password(config: Config, path: bytes) -> bytes:
             raise NotText("it is not a regular file")
         with open(whole_path, "rb") as file:
             data = file.read(MAX_BYTES + 1)
-        password = plain_text(data).rstrip(b"\n")
+        lines = [line for line in plain_text(data).split(b"\n") if line.strip()]
     except (OSError, NotText, ValueError) as problem:
         cause = f"cannot be read: {getattr(problem, 'strerror', '') or problem}"
     else:
         if len(data) > MAX_BYTES:
             cause = f"has more than {MAX_BYTES} bytes"
-        elif not password.strip():
+        elif not lines:
             cause = "is empty"
-        elif b"\n" in password:
+        elif len(lines) > 1:
             cause = "has several lines; it must have only the password"
         else:
-            return password
+            return lines[0]
     raise Refused(b"The password file '%b' %b" % (path, cause.encode()))
 
 

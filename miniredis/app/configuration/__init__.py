@@ -1,0 +1,1 @@
+"""The files that configure a running server: its configuration file, and those with passwords."""
