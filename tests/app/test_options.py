@@ -230,3 +230,9 @@ def test_the_logfile_of_twistd_takes_precedence(here: Path) -> None:
     assert len(warnings_of(options)) == 1
     assert warnings_of(under_twistd("--logfile", "own.log", logfile="own.log")) == []
     assert log_path_of(under_twistd("--logfile", "redis.log")) == "redis.log"
+
+
+def test_an_option_with_an_equals_sign_is_refused_with_the_right_form(capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit):
+        start_or_exit(["--port=0"], "miniredis-server")
+    assert "A blank separates a directive from its value: --port 0..65535" in capsys.readouterr().err

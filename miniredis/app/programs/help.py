@@ -60,8 +60,8 @@ SENTINEL_LINES: Final = {
 SENTINEL_DIRECTIVES: Final = (
     "port", "bind", "protected-mode", "unixsocket", "maxclients", "timeout", "tcp-keepalive", "dir", "daemonize",
     "supervised", "pidfile", "logfile", "loglevel", "log-format", "syslog-enabled", "requirepass", "aclfile", "user",
-    "tls-port", "tls-replication", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
-    "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-check-hostname",
+    "tls-port", "tls-replication", "tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-ca-cert-file",
+    "tls-ca-cert-dir", "tls-auth-clients", "tls-check-hostname",
 )  # fmt: skip
 
 CLUSTER_USAGE: Final = """\
