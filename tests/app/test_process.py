@@ -778,3 +778,12 @@ def test_twistd_needs_a_writable_pid_file_only_if_its_option_names_one(
     options.parseOptions([])
     assert bool(twistd["pidfile"]) == is_kept
     assert not (tmp_path / given).exists()
+
+
+def test_a_snapshot_that_is_a_mount_point_is_a_problem(start: Start, tmp_path: Path) -> None:
+    process = start("--port", "0")
+    process.privilegedStartService()
+    assert "mounted alone" not in log_of(process)
+    (tmp_path / "mounted.rdb").symlink_to("/proc")  # a mount point that needs no rights
+    start("--port", "0", "--dbfilename", "mounted.rdb").privilegedStartService()
+    assert ("mounted.rdb is mounted alone" in log_of(process)) == os.path.exists("/proc/self/mountinfo")

@@ -38,7 +38,7 @@ ALL_READ_AHEAD_BYTES: Final = 16 * 1024 * 1024
 #: The subject is the directive whose limit was exceeded.
 CLOSED_AT_LIMIT: Final = ProblemKind(
     "clients_closed_at_limit",
-    "The log names each client. Raise that limit, or let the clients send less and read their replies sooner.",
+    "At loglevel notice the log names each client. Raise that limit, or let clients send less and read sooner.",
     expiry_ms=60_000,
 )
 
