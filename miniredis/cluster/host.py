@@ -23,6 +23,7 @@ from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_HELD_KEYS, GATE_LOADING
 from miniredis.dispatch.routing import Directory, Routing, cluster_down
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.notes import Notes
 from miniredis.keyspace.slots import (
     COMING,
@@ -47,6 +48,7 @@ NO_DATA_MS = 1 << 40
 #: The name of the note with the slot record.
 RECORD_NOTE = b"slots"
 NO_RECORD = SlotRecord()
+NO_ADDRESS = ProblemKind("primary_address", "Start that node, and run CLUSTER MEET with its address.", grace_ms=10_000)
 
 Connect = Callable[[ClusterNode], Link | None]
 Save = Callable[[bytes, bool], bool]
@@ -69,8 +71,7 @@ class EngineEnvironment(Environment):
         self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))
         #: Whether a full sync with the current primary was ever completed.
         self._was_synced = False
-        #: The node that we follow, and whether the start with the primary of nodes.conf is over.
-        self._followed: ClusterNode | None = None
+        #: Whether the start with the primary of nodes.conf is over.
         self.has_begun = False
         self._dropping: list[int] = []
         self._dropper = engine.scheduler.job("deleting the keys of lost slots")
@@ -219,10 +220,10 @@ class EngineEnvironment(Environment):
             return
         port = node.port_by(self.engine.config.flag("tls-replication"))
         if port and node.ip:
-            if self.has_begun and node is not self._followed:
-                replication.allow_other_group()
-            self._followed = node
+            self.engine.problems.retain(NO_ADDRESS)
             replication.follow(node.ip.decode(), port)
+        else:
+            self.engine.problems.enter(NO_ADDRESS, "", f"The primary {node.id.decode()} has no address for replication")
 
     def keep_following(self, node: ClusterNode) -> None:
         replication = self.engine.role.replication
@@ -236,6 +237,10 @@ class EngineEnvironment(Environment):
 
     def prepare_promotion(self) -> bool:
         return self.engine.role.replication is None or self.engine.role.replication.prepare_promotion()
+
+    def change_shard(self) -> None:
+        if self.engine.role.replication is not None:
+            self.engine.role.replication.allow_other_group()
 
     def leave_shard(self) -> None:
         for name in list(self.notes.texts):
@@ -254,17 +259,21 @@ class EngineEnvironment(Environment):
             for node_id, _ in view.forgotten():
                 replication.forget_node(node_id, b"", [])
 
-    def promote(self) -> None:
-        self._followed = None
+    def promotion_refusal(self) -> str:
+        return "" if self.engine.role.replication is None else self.engine.role.replication.promotion_refusal()
+
+    def promote(self, *, keeps_data: bool = True) -> str:
+        if self.engine.role.replication is None:
+            self.engine.role.is_replica = False
+            return ""
+        return self.engine.role.replication.promote(keeps_data=keeps_data)
+
+    def took_over(self) -> None:
+        self.engine.problems.retain(NO_ADDRESS)
         self.promotion_epoch = self.view.current_epoch if self.view is not None else 0
         self._role_changes += 1
         self.drop_keys(sorted(set[int]().union(*self.announced.values())))
         self.announced.clear()
-        replication = self.engine.role.replication
-        if replication is None:
-            self.engine.role.is_replica = False
-        elif replication.is_following():
-            replication.promote()
 
     def offset(self) -> int:
         replication = self.engine.role.replication

@@ -51,11 +51,18 @@ class OutgoingConnection:
     def resume(self) -> None:
         raise NotImplementedError
 
+    def read_pending(self) -> None:
+        """Pass to the user now what the operating system has received, also while the connection is paused."""
+
 
 class Network:
     def connect(self, host: str, port: int, user: ConnectionUser, timeout_s: float) -> OutgoingConnection:
         """Start a connection; its user is notified later, never within this call."""
         raise NotImplementedError
+
+    def remedy_for(self, cause: str) -> str:
+        """What mends a connection that has failed with this text; empty if the text does not tell."""
+        return ""
 
 
 class Snapshot:

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from twisted.internet import tcp
 from twisted.internet.protocol import connectionDone
+from twisted.protocols.policies import ProtocolWrapper
 from twisted.python.failure import Failure
 
 from miniredis.dispatch.executor import Engine
 from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection
-from miniredis.server.outgoing import OutgoingProtocol, Wrap, without_tls
+from miniredis.server.outgoing import OutgoingProtocol, Wrap, describe_failure, remedy_for, without_tls
 from miniredis.server.protocol import address_text
+
+#: The most reads of `read_pending`, of 64 kB each: more than a socket's buffer holds, since the primary may still send.
+PENDING_READS: Final = 512
 
 
 class TcpLink(OutgoingConnection, OutgoingProtocol):
@@ -20,6 +26,7 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
         self.user: ConnectionUser | None = user
         #: Whether `send` may bypass the buffer of the transport: there is no TLS, and nothing was ever left in it.
         self._is_direct = False
+        self._received_bytes = 0
 
     # -- events
 
@@ -36,6 +43,7 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
         user = self.user
         if user is None:
             return
+        self._received_bytes += len(data)
         try:
             user.link_received(data)
         except Exception as defect:
@@ -47,7 +55,7 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
         super().connectionLost()
         user, self.user = self.user, None
         if user is not None:
-            user.link_lost(reason.getErrorMessage())
+            user.link_lost(describe_failure(reason))
 
     # -- requests
 
@@ -77,6 +85,17 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
         if self.connected:
             self.transport.resumeProducing()
 
+    def read_pending(self) -> None:
+        is_tls = isinstance(self.transport, ProtocolWrapper)
+        socket = self.transport.transport if is_tls else self.transport
+        if not isinstance(socket, tcp.Connection):
+            return
+        for _ in range(PENDING_READS):
+            before = self._received_bytes
+            # The reactor meets the end of the connection again, and reports it.
+            if not self.connected or socket.doRead() is not None or self._received_bytes == before:
+                return
+
 
 class TcpNetwork(Network):
     def __init__(self, engine: Engine, reactor: object) -> None:
@@ -88,3 +107,6 @@ class TcpNetwork(Network):
         link = TcpLink(self.engine, user)
         link.connect(self.reactor, host, port, timeout_s, self.wrap, self.engine.config.string("bind-source-addr"))
         return link
+
+    def remedy_for(self, cause: str) -> str:
+        return remedy_for(cause)

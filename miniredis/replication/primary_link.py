@@ -6,12 +6,13 @@ from typing import Final
 
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.forkless import POLL_S, forkless_snapshots
-from miniredis.dispatch.gates import GATE_BUSY, GATE_SNAPSHOT
+from miniredis.dispatch.gates import GATE_BUSY, GATE_SNAPSHOT, GATE_STREAM_WAITS
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import is_first_release_sync
 from miniredis.replication.connection import LinkState, PrimaryConnection
 from miniredis.replication.handshake import Outcome, introduce
 from miniredis.replication.incoming import Incoming, announced_payload
+from miniredis.replication.problems import PRIMARY_LINK, REPLICA_DIFFERS
 from miniredis.replication.retry_delay import FAILED_COMMAND_PAUSE_MS, UNREADABLE_PAUSE_MS
 from miniredis.replication.stream import PrimaryStream, StreamConnection
 from miniredis.resp.errors import ProtocolError
@@ -25,6 +26,8 @@ LONGEST_HEADER: Final = 4096
 BUSY_WAIT_S: Final = 0.01
 #: The end of a slice that runs until its work is done.
 NO_END_NS: Final = 1 << 62
+STORE_REMEDY: Final = "Make dir writable and free room in it, or set repl-diskless-load swapdb, which needs no file."
+DISK_REMEDY: Final = "The next full sync replaces the value. Check the disk of this replica."
 
 
 class PrimaryLink(PrimaryConnection):
@@ -35,7 +38,7 @@ class PrimaryLink(PrimaryConnection):
         assert link is not None
         self.engine.begin_turn()
         self.heard_ms = self.now_ms()
-        handshake = introduce(self.engine.config, self.engine.log)
+        handshake = introduce(self.engine.config, self.log_attempt)
         handshake.asks_failover = self.asks_failover
         guard = self.guard
         if guard is not None:
@@ -76,7 +79,8 @@ class PrimaryLink(PrimaryConnection):
             line = bytes(header[:place]).rstrip(b"\r")
             del header[: place + 1]
             if not line:
-                continue  # an empty line only keeps the connection alive
+                self.engine.problems.retain(PRIMARY_LINK)  # the primary has accepted us, and prepares a snapshot
+                continue
             if self.state == LinkState.TRANSFER:
                 self._begin_payload(line)
             else:
@@ -103,9 +107,9 @@ class PrimaryLink(PrimaryConnection):
                 handshake.problem = f"Not following MASTER {self.host}:{self.port}: {problem}"
                 outcome = Outcome.LATER
         if outcome == Outcome.LATER:
-            if handshake.asks_failover:
-                self.failover_refused()
             self.retry(handshake.problem)
+            if handshake.asks_failover:
+                self.failover_refused(handshake.problem)
             if self.guard is not None:
                 self.guard.refused(line)
         elif outcome == Outcome.CONTINUE:
@@ -114,7 +118,7 @@ class PrimaryLink(PrimaryConnection):
             self._target_id = handshake.replication_id
             self._target_offset = handshake.offset
             self.asks_failover = False
-            self.engine.log(
+            self.log_attempt(
                 "notice", f"Full resync from master: {self._target_id.decode('latin-1')}:{self._target_offset}"
             )
             self._enter(LinkState.TRANSFER)
@@ -152,7 +156,7 @@ class PrimaryLink(PrimaryConnection):
         databases = self.engine.keyspace.databases
         session.context.db = databases[self.db_index if self.db_index < len(databases) else 0]
         self.stream = PrimaryStream(self.engine, session, self.history.offset(), self.history.write, self._take_request)
-        self.stream.may_differ = self.may_differ
+        self.stream.may_differ, self.stream.on_torn = self.may_differ, self.on_torn
         self.handshake = None
         self._enter(LinkState.CONNECTED)
         self.acknowledge()
@@ -191,11 +195,12 @@ class PrimaryLink(PrimaryConnection):
             )
             return
         size = "streamed RDB" if payload.mark else f"{payload.size} bytes"
-        self.engine.log("notice", f"MASTER <-> REPLICA sync: receiving {size} from master")
+        self.log_attempt("notice", f"MASTER <-> REPLICA sync: receiving {size} from master")
         try:
             self.incoming = Incoming(self.engine, payload, self.storage)
         except OSError as problem:
-            self.retry(f"Opening the temp file needed for MASTER <-> REPLICA synchronization: {problem.strerror}")
+            cause = f"Opening the temp file needed for MASTER <-> REPLICA synchronization: {problem.strerror}"
+            self.retry(cause, STORE_REMEDY)
 
     def _take_payload(self, data: bytes) -> None:
         incoming = self.incoming
@@ -207,7 +212,7 @@ class PrimaryLink(PrimaryConnection):
         try:
             incoming.feed(data)
         except OSError as problem:
-            self.retry(f"Write error keeping what the MASTER sends for the sync: {problem.strerror}")
+            self.retry(f"Write error keeping what the MASTER sends for the sync: {problem.strerror}", STORE_REMEDY)
             return
         if (payload.is_complete or incoming.unread_bytes > MAX_WAITING) and not self._is_paused:
             self._pause()
@@ -234,7 +239,9 @@ class PrimaryLink(PrimaryConnection):
             self.put_off(f"Failed trying to load the MASTER synchronization DB: {problem}", UNREADABLE_PAUSE_MS)
             return
         except OSError as trouble:
-            self.retry(f"Failed trying to load the MASTER synchronization DB from disk: {trouble.strerror}")
+            self.retry(
+                f"Failed trying to load the MASTER synchronization DB from disk: {trouble.strerror}", STORE_REMEDY
+            )
             return
         if incoming.may_step():
             self._schedule(self._load)
@@ -243,7 +250,9 @@ class PrimaryLink(PrimaryConnection):
 
     def _loaded(self, incoming: Incoming) -> None:
         """Replace our data by the loaded snapshot, and continue with the stream from its offset."""
+        self.engine.problems.remove(REPLICA_DIFFERS, "functions")
         self.take_libraries(incoming.functions())
+        self.engine.problems.remove(REPLICA_DIFFERS, "keys")
         incoming.put_in_place()
         self.incoming = None
         self.retry_delay.end()
@@ -266,52 +275,67 @@ class PrimaryLink(PrimaryConnection):
 
     # -- the stream
 
-    def link_lost(self, reason: str) -> None:
+    def is_behind(self) -> bool:
+        """Whether whole commands were received that are not applied yet."""
+        return self.engine.admission.gates & GATE_STREAM_WAITS != 0
+
+    def apply_received(self) -> None:
+        """Long reads begin again.  Does nothing within a transaction or a script; see catch_up.py."""
         stream = self.stream
-        if stream is not None and stream.has_waited and stream.waiting_bytes() > 0:
-            # The primary may be gone for good, and a long read must not cost the writes that it has held up.
-            stream.waits_for_reads = False
-            self.engine.begin_turn()
-            self._apply(NO_END_NS)
+        if stream is None or not self.is_behind() or self.engine.delivery.is_in_block():
+            return
+        self._schedule(self._apply)  # so that new data is only queued
+        if self._link is not None:
+            self._link.read_pending()
         if self.stream is stream:
-            super().link_lost(reason)
+            stream.waits_for_reads = False
+            self._proceed(stream, NO_END_NS)
+            stream.waits_for_reads = True
 
     def _apply(self, end_ns: int) -> None:
         stream = self.stream
         if stream is None or self.state != LinkState.CONNECTED:
             return
-        if self.engine.admission.gates & GATE_BUSY:
+        gates = self.engine.admission.gates
+        if gates & GATE_BUSY:
             # The data must not change while a script runs, so the stream waits.
             self._schedule(self._apply, BUSY_WAIT_S)
-            return
-        is_full = self.engine.admission.gates & GATE_SNAPSHOT and forkless_snapshots(self.engine).is_full()
-        if is_full or self.engine.storage.is_behind():
+            self._note_waiting(stream)
+        elif (gates & GATE_SNAPSHOT and forkless_snapshots(self.engine).is_full()) or self.engine.storage.is_behind():
             # As the writes of clients, the stream waits for a snapshot that keeps too much old data, and for the disk.
             self._schedule(self._apply, POLL_S)
-            if stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
-                self._pause()
-            return
+            self._note_waiting(stream)
+        else:
+            self._proceed(stream, end_ns)
+
+    def _note_waiting(self, stream: PrimaryStream) -> None:
+        self.engine.admission.gates |= GATE_STREAM_WAITS
+        if stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
+            self._pause()
+
+    def _proceed(self, stream: PrimaryStream, end_ns: int) -> None:
         now_ns = self.engine.time.monotonic_ns
+        self.engine.admission.gates &= ~GATE_STREAM_WAITS
         try:
             while stream.proceed(COMMANDS_AT_ONCE):
                 if self.stream is not stream or self.state != LinkState.CONNECTED:
                     return
                 if now_ns() >= end_ns:
                     self._schedule(self._apply)
-                    if stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
-                        self._pause()
+                    self._note_waiting(stream)
                     break
             else:
                 if stream.session.waiting is None:
                     self._resume()
-                elif stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
-                    self._pause()
+                else:
+                    self._note_waiting(stream)
             if stream.failure:
-                # Our data does not equal any state of the primary's data any more.
+                # Our data lacks a command of this history, and only a full sync can mend its cause.
                 self.history.is_whole = False
-                self.put_off(
-                    stream.failure, UNREADABLE_PAUSE_MS if stream.is_failure_of_disk else FAILED_COMMAND_PAUSE_MS
-                )
+                if stream.is_failure_of_disk:
+                    self.put_off(stream.failure, UNREADABLE_PAUSE_MS, DISK_REMEDY)
+                else:
+                    self.put_off(stream.failure, FAILED_COMMAND_PAUSE_MS)
                 self.on_new_history()
                 return
         except ProtocolError as problem:

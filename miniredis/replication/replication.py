@@ -7,22 +7,24 @@ that has replicas itself uses both.  They share the history (history.py): the ID
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from miniredis.dispatch.admission import STALE_DATA
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA, GATE_STALE, GATE_SYNC
+from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA, GATE_STALE, GATE_STREAM_WAITS, GATE_SYNC
 from miniredis.dispatch.roles import FailoverState, ReplicaStatus, Replication
 from miniredis.formats.aof import POSITION_FIELD
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE, is_first_release_file
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
+from miniredis.replication.catch_up import CatchUp
 from miniredis.replication.failover import Failover
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import Network, SnapshotSource, Storage
 from miniredis.replication.local_writes import LocalWrites
 from miniredis.replication.primary import Primary
 from miniredis.replication.primary_link import PrimaryLink
+from miniredis.replication.problems import REPLICA_DIFFERS, SYNC_STATE, TORN_DATA, save_state
 from miniredis.replication.shutdown_wait import ShutdownWait
 from miniredis.replication.synchronous.members import NODE_DIGITS, join_address
 from miniredis.replication.waiting import Waits
@@ -33,6 +35,11 @@ if TYPE_CHECKING:
 
 UNBLOCKED: Final = b"UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 MARKS_KEPT: Final = 64
+SAVE_RETRY_MS: Final = 1000
+TORN_CAUSE: Final = "This replica has only a part of a transaction of its primary."
+TORN: Final = f"{TORN_CAUSE} {TORN_DATA.remedy}"
+NEVER_SYNCHRONISED: Final = "This replica has never had its primary's data. To promote it, set min-sync-replicas to 0."
+STREAM_WAITS: Final = "This replica cannot apply the last writes of its primary within a script. Try again."
 
 
 class ServerReplication(Replication):
@@ -44,7 +51,7 @@ class ServerReplication(Replication):
         self.history: History = History(engine)
         self.primary: Primary = Primary(engine, self.history, snapshots)
         self.primary_link: PrimaryLink = PrimaryLink(engine, self.history, network, storage)
-        self.failover: Failover = Failover(engine, self.history, self.primary, self._offer_primary_role, self.promote)
+        self.failover: Failover = Failover(engine, self.history, self.primary, self._offer_primary_role, self._lead)
         self.local_writes: LocalWrites = LocalWrites(engine)
         self.waits: Waits = Waits(engine.blocking, engine.clients, engine.time)
         self.shutdown_wait: ShutdownWait = ShutdownWait(engine, self.history, self.primary)
@@ -66,12 +73,14 @@ class ServerReplication(Replication):
         primary_link = self.primary_link
         primary_link.on_link_changed = self._link_changed
         primary_link.on_new_history = self._new_history
+        primary_link.on_torn = self._tear
         primary_link.on_renamed = self.primary.cut_all
         primary_link.on_replaced = self._replaced
         primary_link.durable_offset = self.durable_offset
         primary_link.failover_refused = self.failover.refused
         primary_link.may_differ = self._may_differ
         primary_link.take_libraries = self._take_libraries
+        engine.admission.rules[GATE_STREAM_WAITS] = CatchUp(primary_link.apply_received)
         engine.role.replication = self
         engine.parts.add(self)
         engine.storage.on_unlogged_change.append(self._resynchronise_replicas)
@@ -80,6 +89,7 @@ class ServerReplication(Replication):
         config.follow(["repl-backlog-size"], self._resize)
         config.follow(["min-replicas-to-write", "min-replicas-max-lag"], self.primary.check_writes)
         config.on_change("min-sync-replicas", self._switch_group)
+        config.on_change("replica-ignore-command-errors", self._errors_ignored)
 
     def tick(self) -> None:
         """Run all periodic checks; called ten times a second."""
@@ -87,6 +97,7 @@ class ServerReplication(Replication):
         self.primary.tick()
         if self.group is not None:
             self.group.tick()
+        self._save_state_again()
         self.failover.tick()
         self.shutdown_wait.tick()
         self.local_writes.expire()
@@ -122,11 +133,14 @@ class ServerReplication(Replication):
         if self.group is not None:
             self.group.following()
         self.primary.cut_all()
-        for waiter in list(self.engine.clients.waiting.waiters.values()):
-            self.engine.blocking.release(waiter, ReplyError(UNBLOCKED))
+        self._unblock_all(UNBLOCKED)
         self.primary_link.connect()
         for listener in self.on_role_changed:
             listener()
+
+    def _unblock_all(self, message: bytes) -> None:
+        for waiter in list(self.engine.clients.waiting.waiters.values()):
+            self.engine.blocking.release(waiter, ReplyError(message))
 
     def _become_replica(self, host: str, port: int) -> None:
         engine = self.engine
@@ -138,7 +152,23 @@ class ServerReplication(Replication):
         self._choose_gates()
         self.primary.check_writes()
 
-    def promote(self) -> None:
+    def promote(self, *, keeps_data: bool = True) -> str:
+        if keeps_data and self.engine.role.is_replica:
+            self.primary_link.apply_received()
+            if refusal := STREAM_WAITS if self.primary_link.is_behind() else self.promotion_refusal():
+                return refusal
+        elif not keeps_data:
+            self._accept_torn_data()
+        self._lead()
+        return ""
+
+    def promotion_refusal(self) -> str:
+        if self.engine.storage.is_torn:
+            return TORN
+        return "" if self.group is None or self.group.has_had_data() else NEVER_SYNCHRONISED
+
+    def _lead(self) -> None:
+        """Take the role of a primary: after the checks of `promote`, or to undo a short time as a replica."""
         engine = self.engine
         if not engine.role.is_replica:
             return
@@ -148,6 +178,7 @@ class ServerReplication(Replication):
         if self.group is not None:
             self.group.before_role_change()
         self.primary_link.follows_first_release = False
+        engine.problems.retain(REPLICA_DIFFERS)
         if history.is_whole:
             history.part()
         else:
@@ -197,8 +228,7 @@ class ServerReplication(Replication):
     def _restore_group(self) -> None:
         try:
             if self.engine.config.int("min-sync-replicas") == 0:
-                with suppress(OSError):
-                    self._storage.save_state(b"")
+                save_state(self._storage, self.engine.problems, b"")
                 return
             group = self._new_group()
             position, is_from_log = self._loaded_position
@@ -210,6 +240,16 @@ class ServerReplication(Replication):
         if db_index >= 0:
             self.primary_link.db_index = db_index
         group.start()
+
+    def _save_state_again(self) -> None:
+        problems = self.engine.problems
+        failed = problems.find(SYNC_STATE)
+        if failed is None or problems.now_ms() - failed.entered_ms < SAVE_RETRY_MS:
+            return
+        if self.group is None or self.group.ledger.is_founding:
+            save_state(self._storage, problems, b"")
+        else:
+            self.group.ledger.save()
 
     def _switch_group(self) -> None:
         """Turn min-sync-replicas on or off while the server runs."""
@@ -229,17 +269,17 @@ class ServerReplication(Replication):
             self.history.part()  # the ID tells replicas that commits are no longer announced
 
     def prepare_promotion(self) -> bool:
+        self.primary_link.apply_received()
         return self.group is None or self.group.prepare_promotion()
 
     def request_promotion(self, done: Callable[[str], None]) -> None:
         """REPLICAOF NO ONE on a replica; `done` is called now or later, with the reason if it stays a replica."""
         group, config = self.group, self.engine.config
-        if group is None or (not group.ledger.group and group.prepare_promotion()):
-            self.promote()
+        if group is None or not group.ledger.group:
+            if refusal := self.promote():
+                raise error(refusal.encode())
             done("")
             return
-        if not group.ledger.group:
-            raise error(b"This replica has never had its primary's data. To promote it, set min-sync-replicas to 0.")
 
         def ended(problem: str) -> None:
             host, port = self.primary_address()
@@ -261,9 +301,15 @@ class ServerReplication(Replication):
         if self.group is not None:
             self.group.ledger.is_leaving = True
 
+    def may_have_last_copy(self) -> bool:
+        group = self.group
+        if group is None or group.ledger.roster is None:
+            return False
+        return not group.is_serving() and not self.primary_link.is_up()
+
     def follow_on_order(self, host: str, port: int) -> None:
-        """REPLICAOF.  A member that is cut off from its group may have the last copy, and so keeps its data."""
-        if self.group is not None and (self.group.is_serving() or self.primary_link.is_up()):
+        """REPLICAOF.  A member that is cut off from its group keeps its data."""
+        if not self.may_have_last_copy():
             self.allow_other_group()
         self.follow(host, port)
 
@@ -302,7 +348,7 @@ class ServerReplication(Replication):
             self.primary_link.follow(*own)
             self._choose_gates()
         elif own is not None:
-            self.promote()
+            self._lead()
 
     # -- the link and the data
 
@@ -317,8 +363,31 @@ class ServerReplication(Replication):
             is_stale = not self.primary_link.is_up() and self._own_primary is None
             if is_stale and not config.flag("replica-serve-stale-data"):
                 gates |= GATE_STALE
-        engine.admission.gates = gates
+        engine.admission.gates = gates | (GATE_STALE if engine.storage.is_torn else 0)
+        engine.admission.stale_refusal = b"MASTERDOWN " + TORN.encode() if engine.storage.is_torn else STALE_DATA
         self.local_writes.configure()
+
+    def _tear(self) -> None:
+        """A transaction of the primary has failed halfway."""
+        self._set_torn(is_torn=True)
+        self._unblock_all(self.engine.admission.stale_refusal)
+
+    def _set_torn(self, *, is_torn: bool) -> None:
+        self.engine.storage.is_torn = is_torn
+        self._choose_gates()
+        if is_torn:
+            self.engine.problems.enter(TORN_DATA, "", TORN_CAUSE)
+        else:
+            self.engine.problems.remove(TORN_DATA)
+
+    def _errors_ignored(self) -> None:
+        if self.engine.config.flag("replica-ignore-command-errors"):
+            self._accept_torn_data()
+
+    def _accept_torn_data(self) -> None:
+        if self.engine.storage.is_torn:
+            self._set_torn(is_torn=False)
+            self.engine.failed_writes.resynchronise("A part of a transaction of the primary is kept")
 
     def _may_differ(self) -> bool:
         return self.local_writes.exist or self.engine.keyspace.is_writable_replica
@@ -349,6 +418,7 @@ class ServerReplication(Replication):
 
     def _replaced(self, aux: dict[bytes, bytes], functions: list[bytes]) -> None:
         engine = self.engine
+        self._set_torn(is_torn=False)
         self._marks = []
         self.local_writes.forget()
         engine.effects.clear()
@@ -367,7 +437,8 @@ class ServerReplication(Replication):
         libraries = self.engine.scripting.functions
         if libraries is None:
             if functions:
-                self.engine.log("warning", f"{len(functions)} function libraries of the primary cannot be kept here")
+                cause = f"{len(functions)} function libraries of the primary cannot be kept here"
+                self.engine.problems.enter(REPLICA_DIFFERS, "functions", cause, "Install lupa, and restart.")
             return
         own = list(libraries.dump_libraries())
         libraries.flush_libraries()

@@ -18,6 +18,7 @@ from miniredis.cluster.ownership.record import Kind, format_mask, parse_mask
 from miniredis.cluster.protocol.node import FAIL, NOADDR, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.resp.errors import error
 
 CENSUS_OPTION: Final = b"slot-census"
@@ -27,6 +28,12 @@ VACATED_NOTE: Final = b"vacated"
 FIRST_PAUSE_MS: Final = 700
 LONGEST_PAUSE_MS: Final = 10_000
 UNREACHABLE: Final = PFAIL | FAIL | NOADDR
+CENSUS_FAILING: Final = ProblemKind(
+    "cluster_census_failing",
+    "Let this node reach the port for clients of that node.",
+    grace_ms=10_000,
+    expiry_ms=30_000,
+)
 
 
 @dataclass(frozen=True)
@@ -92,6 +99,8 @@ class Orphans:
         if suspects & ~self._suspects:
             self._found, self._since_ms, self._pause_ms = 0, now_ms, FIRST_PAUSE_MS
         self._suspects = suspects
+        if not suspects:
+            self.world.engine.problems.retain(CENSUS_FAILING)
         if suspects and not self._is_asking and now_ms >= self._since_ms + self._pause_ms:
             self._take_census()
 
@@ -139,7 +148,7 @@ class Orphans:
         found = suspects and suspects & (self._ours(replies) if is_primary else self._deserted(replies))
         slots, self._found = found & self._found, found
         self._pause_ms = FIRST_PAUSE_MS if found else min(2 * self._pause_ms, LONGEST_PAUSE_MS)
-        if not slots:
+        if not slots or (not is_primary and ownership.participant.take_over(is_deserted=True)):
             return
         self.world.log(
             "warning",
@@ -148,8 +157,6 @@ class Orphans:
         )
         if is_primary:
             ownership.adopt(slots)
-        else:
-            ownership.participant.replace_deserter()
 
     def _deserted(self, replies: dict[ClusterNode, object]) -> int:
         """The slots that this replica has had as a primary, unless a running node has newer data of them."""
@@ -174,6 +181,8 @@ class Orphans:
             elif keeps_no_record(reply) or is_refused(reply):
                 others |= self._report_for(node).yours & self.world.record.given
             else:
+                cause = "Slots stay without an owner, because this primary does not tell which slots it holds"
+                self.world.engine.problems.enter(CENSUS_FAILING, node.id.decode(), cause)
                 return 0
             heard.add(node.shard_id)
         # A silent shard may have acknowledged writes to the slots.

@@ -67,6 +67,7 @@ from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import forkless_snapshots
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.manifest import SWAPS_SUFFIX, ManifestEntry
 from miniredis.formats.rdb_versions import FORMS, VALKEY_RDB_VERSION
 from miniredis.keyspace.keyspace import Keyspace
@@ -79,6 +80,7 @@ from miniredis.keyspace.segments.segment_set import SegmentSet
 from miniredis.keyspace.segments.store import PAGED_BYTES, SegmentStore, resident_bytes
 from miniredis.keyspace.view import KeyspaceView
 from miniredis.persistence.aof_files import AofFiles
+from miniredis.persistence.checkpoints.damage import Damage
 from miniredis.persistence.checkpoints.reserve import Reserve
 from miniredis.persistence.checkpoints.room import Room
 from miniredis.persistence.checkpoints.segment_files import SegmentFiles, append, entry_of, file_of
@@ -98,6 +100,9 @@ UNREADABLE_MS: Final = 60_000
 HOLD_OVERRIDDEN: Final = (
     "Append only files are replaced although auto-aof-rewrite-percentage is 0, because room is short. A copy of them "
     "that is being made now will not load"
+)
+SEGMENTS: Final = ProblemKind(
+    "segments", "Check the disk. Make dir writable, and free room in it.", expiry_ms=2 * UNREADABLE_MS
 )
 
 #: The steps of a merge, which return the segments for the next manifest.
@@ -154,7 +159,7 @@ class Checkpoints:
         self._checked = 0
         self._saved_uses = 0
         self._loaded_ms = 0
-        self._logged_failure = ""
+        self.damage = Damage(self.store, engine.problems)
 
     # -- settings
 
@@ -193,9 +198,7 @@ class Checkpoints:
         """Measure, cool, delete what is unused, and let writers go on.  `is_busy`: a rewrite or a merge is running."""
         store = self.store
         store.review()
-        if store.failures.last != self._logged_failure:
-            self._logged_failure = store.failures.last
-            self._engine.log("warning", f"Error: {store.failures.last}")
+        self.damage.review()
         self._delete_unused(is_busy)
         self._move_values(is_busy)
         if self.is_closing:
@@ -323,7 +326,7 @@ class Checkpoints:
 
     def note_written(self) -> None:
         self.room.note_checkpoint()
-        self.failure = ""
+        self.note_spilled(None)
         self._merges_until = 3 * self.segments.written_bytes - 2 * self._written_before + 1
 
     # -- spills
@@ -361,12 +364,16 @@ class Checkpoints:
         return self._engine.keyspace.now_ms >= self._retry_ms and self._is_pressed()
 
     def note_spilled(self, problem: Exception | None) -> None:
-        self.failure = self.note_failure("Values cannot be moved to disk", problem)
+        self.failure = self._note_outcome("spill", "Values cannot be moved to disk", problem)
 
-    def note_failure(self, what: str, problem: Exception | None) -> str:
+    def note_merged(self, problem: Exception | None) -> None:
+        self._note_outcome("merge", "Segments cannot be merged", problem)
+
+    def _note_outcome(self, operation: str, what: str, problem: Exception | None) -> str:
         if problem is None:
+            self._engine.problems.remove(SEGMENTS, operation)
             return ""
-        self._engine.log("warning", f"{what}: {problem}")
+        self._engine.problems.enter(SEGMENTS, operation, f"{what}: {problem}")
         if not self.room.on_write_error(problem):
             self._retry_ms = self._engine.keyspace.now_ms + RETRY_MS
         return str(problem)
@@ -459,6 +466,7 @@ class Checkpoints:
         store.keyspace.has_pages = False
         self.segments.leave()
         self.room.drop_reserve()
+        self.damage.review()
         return ""
 
     def check_invariants(self, is_logged: bool) -> None:

@@ -12,6 +12,7 @@ from typing import Final
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.file_step import FileStep
 
@@ -23,6 +24,7 @@ ROOMY_BYTES: Final = 1 << 30
 MARGIN_BYTES: Final = 1 << 20
 #: After any other error than a full disk, the file is made again after this time.
 RETRY_MS: Final = 1000
+FULL_DISK: Final = ProblemKind("full_disk", "Deleting keys frees room.")
 
 
 def is_full_disk(problem: Exception | None) -> bool:
@@ -63,9 +65,8 @@ class Reserve:
             self._retry_ms = 0 if problem is None or is_full_disk(problem) else now_ms + RETRY_MS
             if is_full_disk(problem):
                 self.spend()
-            elif self.is_spent:
-                self.is_spent = False
-                self._engine.log("warning", "The disk has room again")
+            else:
+                self.note_room()
 
         self._step = step = FileStep(work, follow)
         self._in_thread(step.run, lambda problem: step.follow())
@@ -82,12 +83,13 @@ class Reserve:
     def spend(self) -> bool:
         """The disk is full; return whether that has freed any room."""
         had_room = self.release()
-        if not self.is_spent:
-            self.is_spent = True
-            self._engine.log(
-                "warning", "The disk is full: commands that add data are refused. Deleting keys frees room"
-            )
+        self.is_spent = True
+        self._engine.problems.enter(FULL_DISK, "", "The disk is full: commands that add data are refused")
         return had_room
+
+    def note_room(self) -> None:
+        self.is_spent = False
+        self._engine.problems.remove(FULL_DISK)
 
     def leave_for_start(self) -> None:
         """The disk may fill while no server runs.  The next start deletes this file, and so has room to delete keys."""
