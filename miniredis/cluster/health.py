@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.cluster.local_node import LocalNode
+from miniredis.cluster.protocol.elections import Obstacle
 from miniredis.cluster.protocol.node import NOADDR, ClusterNode
 from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.server.outgoing import CLOSED, remedy_for
@@ -19,9 +20,13 @@ MEET_FAILED: Final = ProblemKind(
 )
 NO_TAKEOVER: Final = ProblemKind(
     "cluster_failover_stuck",
-    "The log says why after 'Currently unable to failover'.  Start the missing primaries, or send CLUSTER FAILOVER "
-    "FORCE to this replica.",
+    "Start the missing nodes, or send CLUSTER FAILOVER FORCE to this replica.",
 )
+OBSTACLES: Final = {
+    Obstacle.DATA_AGE: "The data of this replica is older than cluster-replica-validity-factor allows.",
+    Obstacle.WAITING_MEMBERS: "Too many members of its min-sync-replicas group are missing.",
+}
+NO_VOTES: Final = "Too few primaries vote for this replica."
 CHECK_MS: Final = 1000
 #: A handshake is reported after this time, if it has not been given up sooner.
 HANDSHAKE_PATIENCE_MS: Final = 5000
@@ -34,6 +39,7 @@ class ClusterHealth:
     def __init__(self, node: LocalNode) -> None:
         self.view = node.view
         self.world = node.world
+        self.election = node.participant.election
         self.problems = node.engine.problems
         self._next_ms = 0
         node.participant.membership.on_failed_handshake = self._meet_failed
@@ -71,7 +77,9 @@ class ClusterHealth:
         patience_ms = max(settings.node_timeout_ms * TAKEOVER_TIMEOUTS, MIN_TAKEOVER_MS)
         is_due = primary is not None and primary.has_failed and primary.slots and now_ms - primary.fail_ms > patience_ms
         if is_due and not settings.no_failover:
-            self.problems.enter(NO_TAKEOVER, "", "The primary of this node has failed, and no replica has taken over")
+            cause = "The primary of this node has failed, and no replica has taken over."
+            detail = self.world.promotion_refusal() or OBSTACLES.get(self.election.obstacle, NO_VOTES)
+            self.problems.enter(NO_TAKEOVER, "", f"{cause} {detail}")
         else:
             self.problems.remove(NO_TAKEOVER)
 

@@ -177,7 +177,7 @@ class Admission:
             self.acl_rule.apply(session, command, argv)
         if gates & GATE_PRIMARY_LINK:
             return self.disk_rule.apply(session, command, argv) if gates & GATE_DISK else None
-        if gates & GATE_STREAM_WAITS and (flags & PROMOTES or gates & GATE_MULTI):
+        if gates & GATE_STREAM_WAITS and (command.name == b"exec" if gates & GATE_MULTI else flags & PROMOTES != 0):
             self.rules[GATE_STREAM_WAITS].apply(session, command, argv)
             gates = self.gates | session.gates
         was_asking = session.asking

@@ -124,6 +124,7 @@ class PrimaryConnection(ConnectionUser):
         self.on_applied: Callable[[], None] = lambda: None
         self.retry_delay: RetryDelay = RetryDelay()
         self._link: OutgoingConnection | None = None
+        self._was_emptied: bool = False
         self._header: bytearray = bytearray()
         self._target_id: bytes = b""
         self._target_offset: int = 0
@@ -189,10 +190,17 @@ class PrimaryConnection(ConnectionUser):
     def is_loading(self) -> bool:
         return self.incoming is not None
 
+    def data_offset(self) -> int:
+        """The offset by which a failover ranks this replica: 0 after a full sync has deleted the old data."""
+        is_emptied = self._was_emptied or (self.incoming is not None and self.incoming.has_begun)
+        return 0 if is_emptied else self.history.offset()
+
     def _enter(self, state: LinkState) -> None:
         was_up = self.state == LinkState.CONNECTED
         self.state = state
         self._state_since_ms = self.now_ms()
+        if state in (LinkState.CONNECTED, LinkState.IDLE):
+            self._was_emptied = False
         if was_up != (state == LinkState.CONNECTED):
             if state == LinkState.CONNECTED:
                 self.attempts.succeed(self.now_ms() - self.down_since_ms)
@@ -213,6 +221,7 @@ class PrimaryConnection(ConnectionUser):
             self.incoming = None
             if incoming.has_begun:
                 self.history.is_whole = False
+                self._was_emptied = True
             incoming.give_up()
         stream = self.stream
         if stream is not None:

@@ -69,7 +69,7 @@ def _link_fields(primary_link: PrimaryLink) -> Fields:
     now_ms = primary_link.now_ms()
     is_up = primary_link.is_up()
     stream = primary_link.stream
-    applied = primary_link.history.offset()
+    applied = primary_link.data_offset()
     fields: Fields = [
         ("master_host", primary_link.host),
         ("master_port", primary_link.port),

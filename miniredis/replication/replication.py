@@ -524,7 +524,7 @@ class ServerReplication(Replication):
         return self.engine.time.wall_ms() - (self.primary.now_ms() - monotonic_ms)
 
     def offset(self) -> int:
-        return self.history.offset()
+        return self.primary_link.data_offset()
 
     def replication_id(self) -> bytes:
         return self.history.id

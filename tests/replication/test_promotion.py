@@ -85,7 +85,8 @@ def test_end_of_the_link_applies_the_writes_that_wait(end):
 
 def test_other_commands_leave_the_stream_waiting():
     _, replica = with_waiting_orders(behind_the_disk)
-    send(client := replica.connect(), "MULTI", "CONFIG GET port", "EXEC", "LLEN orders")
+    rehearsal = ["MULTI", "SLAVEOF NO ONE", "DISCARD"]
+    send(client := replica.connect(), "MULTI", "CONFIG GET port", "EXEC", *rehearsal, "LLEN orders")
     assert replies(client)[-1] == 0
 
 
@@ -136,3 +137,22 @@ def test_transaction_that_fails_before_its_first_change_leaves_the_data_readable
     _, _, replica = pair()
     receive(replica, ["MULTI", "SET bob 130 NEWOPTION", "DECRBY ann 30", "EXEC"])
     assert (replica.is_in_step(), replica.call("GET", "ann")) == (False, b"$3\r\n100\r\n")
+
+
+def test_replica_that_has_deleted_its_data_ranks_last_until_it_has_new_data():
+    world, primary, replica = pair(repl_diskless_load="flushdb")
+    for number in range(50):
+        primary.write("SET", number, "x" * 1000)
+    world.run(0.1)
+    primary.engine.failed_writes.resynchronise("a test")
+    world.run_until(lambda: replica.info("loading", "persistence") == "1")
+    assert (replica.replication.offset(), replica.info("slave_repl_offset")) == (0, "0")
+    primary.is_up = False
+    world.connections[-1].break_now()
+    world.run(3)
+    assert (replica.replication.offset(), replica.info("slave_repl_offset")) == (0, "0")
+    primary = world.add(7001).start()
+    world.run_until(replica.is_in_step)
+    primary.write("SET", "k", "v")
+    world.run(0.1)
+    assert replica.replication.offset() == primary.replication.offset() > 0

@@ -109,7 +109,7 @@ class Election:
         self.voters: set[bytes] = set()
         self.was_asked = False
         self.rank = 0
-        self._reason = Obstacle.NONE
+        self.obstacle = Obstacle.NONE
 
     def restart(self) -> None:
         """Cancel the current election; the next one may begin at once."""
@@ -137,7 +137,7 @@ class Election:
             or (settings.no_failover_if_empty and not is_manual and world.offset() == 0)
             or not (primary.slots or world.has_slot_record())
         ):
-            self._reason = Obstacle.NONE
+            self.obstacle = Obstacle.NONE
             return Action.NONE
         now_ms = world.now_ms()
         timeout_ms = max(settings.node_timeout_ms * 2, MIN_ELECTION_MS)
@@ -201,7 +201,7 @@ class Election:
         )
 
     def _blocked_by(self, reason: Obstacle) -> Action:
-        if reason != self._reason:
-            self._reason = reason
+        if reason != self.obstacle:
+            self.obstacle = reason
             self.view.world.log("notice", f"Currently unable to failover: {reason}")
         return Action.NONE

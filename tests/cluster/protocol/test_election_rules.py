@@ -138,7 +138,7 @@ def test_a_candidate_wins_with_a_quorum_of_its_epoch_in_time():
     assert election.step(True) == Action.NONE
     election.voted(scene.other, vote)
     scene.is_prepared = False
-    assert (election.step(True), election._reason) == (Action.NONE, Obstacle.WAITING_MEMBERS)
+    assert (election.step(True), election.obstacle) == (Action.NONE, Obstacle.WAITING_MEMBERS)
     scene.is_prepared = True
     for waited, action in [
         (2 * TIMEOUT, Action.TAKE_OVER),
