@@ -6,6 +6,7 @@ from pkgutil import walk_packages
 from twisted.internet.defer import gatherResults
 from twisted.logger import globalLogBeginner
 
+from miniredis.engine_commands.config_commands import NOT_REWRITTEN
 from miniredis.persistence.history.keeper import NO_HISTORY
 from simulation import system
 from simulation.audit import audit
@@ -120,6 +121,9 @@ async def _recover(site) -> None:
             world.require(world.now < began + PATIENCE_S, f"No progress after the mishaps: {problem}")
             await site.repair()
             checks = 0
+    for machine in site.machines:
+        if machine.is_ready and machine.engine.problems.find(NOT_REWRITTEN) is not None:
+            await machine.call("CONFIG", "REWRITE")  # the remedy: a failed command is not tried again by itself
     await site.demand(lambda: _standing_problem(site))
     for client in site.clients:
         client.forget_primaries()
