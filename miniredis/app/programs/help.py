@@ -42,7 +42,7 @@ SENTINEL_LINES: Final = {
     "down-after-milliseconds <name> <ms>": "Time without a reply after which it counts as down.  [30000]",
     "failover-timeout <name> <ms>": "Time for the steps of a failover.  [180000]",
     "parallel-syncs <name> <count>": "Replicas that follow a new primary at the same time.  [1]",
-    "auth-pass <name> <password>": "Password for the primary and its replicas.",
+    "auth-pass <name> <password>": "Password for the primary and its replicas; auth-pass-file takes a path.",
     "auth-user <name> <user>": "User for the primary and its replicas.",
     "notification-script <name> <path>": "Program to call for every warning.",
     "client-reconfig-script <name> <path>": "Program to call when the primary has changed.",
@@ -53,7 +53,7 @@ SENTINEL_LINES: Final = {
     "announce-ip <address>": "Address under which other sentinels find this one.",
     "announce-port <port>": "Port under which other sentinels find this one.",
     "sentinel-user <user>": "User for other sentinels.",
-    "sentinel-pass <password>": "Password for other sentinels.",
+    "sentinel-pass <password>": "Password for other sentinels; sentinel-pass-file takes a path.",
     "deny-scripts-reconfig <yes|no>": "Do not allow SENTINEL SET to change scripts.  [yes]",
 }
 #: Directives of an ordinary server that a sentinel uses, too.
@@ -150,6 +150,9 @@ def hint_for(problem: ConfigError) -> str:
     directives = by_name(all_directives())
     if name in directives:
         return f"Expected: {name} {directives[name].kind.describe()}"
+    if (known := name.partition("=")[0]) in directives:
+        start = "" if problem.where else "--"
+        return f"A blank separates a directive from its value: {start}{known} {directives[known].kind.describe()}"
     from difflib import get_close_matches  # seldom needed
 
     close = get_close_matches(name, directives, 1)
