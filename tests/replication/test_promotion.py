@@ -146,7 +146,7 @@ def test_replica_that_has_deleted_its_data_ranks_last_until_it_has_new_data():
     world.run(0.1)
     replica.call("CONFIG", "SET", "key-load-delay", 20_000)
     primary.engine.failed_writes.resynchronise("a test")
-    world.run_until(lambda: replica.info("loading", "persistence") == "1")
+    world.run_until(lambda: not replica.is_whole())
     assert (replica.replication.offset(), replica.info("slave_repl_offset")) == (0, "0")
     primary.is_up = False
     replica.replication.primary_link.retry("A test breaks the link")
