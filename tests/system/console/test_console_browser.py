@@ -220,6 +220,14 @@ def test_the_console_keeps_itself_out_of_the_slow_log(open_console: Open) -> Non
     assert b"CONFIG" not in log
 
 
+def test_the_overview_lists_a_problem_until_it_has_passed(open_console: Open) -> None:
+    browser, server = open_console("--aof-history-seconds", "60")
+    browser.open("overview")
+    browser.wait_for("Set appendonly yes, or aof-history-seconds 0.", ".problems")
+    assert server.connect()(b"CONFIG", b"SET", b"aof-history-seconds", b"0") == b"+OK\r\n"
+    browser.wait(lambda: not browser.shown(By.CSS_SELECTOR, ".problems"))
+
+
 def test_a_server_that_is_no_sentinel_says_so(open_console: Open) -> None:
     browser, server = open_console()
     browser.open("sentinel")
