@@ -50,14 +50,10 @@ NO_DATA_MS = 1 << 40
 #: The name of the note with the slot record.
 RECORD_NOTE = b"slots"
 NO_RECORD = SlotRecord()
-NO_ADDRESS = ProblemKind(
-    "primary_without_address",
-    "Check the primary's cluster-announce-ip and cluster-announce-port, or choose another with CLUSTER REPLICATE.",
-    grace_ms=5000,
-)
 BAD_RECORD = ProblemKind(
     "slot_record_unreadable", "Upgrade this node, or let the shard's primary write the record again by moving a slot."
 )
+NO_ADDRESS = ProblemKind("primary_address", "Start that node, and run CLUSTER MEET with its address.", grace_ms=10_000)
 
 Connect = Callable[[ClusterNode], Link | None]
 Save = Callable[[bytes, bool], bool]
@@ -80,8 +76,7 @@ class EngineEnvironment(Environment):
         self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))
         #: Whether a full sync with the current primary was ever completed.
         self._was_synced = False
-        #: The node that we follow, and whether the start with the primary of nodes.conf is over.
-        self._followed: ClusterNode | None = None
+        #: Whether the start with the primary of nodes.conf is over.
         self.has_begun = False
         self._dropping: list[int] = []
         self._dropper = engine.scheduler.job("deleting the keys of lost slots")
@@ -125,18 +120,14 @@ class EngineEnvironment(Environment):
         self.held.tick()
         self._repeat_forgetting()
         self._join_shard_of_record()
-        self._note_problems()
+        self._check_record()
         if self._show_marks():
             self.routes_changed()
         for listener in list(self.on_tick):
             listener()
 
-    def _note_problems(self) -> None:
-        problems, primary = self.engine.problems, self.view.myself.primary if self.view is not None else None
-        if primary is not None and not (primary.ip and primary.port_by(self.engine.config.flag("tls-replication"))):
-            problems.enter(NO_ADDRESS, "", "This replica knows no address at which it could follow its primary")
-        else:
-            problems.remove(NO_ADDRESS)
+    def _check_record(self) -> None:
+        problems = self.engine.problems
         if self.notes.texts.get(RECORD_NOTE) and not self.stored_record().shard_id:
             problems.enter(BAD_RECORD, "", "The record of the shard's slots is invalid, so a handover may lose writes")
         else:
@@ -252,10 +243,10 @@ class EngineEnvironment(Environment):
             return
         port = node.port_by(self.engine.config.flag("tls-replication"))
         if port and node.ip:
-            if self.has_begun and node is not self._followed:
-                replication.allow_other_group()
-            self._followed = node
+            self.engine.problems.retain(NO_ADDRESS)
             replication.follow(node.ip.decode(), port)
+        else:
+            self.engine.problems.enter(NO_ADDRESS, "", f"The primary {node.id.decode()} has no address for replication")
 
     def keep_following(self, node: ClusterNode) -> None:
         replication = self.engine.role.replication
@@ -269,6 +260,10 @@ class EngineEnvironment(Environment):
 
     def prepare_promotion(self) -> bool:
         return self.engine.role.replication is None or self.engine.role.replication.prepare_promotion()
+
+    def change_shard(self) -> None:
+        if self.engine.role.replication is not None:
+            self.engine.role.replication.allow_other_group()
 
     def leave_shard(self) -> None:
         for name in list(self.notes.texts):
@@ -287,17 +282,21 @@ class EngineEnvironment(Environment):
             for node_id, _ in view.forgotten():
                 replication.forget_node(node_id, b"", [])
 
-    def promote(self) -> None:
-        self._followed = None
+    def promotion_refusal(self) -> str:
+        return "" if self.engine.role.replication is None else self.engine.role.replication.promotion_refusal()
+
+    def promote(self, *, keeps_data: bool = True) -> str:
+        if self.engine.role.replication is None:
+            self.engine.role.is_replica = False
+            return ""
+        return self.engine.role.replication.promote(keeps_data=keeps_data)
+
+    def took_over(self) -> None:
+        self.engine.problems.retain(NO_ADDRESS)
         self.promotion_epoch = self.view.current_epoch if self.view is not None else 0
         self._role_changes += 1
         self.drop_keys(sorted(set[int]().union(*self.announced.values())))
         self.announced.clear()
-        replication = self.engine.role.replication
-        if replication is None:
-            self.engine.role.is_replica = False
-        elif replication.is_following():
-            replication.promote()
 
     def offset(self) -> int:
         replication = self.engine.role.replication

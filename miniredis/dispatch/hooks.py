@@ -10,6 +10,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.environment import EngineLog
+from miniredis.dispatch.postponing.footprint import Call
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.replies import MapReply
 
@@ -36,6 +37,8 @@ class ProcessHooks:
         #: Writes the current configuration to that file, with True also all defaults; None without a file.  Raises
         #: `OSError` or `ConfigError`.
         self.rewrite_config: Callable[..., None] | None = None
+        #: Puts the present users into the configuration, without those that included files define.
+        self.store_users: Callable[[], None] | None = None
         #: Starts an orderly shutdown; returns a Deferred if that waits for replicas.
         self.shutdown: Callable[[ShutdownRequest], object] | None = None
         #: Ends the process at once with an error status, or only the server if another program runs it.
@@ -124,6 +127,10 @@ class StorageHooks:
         self.on_data_replaced: list[Callable[[list[bytes]], None]] = []
         #: Called when data may have changed in a way that the log and the replicas were not told.
         self.on_unlogged_change: list[Callable[[], None]] = []
+        #: Whether memory has a part of a transaction of our primary, which no file may get.
+        self.is_torn = False
+        #: Reads from the disk what a command begins with, while GATE_DISK is set.  Raises UnreadableValue.
+        self.read_values: Callable[[Call], None] | None = None
         #: Called after FLUSHALL, before its reply.
         self.on_flush_all: list[Callable[[], None]] = []
         #: Whether writes should wait until the disk has taken earlier ones.

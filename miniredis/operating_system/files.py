@@ -108,6 +108,18 @@ def write_text(descriptor: int, text: bytes) -> int:
     return os.write(descriptor, text)
 
 
+def is_mounted_alone(path: str) -> bool:
+    """Whether the file is a mount point, which cannot be replaced; only Linux tells.  Raises nothing."""
+    wanted = os.fsencode(os.path.realpath(path))
+    for sign in b"\\ \t\n":
+        wanted = wanted.replace(bytes([sign]), b"\\%03o" % sign)
+    try:
+        with open("/proc/self/mountinfo", "rb") as mounts:
+            return any(line.split(b" ")[4:5] == [wanted] for line in mounts)
+    except OSError:
+        return False
+
+
 def is_at(descriptor: int, path: str, size: int | None = None) -> bool:
     """Whether `path` still names this open file, and the file has `size` bytes if that is given.  Raises nothing."""
     try:
@@ -131,6 +143,37 @@ def replace_file(old: str, new: str) -> None:
         win32.replace_file(old, new)
     else:
         os.replace(old, new)
+
+
+def overwrite_text(path: str, text: bytes) -> None:
+    """Write a small file in place, and sync it.  Its readers must ignore empty lines at its end.
+
+    The file is never empty or cut short.  It first grows by empty lines, so a full disk is met while the old text is
+    whole.  One call then writes the new text, with empty lines up to the old size.  Only a crash within that call, or a
+    power cut before the sync, can mix pages of both texts.
+    """
+    descriptor = open_file(path, os.O_RDWR)
+    try:
+        old = read_at(descriptor, os.fstat(descriptor).st_size, 0)
+        try:
+            if len(text) > len(old):
+                _write_synced(descriptor, len(old), b"\n" * (len(text) - len(old)))
+            _write_synced(descriptor, 0, text.ljust(len(old), b"\n"))
+        except OSError:
+            with suppress(OSError):  # the first error has the reason
+                os.ftruncate(descriptor, len(old))
+                _write_synced(descriptor, 0, old)
+            raise
+        os.ftruncate(descriptor, len(text))
+    finally:
+        os.close(descriptor)
+
+
+def _write_synced(descriptor: int, offset: int, data: bytes) -> None:
+    os.lseek(descriptor, offset, os.SEEK_SET)
+    while data:
+        data = data[os.write(descriptor, data) :]
+    sync_data(descriptor)
 
 
 def remove_file(path: str) -> None:

@@ -19,6 +19,7 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.hooks import IndexFile
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.side_files import content_end, footer
 from miniredis.persistence.file_step import FileStep
@@ -34,6 +35,9 @@ QUIET_SHARE: Final = 1000
 QUIET_NS: Final = 1_000_000_000
 #: That time is also at least so many times what the last file took.
 REST_FACTOR: Final = 10
+INDEX_FILE: Final = ProblemKind(
+    "index_file", "The next start has to build them again. Make dir writable, and free room in it."
+)
 
 
 class _State:
@@ -125,7 +129,7 @@ class IndexFiles:
                     writing.write(piece)
                 writing.complete(b"")
             except Exception as problem:
-                self._report(writing.path, problem)
+                self._report(writing, problem)
                 writing.file.discard()
             else:
                 self._note_saved(writing)
@@ -201,7 +205,7 @@ class IndexFiles:
         if writing is not self._writing:
             return
         if problem is not None:
-            self._report(writing.path, problem)
+            self._report(writing, problem)
             self._rest_until_ns = self._engine.time.monotonic_ns() + 60 * QUIET_NS
             self.cancel()
         elif is_last:
@@ -216,9 +220,14 @@ class IndexFiles:
         with suppress(OSError):
             self._state(writing.kind).identity = self._disk.identity(writing.path)
         writing.kind.note_saved()
+        self._engine.problems.remove(INDEX_FILE, writing.kind.suffix)
 
-    def _report(self, path: str, problem: Exception) -> None:
+    def _report(self, writing: _Writing, problem: Exception) -> None:
         if isinstance(problem, OSError):
-            self._engine.log("warning", f"Indexes cannot be saved in {path}: {problem.strerror}")
+            reason = problem.strerror
         else:
-            self._engine.log.defect(f"indexes could not be saved in {path}", problem)
+            reason = type(problem).__name__
+            self._engine.log.defect(f"indexes could not be saved in {writing.path}", problem)
+        self._engine.problems.enter(
+            INDEX_FILE, writing.kind.suffix, f"Indexes cannot be saved in {writing.path}: {reason}"
+        )

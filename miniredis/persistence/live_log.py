@@ -17,6 +17,7 @@ from miniredis.config.values import Refused
 from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.clients.pause import FOR_FIRST_BASE
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.dispatch.write_refusals import LOG, refuse_writes
 from miniredis.formats.manifest import SEGMENT_SUFFIX, ManifestEntry
 from miniredis.persistence.aof_files import AofFiles, FilesInUse
@@ -29,6 +30,10 @@ from miniredis.persistence.snapshots import Snapshots
 CHECK_EVERY_NS: Final = 500_000_000
 #: Practically no limit: `poll` ends the pause.
 PAUSE_MS: Final = 1 << 40
+LOG_FILE: Final = ProblemKind(
+    "append_only_file", "Writes are refused meanwhile. Make dir writable, and free room in it."
+)
+REWRITE: Final = ProblemKind("log_rewrite", "Make dir writable, and free room in it. BGREWRITEAOF tries again at once.")
 
 
 class LogState(Enum):
@@ -158,6 +163,7 @@ class LiveLog:
             self.files.note_known()
         if not self.engine.config.flag("appendonly"):
             self.loss = ""
+            self.engine.problems.remove(REWRITE)
         self.log = None
         self.engine.replying.log_buffer = None
         self.engine.delivery.log_sinks.remove(log)
@@ -276,7 +282,9 @@ class LiveLog:
             self.next_check_ns = self.engine.time.monotonic_ns() + CHECK_EVERY_NS
         text = self.loss or (log.trouble() if log is not None else "")
         if text:
-            self.engine.log("warning", f"Error writing to the AOF file: {text}")
+            self.engine.problems.enter(LOG_FILE, "", f"Error writing to the AOF file: {text}")
+        else:
+            self.engine.problems.remove(LOG_FILE)
         reason = b"MISCONF Errors writing to the AOF file: " + text.encode() if text else b""
         refuse_writes(self.engine.admission, LOG, reason, also_ping=True)
         if log is not None and log.sync_errors:

@@ -27,7 +27,7 @@ from miniredis.persistence.history.keeper import Keeper
 from miniredis.persistence.live_log import CHECK_EVERY_NS, LiveLog, LogState
 from miniredis.persistence.loading import Loading
 from miniredis.persistence.rewriting import Operation, Rewriter
-from miniredis.persistence.snapshots import Snapshots
+from miniredis.persistence.snapshots import SNAPSHOT, Snapshots
 from miniredis.persistence.startup import NEEDS_LOG, Startup
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.persistence.writers import Writer
@@ -75,6 +75,7 @@ class Persistence:
         engine.config.follow(["appendonly"], self._appendonly_changed)
         engine.config.follow(["hot-memory", "maxdisk"], self._limits_changed)
         engine.config.follow(["stop-writes-on-bgsave-error", "save"], self._check_snapshots)
+        engine.config.on_change("save", self._save_points_changed)
         engine.config.follow(["appendfsync"], self.live.pause_for_first_base)
         engine.storage.on_data_replaced.append(self._data_replaced)
         engine.storage.on_flush_all.append(self._flushed)
@@ -108,11 +109,17 @@ class Persistence:
     def may_write(self) -> bool:
         if self.engine.panic.has_begun:
             return False
-        return not self._is_stopped and self.startup.loading is None and not self.engine.admission.gates & GATE_LOADING
+        return not self._is_stopped and self.startup.loading is None and self._is_data_whole()
+
+    def _is_data_whole(self) -> bool:
+        """Whether memory has a state that the data once had; only such a state may replace the files."""
+        return not self.engine.admission.gates & GATE_LOADING and not self.engine.storage.is_torn
 
     def poll(self) -> None:
         """Called ten times per second."""
         if not self.may_write():
+            if self.engine.storage.is_torn and self.log is not None and not self._is_stopped:
+                self.log.tick()  # the writes before the torn transaction still need their sync
             return
         self._watch_files()
         if self.log is not None:
@@ -179,6 +186,10 @@ class Persistence:
         refuse_writes(self.engine.admission, SNAPSHOTS, SNAPSHOT_REFUSAL if refused else b"", also_ping=True)
 
     # -- changes of the configuration
+
+    def _save_points_changed(self) -> None:
+        if not self.engine.config.save_points():
+            self.engine.problems.remove(SNAPSHOT)  # the operator wants no more snapshots
 
     def _limits_changed(self) -> None:
         if (
@@ -268,13 +279,15 @@ class Persistence:
         if self.live.is_writing_first_base() and not self._end_first_base():
             self.engine.log("warning", "Writing initial AOF, can't exit. SHUTDOWN FORCE stops without it.")
             return False
+        if self.engine.storage.is_torn and self.log is None and save is not False:
+            self.snapshots.keep_copy()  # the RDB file stays as it is, and lacks the writes since
         run_stop_steps(self.engine, self.writer_stop_steps())
         if self.startup.loading is not None:
             self.startup.loading.close()
             return True
         is_whole = self._close_gap()
         is_logged = self._flush_log() and is_whole
-        if self.engine.admission.gates & GATE_LOADING:
+        if not self._is_data_whole():
             return is_logged
         config = self.engine.config
         # If the log lacks writes, or was given up, only a snapshot can keep them.
@@ -310,7 +323,7 @@ class Persistence:
 
     def _is_log_lost(self) -> bool:
         self._check_all_files(len(self.checkpoints.store.segments))
-        return self.live.state() is LogState.LOST and not self.engine.admission.gates & GATE_LOADING
+        return self.live.state() is LogState.LOST and self._is_data_whole()
 
     def writer_stop_steps(self) -> list[StopStep]:
         """The steps that end all writers in the background."""
@@ -341,15 +354,14 @@ class Persistence:
         if self.log is not None:
             self.log.close()
 
+    def _needs_first_base(self) -> bool:
+        return self.live.is_writing_first_base() and not self.rewriter.is_running() and self._is_data_whole()
+
     def _end_first_base(self) -> bool:
         """Put the first base in place if its child has ended, else schedule a child; True if the log is whole."""
         self.rewriter.poll()
         self.rewriter.settle()
-        if (
-            self.live.is_writing_first_base()
-            and not self.rewriter.is_running()
-            and not self.engine.admission.gates & GATE_LOADING
-        ):
+        if self._needs_first_base():
             self.rewriter.schedule()
         return not self.live.is_writing_first_base()
 
@@ -360,11 +372,7 @@ class Persistence:
         try:
             if self._is_log_lost():
                 self._renew_log()
-            if (
-                self.live.is_writing_first_base()
-                and not self.rewriter.is_running()
-                and not self.engine.admission.gates & GATE_LOADING
-            ):
+            if self._needs_first_base():
                 run_stop_steps(self.engine, self.writer_stop_steps())
                 self.rewriter.begin()
             if self.live.is_writing_first_base():

@@ -17,6 +17,7 @@ from miniredis import REDIS_VERSION
 from miniredis.data_folder.disk import Disk, InThread
 from miniredis.data_folder.log_lock import is_locked
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.rdb_versions import FORMS, server_name
 from miniredis.keyspace.snapshot import FormWriter
 from miniredis.keyspace.snapshot_forms import CommandForm, Form, RdbForm, snapshot_version
@@ -32,6 +33,7 @@ _TEMPORARY: Final = re.compile(r"temp-[0-9]+(-[0-9]+)?\.rdb")
 #: Aux field with the state of the log when the file was written; see start_files.py.
 LOG_STATE: Final = b"log-state"
 RETRY_S: Final = 5  # time after a failed snapshot before a save point starts the next one
+SNAPSHOT: Final = ProblemKind("snapshot", "Make dir writable, and free room in it. Then run BGSAVE.")
 
 
 class Snapshots:
@@ -224,6 +226,7 @@ class Snapshots:
             self.engine.log("warning", f"Error saving DB on disk: {problem.strerror}")
             return False
         except Exception as defect:  # in a module's code
+            self.last_problem = type(defect).__name__
             self.engine.log.defect("Error saving DB on disk", defect)
             return False
         self.engine.log("notice", "DB saved on disk")
@@ -251,7 +254,7 @@ class Snapshots:
         self._has_offset = False
         try:
             if not self.save():
-                self._note_failure()
+                self._note_failure(f"Error saving DB on disk: {self.last_problem}")
         finally:
             self._has_offset = True
 
@@ -275,8 +278,7 @@ class Snapshots:
                 lambda temporary: self._put_in_place(temporary, path),
             )
         except OSError as problem:
-            engine.log("warning", f"Can't save in background: {problem.strerror}")
-            self._note_failure()
+            self._note_failure(f"Can't save in background: {problem.strerror}")
             return False
         self.index_files.request()
         return True
@@ -352,9 +354,8 @@ class Snapshots:
                 self.engine.log("notice", "Background saving terminated with success")
                 self._note_success(self._dirty_at_start, self._path_at_start)
             else:
-                self.engine.log("warning", f"Background saving error: {child.message}")
                 self._remove_temporary(child)
-                self._note_failure()
+                self._note_failure(f"Background saving error: {child.message}")
             return
         if self.is_other_child_active():
             return
@@ -407,11 +408,13 @@ class Snapshots:
         self.engine.storage.dirty_at_save = dirty
         self.last_save_s = self.engine.keyspace.now_ms // 1000
         self.last_ok = True
+        self.engine.problems.remove(SNAPSHOT)
         self.failures = 0
         self.saves += 1
         self.on_outcome()
 
-    def _note_failure(self) -> None:
+    def _note_failure(self, cause: str) -> None:
+        self.engine.problems.enter(SNAPSHOT, "", cause)
         self.last_ok = False
         self.failures += 1
         self.on_outcome()

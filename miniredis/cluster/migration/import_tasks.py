@@ -34,7 +34,10 @@ RETRY_S: Final = 1.0
 #: The number of ended tasks that are still shown.
 ARCHIVED: Final = 32
 IMPORT_FAILING: Final = ProblemKind(
-    "slot_import_failing", "It is tried again each second; CLUSTER MIGRATION CANCEL ALL ends it.", grace_ms=3000
+    "slot_import_failing",
+    "It is tried again each second; CLUSTER MIGRATION CANCEL ALL ends it.",
+    grace_ms=3000,
+    expiry_ms=15_000,
 )
 
 

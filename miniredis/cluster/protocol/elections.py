@@ -32,6 +32,7 @@ class Obstacle(StrEnum):
 
     NONE = ""
     DATA_AGE = "data age"
+    UNFIT = "the data of this replica must not become that of a primary"
     WAITING_DELAY = "delay"
     EXPIRED = "expired"
     WAITING_VOTES = "votes"
@@ -108,7 +109,7 @@ class Election:
         self.voters: set[bytes] = set()
         self.was_asked = False
         self.rank = 0
-        self._reason = Obstacle.NONE
+        self.obstacle = Obstacle.NONE
 
     def restart(self) -> None:
         """Cancel the current election; the next one may begin at once."""
@@ -136,7 +137,7 @@ class Election:
             or (settings.no_failover_if_empty and not is_manual and world.offset() == 0)
             or not (primary.slots or world.has_slot_record())
         ):
-            self._reason = Obstacle.NONE
+            self.obstacle = Obstacle.NONE
             return Action.NONE
         now_ms = world.now_ms()
         timeout_ms = max(settings.node_timeout_ms * 2, MIN_ELECTION_MS)
@@ -146,6 +147,8 @@ class Election:
         oldest_ms = settings.ping_replica_period_s * 1000 + settings.node_timeout_ms * settings.validity_factor
         if settings.validity_factor and age_ms > oldest_ms and not is_manual:
             return self._blocked_by(Obstacle.DATA_AGE)
+        if world.promotion_refusal():  # the votes would be lost for the other replicas
+            return self._blocked_by(Obstacle.UNFIT)
         if self.starts_ms == 0 or now_ms - self.starts_ms > timeout_ms * 2:
             self._begin(now_ms, is_manual)
             return Action.ANNOUNCE
@@ -168,8 +171,6 @@ class Election:
         if len(self.voters) >= view.quorum():
             if not world.prepare_promotion():
                 return self._blocked_by(Obstacle.WAITING_MEMBERS)
-            world.log("notice", f"Failover election won: I'm the new primary, configEpoch set to {self.epoch}")
-            view.myself.config_epoch = max(view.myself.config_epoch, self.epoch)
             return Action.TAKE_OVER
         return self._blocked_by(Obstacle.WAITING_VOTES)
 
@@ -200,20 +201,7 @@ class Election:
         )
 
     def _blocked_by(self, reason: Obstacle) -> Action:
-        if reason != self._reason:
-            self._reason = reason
+        if reason != self.obstacle:
+            self.obstacle = reason
             self.view.world.log("notice", f"Currently unable to failover: {reason}")
         return Action.NONE
-
-
-def take_over(view: ClusterView) -> None:
-    """Take over the slots of our primary; config_epoch is already set."""
-    old = view.myself.primary
-    if view.myself.is_primary or old is None:
-        return
-    view.make_primary(view.myself)
-    view.world.promote()
-    for slot in list(old.slots):
-        view.assign(slot, view.myself)
-    view.save_later(sync=True)
-    view.must_update = view.routes_changed = True

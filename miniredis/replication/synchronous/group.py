@@ -34,6 +34,7 @@ operators only choose who tries to become the primary; the servers themselves de
 8. *Lost disks.*  A member's ID is stored with its promise, so a server that has forgotten one is a new server, at any
    address.  A primary without its state file takes itself for the founder of a new group; the first member that
    connects tells it better (admission.py).  A member takes another group's data only on an order (member_link.py).
+   A replica that has never had the data of a group is not promoted, since it would found an empty one.
    A primary that finds a running member with its own ID was started on a copied folder, and leaves (takeover.py).
 9. *Manual failovers.*  REPLICAOF NO ONE, SENTINEL FAILOVER and CLUSTER FAILOVER are takeovers.  FAILOVER passes the
    next term to a replica that has the whole stream; no takeover can lie between the two terms.
@@ -60,6 +61,7 @@ from miniredis.replication.connection import LinkState
 from miniredis.replication.interfaces import Network, Storage
 from miniredis.replication.primary import Primary
 from miniredis.replication.primary_link import PrimaryLink
+from miniredis.replication.problems import SYNC_RISK, SYNC_SHORTAGE, SYNC_TAKEOVER
 from miniredis.replication.synchronous.admission import Admission
 from miniredis.replication.synchronous.commits import TOO_FEW_REPLICAS, Commits
 from miniredis.replication.synchronous.diagnosis import Diagnosis
@@ -78,6 +80,8 @@ PATIENCE_MS: Final = 3000
 RETRY_MS: Final = 600
 #: A prepared promotion is given up if nobody has asked for it for this long.
 INTEREST_MS: Final = 1000
+#: The pause between two updates of the standing problems.
+REPORT_MS: Final = 1000
 #: The ticket of output that can never be confirmed.
 NEVER: Final = 1 << 62
 
@@ -91,7 +95,7 @@ class Roles(Protocol):
 
     def node_id(self) -> bytes: ...
 
-    def promote(self) -> None: ...
+    def promote(self) -> str: ...
 
     def redirect(self, host: str, port: int) -> None: ...
 
@@ -126,6 +130,7 @@ class SyncGroup:
         self.problem = ""
         self._lacks_only_majority = False
         self._next_attempt_ms = 0
+        self._next_report_ms = 0
         #: Until when a promotion is wanted, and who waits for it; without anybody it is only prepared.
         self._wanted_until_ms = 0
         self._on_promotion: list[Callable[[str], None]] = []
@@ -169,6 +174,9 @@ class SyncGroup:
             self.ledger.left_group = self.ledger.group
         self.ledger.join(0, 0)
         self.ledger.save()
+        self.member_link.has_followed = False
+        for kind in (SYNC_SHORTAGE, SYNC_TAKEOVER, SYNC_RISK):
+            self.engine.problems.remove(kind)
 
     def tick(self) -> None:
         now_ms = self.primary.now_ms()
@@ -205,6 +213,23 @@ class SyncGroup:
         else:
             self.diagnosis.health.reset()
         self._choose_refusal()
+        if now_ms >= self._next_report_ms:
+            self._next_report_ms = now_ms + REPORT_MS
+            self._report_problems()
+
+    def _report_problems(self) -> None:
+        """The link of a replica reports its own problems."""
+        is_short = self.commits is not None and not self.is_serving() and not self.barrier.is_new_node()
+        is_stuck = self.is_candidate()
+        for kind, cause in (
+            (SYNC_SHORTAGE, f"Too few replicas confirm writes. {self.explain()}" if is_short else ""),
+            (SYNC_TAKEOVER, self.explain() if is_stuck else ""),
+            (SYNC_RISK, self.diagnosis.of_risks(self.commits) if self._is_attached() else ""),
+        ):
+            if cause:
+                self.engine.problems.enter(kind, "", cause)
+            else:
+                self.engine.problems.remove(kind)
 
     def _is_attached(self) -> bool:
         """Whether we serve as the primary, or receive the data of one."""
@@ -311,6 +336,7 @@ class SyncGroup:
         ledger = self.ledger
         if ledger.is_founding:
             ledger.join(0, 0)  # nobody has joined the group that we founded
+            self.member_link.has_followed = False
         elif ledger.group:
             ledger.is_unrivalled = False
             ledger.save()
@@ -352,10 +378,21 @@ class SyncGroup:
             raise error(b"PSYNC FAILOVER refused: the state cannot be saved.")
         self._handed_term = ledger.promised
 
-    def prepare_promotion(self) -> bool:
-        """Whether this replica may be promoted now; if not, begin or continue to prepare that."""
-        if not self.ledger.group:
+    def has_had_data(self) -> bool:
+        """Whether this replica has had the data of its primary's group, or knows the members that have it."""
+        ledger = self.ledger
+        if not ledger.group:
             return self.member_link.has_followed
+        if self.takeover is not None and self.takeover.phase == Phase.READY:
+            return True
+        if self.member_link.is_changing_shard():
+            return False
+        return ledger.roster is not None or ledger.held() is not None
+
+    def prepare_promotion(self) -> bool:
+        """Whether the takeover of this replica is complete; if not, begin or continue it."""
+        if not self.ledger.group:
+            return True
         self._wanted_until_ms = max(self._wanted_until_ms, self.primary.now_ms() + INTEREST_MS)
         if self.takeover is None and self.primary.now_ms() >= self._next_attempt_ms:
             self._attempt()
@@ -369,7 +406,12 @@ class SyncGroup:
         self._wanted_until_ms = self.primary.now_ms() + self.engine.config.int("sync-replication-timeout")
         self._next_attempt_ms = 0
         if self.takeover is not None and self.takeover.phase == Phase.READY:
-            self.roles.promote()
+            self._promote()
+
+    def _promote(self) -> None:
+        if refusal := self.roles.promote():
+            self.problem = refusal
+            self._cancel(refusal)
 
     def force(self, done: Callable[[str], None]) -> None:
         """Become the primary with the members that answer; `done` gets the reason if that fails."""
@@ -430,7 +472,7 @@ class SyncGroup:
             self.promoted()
         elif self._on_promotion or takeover.motive == Motive.OWN:
             self.problem = ""
-            self.roles.promote()
+            self._promote()
 
     def _drop_takeover(self) -> None:
         takeover, self.takeover = self.takeover, None
