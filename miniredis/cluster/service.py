@@ -170,6 +170,8 @@ class ClusterService(Service):
         if has_joined:
             self._ticks.stop()
         self.bus.stop()
+        if self.cluster is not None:
+            self.cluster.query_links.stop()
         if has_joined and self.cluster is not None and self.cluster.view.is_dirty:
             self.cluster.participant.save_now()
         self.file.unlock()

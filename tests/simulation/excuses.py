@@ -74,6 +74,11 @@ def is_explained(error: Error, request, connection) -> bool:
         return True  # the cache of scripts promises nothing
     if connection.site.is_cluster and request.has_run and _is_about_definitions(error, request, connection.site):
         return True
+    if error.code == "SEARCH_TIMEOUT" and connection.witness.lacked_shard_s >= 0:
+        return bool(causes & OUTAGES)  # a shard was silent
+    if error.code == "OOM" and connection.site.is_cluster and request.argv[0].startswith(b"FT."):
+        witnesses = [connection.witness, *[each.witness for each in connection.site.machines if each.witness]]
+        return Cause.DISK in causes or any(each.room.may_refuse() for each in witnesses)  # it asks other shards
     if error.code == "OOM":
         return Cause.DISK in causes or connection.witness.room.may_refuse()
     if error.code == "NOPERM" or b"ACL failure" in error:

@@ -101,6 +101,8 @@ class SharedLink:
         self._engine = engine
         self.access = access
         self.is_closed = False
+        #: Whether it stays open without requests.
+        self.is_kept = True
         #: The commands that the node does not know, and until when that is believed.
         self.unknown: dict[bytes, int] = {}
         self._lines = self._requests, self._replies, self._probes = [
@@ -162,7 +164,8 @@ class SharedLink:
             self._heard_bytes, self._silent_s = heard_bytes, 0.0
         elif self._patience or self._silent_s:
             self._silent_s += WATCH_S
-        if not self._patience and self._silent_s * 1000 > self._engine.config.int("cluster-node-timeout"):
+        is_dead = self._silent_s * 1000 > self._engine.config.int("cluster-node-timeout")
+        if not self._patience and (is_dead or not self.is_kept):
             self.close(TimedOut())
         elif self._patience or self._silent_s:
             self._timer = self._engine.time.call_later(WATCH_S, self._watch)
@@ -177,6 +180,11 @@ class SharedLink:
         self._is_probing = False
         if isinstance(reply, ReplyError) or not isinstance(reply, Exception):
             self._silent_s = 0.0
+
+    def close_when_idle(self) -> None:
+        self.is_kept = False
+        if not self._patience:
+            self.close(NotSent())
 
     def close(self, reason: Exception) -> None:
         if self.is_closed:
@@ -198,6 +206,7 @@ class SharedLinks:
         self._world = world
         self._links: dict[ClusterNode, SharedLink] = {}
         self._reserved = 0
+        self._is_stopped = False
         world.on_tick.append(self._tick)
 
     def to(self, node: ClusterNode) -> SharedLink:
@@ -208,6 +217,7 @@ class SharedLinks:
         if old is not None and not old.is_closed and old.access == access:
             return old
         link = self._links[node] = SharedLink(engine, access)
+        link.is_kept = not self._is_stopped
         if old is not None:
             old.close(NotSent("the address or the password has changed"))
         return link
@@ -219,6 +229,12 @@ class SharedLinks:
 
     def note_old(self, node: ClusterNode, command: bytes) -> None:
         self.to(node).unknown[command] = self._world.now_ms() + OLD_FOR_MS
+
+    def stop(self) -> None:
+        """The server stops, but still answers the requests that it has received."""
+        self._is_stopped = True
+        for link in self._links.values():
+            link.close_when_idle()
 
     def _tick(self) -> None:
         view = self._world.view

@@ -233,6 +233,10 @@ def test_a_few_links_carry_all_queries_and_a_slow_one_holds_up_no_other(monkeypa
     library.joined.run(0.2)
     assert {client.received() for client in clients} == {b"*1\r\n:40\r\n"}
     assert len([each for each in library.links.opened if each.node is library.target]) <= CONNECTIONS_PER_NODE
+    library.source.cluster.query_links.stop()
+    library.check(0, queries=QUERIES[:1])
+    library.joined.run(0.5)
+    assert all(each.has_ended for each in library.links.opened)
 
 
 def test_with_a_node_of_an_earlier_release_each_shard_answers_for_whatever_it_has():
