@@ -29,7 +29,6 @@ class NodeTarget(Target):
         self._replies: Replies = []
         #: The open requests, each with its number of replies.
         self._asked: deque[tuple[Deferred[Replies], int]] = deque()
-        links.opened.append(self)
 
     def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[Replies]:
         self.links.before_request(self.node, commands[-1])
@@ -76,6 +75,7 @@ class NodeLinks(TargetLinks):
         self.silent: set[int] = set()
         #: Ports of nodes that refuse connections, and break those that they have.
         self.refusing: set[int] = set()
+        #: The connections for queries.
         self.opened: list[NodeTarget] = []
         #: Called with the node and the request, before it arrives.
         self.before_request = lambda node, argv: None
@@ -89,6 +89,9 @@ class NodeLinks(TargetLinks):
     def connect(self, host: bytes, port: int, timeout_s: float) -> Deferred[Target]:
         node = self.joined.nodes[port]
         return fail(NotConnected()) if node.is_down or port in self.refusing else succeed(NodeTarget(node, self))
+
+    def connect_shared(self, host: bytes, port: int, timeout_s: float) -> Deferred[Target]:
+        return self.connect(host, port, timeout_s).addCallback(lambda target: self.opened.append(target) or target)
 
     def give_back(self, target: Target) -> None: ...
 
