@@ -28,7 +28,7 @@ from miniredis.app.services.clients import ClientsService, PubSubService
 from miniredis.app.services.ordered import OrderedService
 from miniredis.app.services.upkeep import GC_THRESHOLDS as GC_THRESHOLDS
 from miniredis.app.services.upkeep import UpkeepService
-from miniredis.app.users import demand_default_password
+from miniredis.app.users import check_default_password
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
 from miniredis.data_folder.disk import Disk
@@ -95,7 +95,7 @@ class MiniRedisService(OrderedService):
         keep_users_in_file(
             engine.acl, config.string("aclfile"), bool(config.lines("user") or config.lines("role")), disk
         )
-        demand_default_password(engine.acl, config)
+        check_default_password(engine.acl, config, engine.problems)
         #: Called when the server cannot continue: its data cannot be loaded, or cannot be saved as configured.
         self.on_fatal: Callable[[str], object] = self._stop_at_once
         #: Called when the data is loaded and the server accepts commands.

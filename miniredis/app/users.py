@@ -18,8 +18,10 @@ from miniredis.config.reader import ConfigError, Line
 from miniredis.dispatch.acl.acl import DEFAULT, PASSWORD_FILE, AccessControl, AclError
 from miniredis.dispatch.acl.acl_rules import RuleError
 from miniredis.dispatch.acl.acl_users import User
+from miniredis.dispatch.stats.problems import ProblemKind, Problems
 
 INHERIT: Final = b"inherit-passwords"
+FILE_IGNORED: Final = ProblemKind("password_file_ignored", "Give the user default the rule password-file=PATH there.")
 
 
 def load_users(acl: AccessControl, config: Config) -> None:
@@ -37,14 +39,21 @@ def load_users(acl: AccessControl, config: Config) -> None:
         raise ConfigError(where, number, b"", problem.message) from problem
 
 
-def demand_default_password(acl: AccessControl, config: Config) -> None:
-    """Raise `ConfigError` if the definition of the default user has replaced the password of `requirepass-file`."""
-    user = acl.default
+def check_default_password(acl: AccessControl, config: Config, problems: Problems) -> None:
+    """Find out whether the default user has the password of `requirepass-file`.
+
+    Raises `ConfigError` if that user needs none.  Another password is a problem only, since CONFIG REWRITE may have
+    stored it.
+    """
+    user, password = acl.default, config.text("requirepass")
     if "requirepass" not in config.passwords_from_files or not user.enabled:
         return
-    if user.no_password or not user.accepts(config.text("requirepass")):
-        reason = b"requirepass-file would have no effect, since the aclfile or a user line defines the default user"
-        raise ConfigError("", 0, b"", reason + b". Give that user the rule password-file=PATH")
+    cause = "requirepass-file would have no effect, since the aclfile or a user line replaces the default user"
+    if user.no_password:
+        raise ConfigError("", 0, b"", f"{cause}. {FILE_IGNORED.remedy}".encode())
+    acl.note_password_file(DEFAULT, password, config.text("requirepass-file"))
+    if not user.accepts(password):
+        problems.enter(FILE_IGNORED, "", cause.replace("would have", "has"))
 
 
 def user_lines(config: Config) -> list[list[bytes]]:

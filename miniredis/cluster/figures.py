@@ -31,6 +31,15 @@ SYNC_FIGURES: Final = (
 )
 
 
+def _may_fail_over(cluster: LocalNode, voters: list[ClusterNode]) -> bool:
+    """Whether votes can be saved, and no takeover is stuck here.  Requests are routed regardless."""
+    unsaved = sum(node.is_unsaved for node in voters)
+    if cluster.view.myself.is_unsaved or (unsaved and len(voters) - unsaved < cluster.view.quorum()):
+        return False
+    replication = cluster.engine.role.replication
+    return replication is None or not replication.is_stuck()
+
+
 def cluster_info_fields(cluster: LocalNode, migrations: Migrations) -> Fields:
     """The lines of CLUSTER INFO."""
     view = cluster.view
@@ -39,8 +48,7 @@ def cluster_info_fields(cluster: LocalNode, migrations: Migrations) -> Fields:
     nodes = list(view.nodes.values())
     voters = [node for node in nodes if not node.is_replica and node.slots]
     fields: Fields = [
-        # A node that cannot save its vote goes on serving, but takes no part in a failover.
-        ("cluster_state", "ok" if view.is_up and not cluster.participant.is_unsaved else "fail"),
+        ("cluster_state", "ok" if view.is_up and _may_fail_over(cluster, voters) else "fail"),
         ("cluster_slots_assigned", assigned),
         ("cluster_slots_ok", works),
         ("cluster_slots_pfail", pfail),

@@ -22,6 +22,7 @@ NO_TAKEOVER: Final = ProblemKind(
     "cluster_failover_stuck",
     "Start the missing nodes, or send CLUSTER FAILOVER FORCE to this replica.",
 )
+VOTE_MISSING: Final = ProblemKind("cluster_vote_missing", "INFO problems on that node has the cause.")
 OBSTACLES: Final = {
     Obstacle.DATA_AGE: "The data of this replica is older than cluster-replica-validity-factor allows.",
     Obstacle.WAITING_MEMBERS: "Too many members of its min-sync-replicas group are missing.",
@@ -50,6 +51,12 @@ class ClusterHealth:
             self._next_ms = now_ms + CHECK_MS
             self._check_peers(now_ms)
             self._check_takeover(now_ms)
+            unsaved = [
+                _address(node) for node in self.view.primaries() if node.is_unsaved and node is not self.view.myself
+            ]
+            for address in unsaved:
+                self.problems.enter(VOTE_MISSING, address, "This primary cannot save its votes, so a failover may fail")
+            self.problems.retain(VOTE_MISSING, unsaved)
 
     def _check_peers(self, now_ms: int) -> None:
         failing = set()

@@ -195,7 +195,7 @@ class ClusterService(Service):
     def _check_file(self, participant: Participant) -> None:
         """Save again after a failure, and when the file seems to have become unwritable: a vote would be too late."""
         seemed_writable, self._file_seemed_writable = self._file_seemed_writable, self.file.seems_writable()
-        if participant.is_unsaved or (seemed_writable and not self._file_seemed_writable):
+        if participant.myself.is_unsaved or (seemed_writable and not self._file_seemed_writable):
             self._is_trial = True
             try:
                 participant.save_now()

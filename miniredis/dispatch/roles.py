@@ -112,6 +112,10 @@ class Replication:
         """Whether this server is a primary, and has taken over if it has min-sync-replicas."""
         return not self.is_following()
 
+    def is_stuck(self) -> bool:
+        """Whether this server has long tried in vain to take over its min-sync-replicas group."""
+        return False
+
     def is_following(self) -> bool:
         """Whether this server is a replica, like `engine.role.is_replica`."""
         raise NotImplementedError

@@ -26,7 +26,15 @@ from miniredis.replication.handshake import Handshake
 from miniredis.replication.history import History
 from miniredis.replication.incoming import Incoming
 from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection, Storage
-from miniredis.replication.problems import FULL_SYNC, LOGIN_ERRORS, LOGIN_REMEDY, PRIMARY_LINK, REPLICATION_STOPPED
+from miniredis.replication.problems import (
+    FULL_SYNC,
+    LOGIN_ERRORS,
+    LOGIN_REMEDY,
+    NOT_READY,
+    NOT_READY_REMEDY,
+    PRIMARY_LINK,
+    REPLICATION_STOPPED,
+)
 from miniredis.replication.retry_delay import Attempts, RetryDelay
 from miniredis.replication.stream import PrimaryStream
 
@@ -242,7 +250,9 @@ class PrimaryConnection(ConnectionUser):
         if why:
             self.last_problem = why
             is_login = any(words in why for words in LOGIN_ERRORS)
-            remedy = remedy or (LOGIN_REMEDY if is_login else self.network.remedy_for(why))
+            if is_login or any(words in why for words in NOT_READY):
+                remedy = LOGIN_REMEDY if is_login else NOT_READY_REMEDY
+            remedy = remedy or self.network.remedy_for(why)
             has_snapshot_begun = self.state == LinkState.TRANSFER and (self.incoming is not None or not is_login)
             self.engine.problems.enter(FULL_SYNC if has_snapshot_begun else PRIMARY_LINK, self.address(), why, remedy)
             self.log_attempt("warning", why)
@@ -271,9 +281,12 @@ class PrimaryConnection(ConnectionUser):
             if self._may_connect and now_ms - self._state_since_ms >= RETRY_MS and self.retry_delay.is_over(now_ms):
                 self._connect()
             return
-        if self.state in (LinkState.TRANSFER, LinkState.CONNECTED) and now_ms - self._state_since_ms >= STABLE_MS:
-            self.engine.problems.retain(PRIMARY_LINK)
         timeout_ms = self.engine.config.int("repl-timeout") * 1000
+        ping_ms = self.engine.config.int("repl-ping-replica-period") * 1000
+        if self.silent_ms(self._state_since_ms) > max(timeout_ms // 3, 2 * ping_ms):
+            self.engine.problems.enter(PRIMARY_LINK, self.address(), "The primary is silent")
+        elif self.state in (LinkState.TRANSFER, LinkState.CONNECTED) and now_ms - self._state_since_ms >= STABLE_MS:
+            self.engine.problems.retain(PRIMARY_LINK)
         if now_ms - max(self.heard_ms, self._state_since_ms) > timeout_ms and not self._is_paused:
             what = {
                 LinkState.CONNECTED: "MASTER timeout: no data nor PING received...",

@@ -9,12 +9,12 @@ from miniredis.replication.interfaces import Storage
 
 # Of a replica.
 PRIMARY_LINK: Final = ProblemKind(
-    "primary_link", "Start the primary, or name the right one with REPLICAOF.", grace_ms=5000
+    "primary_link", "Start the primary, check the network, or let this replica follow another.", grace_ms=5000
 )
 FULL_SYNC: Final = ProblemKind("full_sync", "See the log of the primary. This replica tries again.")
 REPLICATION_STOPPED: Final = ProblemKind(
     "replication_stopped",
-    "Give this replica the release and the modules of its primary. REPLICAOF begins the next full sync at once.",
+    "Give this replica the release, the modules and the number of databases of its primary, and restart it.",
 )
 REPLICA_DIFFERS: Final = ProblemKind(
     "replica_differs", "Only a full sync mends the data. Restart this replica without its files."
@@ -26,7 +26,7 @@ TORN_DATA: Final = ProblemKind(
 # Of a primary.
 SNAPSHOT_FOR_REPLICAS: Final = ProblemKind(
     "snapshot_for_replicas",
-    "Free memory, or room in dir. With repl-diskless-sync yes a snapshot needs no file.",
+    "Set a damaged key anew, or delete it. If memory or room in dir is short, free some.",
     expiry_ms=60_000,
 )
 OLD_REPLICA: Final = ProblemKind(
@@ -43,7 +43,9 @@ SYNC_TAKEOVER: Final = ProblemKind("sync_takeover", "INFO replication shows each
 SYNC_RISK: Final = ProblemKind("sync_risk", "INFO replication shows each member.", grace_ms=25_000)
 SYNC_STATE: Final = ProblemKind("sync_state_file", "Make dir writable, and free room in it.")
 
-#: Words in the error of a primary, and the remedy.
+#: Words in the errors of a primary that runs: it is not ready for this replica; it refuses the login.
+NOT_READY: Final = ("NOMASTERLINK", "LOADING", "MASTERDOWN", "BUSY", "Not following MASTER")
+NOT_READY_REMEDY: Final = "The primary runs. If this cause has no advice, see INFO problems there."
 LOGIN_ERRORS: Final = ("NOAUTH", "WRONGPASS", "NOPERM", "Unable to AUTH")
 LOGIN_REMEDY: Final = "Set masteruser and masterauth to a user of the primary that may run PING, REPLCONF and PSYNC."
 

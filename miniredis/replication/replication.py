@@ -24,7 +24,7 @@ from miniredis.replication.interfaces import Network, SnapshotSource, Storage
 from miniredis.replication.local_writes import LocalWrites
 from miniredis.replication.primary import Primary
 from miniredis.replication.primary_link import PrimaryLink
-from miniredis.replication.problems import REPLICA_DIFFERS, SYNC_STATE, TORN_DATA, save_state
+from miniredis.replication.problems import REPLICA_DIFFERS, SYNC_STATE, SYNC_TAKEOVER, TORN_DATA, save_state
 from miniredis.replication.shutdown_wait import ShutdownWait
 from miniredis.replication.synchronous.members import NODE_DIGITS, join_address
 from miniredis.replication.waiting import Waits
@@ -496,6 +496,9 @@ class ServerReplication(Replication):
 
     def is_leading(self) -> bool:
         return not self.engine.role.is_replica and (self.group is None or self.group.commits is not None)
+
+    def is_stuck(self) -> bool:
+        return self.engine.problems.find(SYNC_TAKEOVER) is not None
 
     def is_following(self) -> bool:
         return self.engine.role.is_replica

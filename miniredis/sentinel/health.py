@@ -37,7 +37,7 @@ NO_FAILOVER: Final = ProblemKind(
 )
 FAILOVER_FAILED: Final = ProblemKind(
     "sentinel_failover_failed",
-    "The sentinels try again after twice the failover-timeout.  Check SENTINEL CKQUORUM, or send SENTINEL FAILOVER.",
+    "The sentinels try again after twice the failover-timeout.  See SENTINEL CKQUORUM, and INFO problems of replicas.",
 )
 SCRIPT_FAILING: Final = ProblemKind("sentinel_script_failing", "Correct the script; it must exit with 0.")
 KINDS: Final = (
@@ -123,7 +123,11 @@ def _link_remedy(instance: Instance, cause: str) -> str:
     if "NOAUTH" in cause or "WRONGPASS" in cause or "NOPERM" in cause:
         names = "sentinel-pass and sentinel-user" if instance.kind == Role.SENTINEL else "auth-pass and auth-user"
         return f"Set sentinel {names} to those of a user that may send the commands of a sentinel."
-    return "Set tls-replication yes if that port has TLS, and no if it has none." if cause == CLOSED else ""
+    if cause == CLOSED:
+        return "Set tls-replication yes if that port has TLS, and no if it has none."
+    # SENTINEL RESET would forget the replicas, which only the primary can name again.
+    is_primary_away = instance.primary is None or bool(_link_failure(instance.primary))
+    return "Start that server, or check the network." if is_primary_away else ""
 
 
 def _first_refusal(instance: Instance) -> str:
@@ -171,23 +175,40 @@ def _why_no_voter(sentinel: Sentinel, other: Instance, now_ms: int) -> str:
 
 
 def _why_no_successor(primary: Instance, now_ms: int) -> str:
-    """Empty also if there is no replica, or all have priority 0: that is the operator's choice."""
+    """Empty also if there is no replica: that is the operator's choice."""
     if not primary.replicas and not primary.info and (primary.link.failure or primary.link.refusals):
         return f"The replicas of the {_title(primary)} are unknown. {primary.link.failure or _first_refusal(primary)}"
     first = ""
-    for replica in primary.replicas.values():
-        if replica.priority == 0:
-            continue
+    for replica in sorted(primary.replicas.values(), key=lambda each: each.priority == 0):
         reason = _why_not_promotable(primary, replica, now_ms)
         if not reason:
-            return ""
+            return _why_no_takeover(primary)
         first = first or f"The {_title(replica)} is not usable. {reason}"
     return first
+
+
+def _why_no_takeover(primary: Instance) -> str:
+    """With min-sync-replicas N, a takeover may miss N members, and the primary is one of them."""
+    members = primary.sync.members
+    missing = [
+        each
+        for each in primary.replicas.values()
+        if each.is_down
+        and any(f"{host}:{each.address.port}" in members for host in (each.address.host, each.address.ip))
+    ]
+    if not missing or len(missing) < primary.sync.needed:
+        return ""
+    return (
+        f"The {_title(missing[0])} is down, and its min-sync-replicas group cannot lose the primary as well. If both "
+        "are gone for good, run SYNCGROUP FORCE on a replica"
+    )
 
 
 def _why_not_promotable(primary: Instance, replica: Instance, now_ms: int) -> str:
     if failure := _link_failure(replica):
         return failure
+    if replica.priority == 0:
+        return "It has priority 0, by replica-priority or because its replication has stopped"
     if replica.link.refuses_promotion():
         return _first_refusal(replica)
     if replica.link.address_refusal:

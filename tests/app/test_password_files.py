@@ -81,6 +81,26 @@ def test_a_user_keeps_its_password_file_when_the_password_changes(site: Installa
     assert site.accepted("shop", "s3cret", "second", "third") == ["third"]
 
 
+def test_a_second_password_does_not_pin_that_of_requirepass_file(site: Installation) -> None:
+    site.write(main="requirepass-file secret\n", secret="s3cret")
+    site.start()
+    site.run("ACL SETUSER default >second")
+    site.run("CONFIG REWRITE")
+    assert not has_copy(site.read())
+    site.write(secret="third")
+    site.start()
+    assert site.accepted("default", "s3cret", "second", "third") == ["second", "third"]
+
+
+def test_a_stored_password_in_place_of_requirepass_file_is_a_problem_and_no_failed_start(site: Installation) -> None:
+    site.write(main="requirepass-file secret\n", secret="s3cret")
+    site.start()
+    site.run("ACL SETUSER default resetpass >second")
+    site.run("CONFIG REWRITE")
+    assert [each.kind.name for each in site.start().engine.problems.listed()] == ["password_file_ignored"]
+    assert site.accepted("default", "s3cret", "second") == ["second"]
+
+
 def test_clients_cannot_name_a_password_file(site: Installation) -> None:
     site.write(main="", secret="s3cret")
     site.start()

@@ -71,6 +71,22 @@ def test_a_replica_that_gets_no_votes_says_so():
     assert second.logged().count("could not be saved") == 1
 
 
+def test_all_nodes_know_when_too_few_primaries_can_vote():
+    joined = formed(3, 1)
+    first, second, third, *_ = nodes_of(joined)
+    for node, state in ((second, b"ok"), (third, b"fail")):
+        node.disk_fails = True
+        node.participant.save_now()
+        joined.run(3)
+        assert b"cluster_state:" + state in first.call("CLUSTER", "INFO")
+        assert list(listed(first)) == ["cluster_vote_missing"]
+    for node in (second, third):
+        node.disk_fails = False
+        node.participant.save_now()
+    joined.run(3)
+    assert (b"cluster_state:ok" in first.call("CLUSTER", "INFO"), listed(first)) == (True, {})
+
+
 def test_a_census_that_gets_no_answer_is_listed_while_slots_lack_an_owner():
     joined = formed(2)  # these nodes have no ports for clients
     first, second = nodes_of(joined)

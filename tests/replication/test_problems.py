@@ -75,6 +75,26 @@ def test_link_that_breaks_at_once_each_time_stays_listed():
     assert "Protocol error in the stream" in text(replica)
 
 
+def test_silent_primary_is_listed_before_the_timeout():
+    world, primary, replica = pair()
+    primary.is_paused = True
+    world.run(26)
+    assert "The primary is silent" in text(replica)
+    primary.is_paused = False
+    world.run(1)
+    assert kinds(replica) == []
+
+
+def test_replica_lists_why_it_cannot_take_over():
+    world = World()
+    primary, gone, last = formed(world, 3)
+    primary.crash()
+    gone.crash()
+    assert Client(last).call("REPLICAOF NO ONE").startswith(b"-NOQUORUM")
+    world.run(27)
+    assert "SYNCGROUP FORCE" in text(last) and last.replication.is_stuck()
+
+
 def test_promotion_ends_the_problems_of_the_link():
     world, primary, replica = pair()
     primary.crash()

@@ -126,6 +126,30 @@ def test_a_primary_without_replicas_is_in_order():
     assert group.verdict().startswith("+OK 1 usable")
 
 
+def test_a_dead_primary_gets_no_advice_that_would_forget_its_replicas():
+    group = Group(quorum=2)
+    group.after(1)
+    group.stop(PRIMARY)
+    assert "RESET" not in group.after(7)["sentinel_link_failing"]
+
+
+def test_no_failover_can_happen_if_all_replicas_have_priority_zero():
+    group = Group()
+    group.after(1)
+    (replica,) = group.first.sentinel.primaries["m"].replicas.values()
+    replica.priority = 0
+    assert "It has priority 0" in group.verdict()
+
+
+@pytest.mark.parametrize(("needed", "verdict"), [(1, "-NOGOODSLAVE"), (2, "+OK")])
+def test_no_failover_can_happen_if_a_synchronous_group_misses_too_many_members(needed, verdict):
+    group = Group(more="sentinel known-replica m 127.0.0.1 6381")
+    group.after(4)
+    sync = group.first.sentinel.primaries["m"].sync
+    sync.needed, sync.members = needed, frozenset(f"127.0.0.1:{port}" for port in (PRIMARY, REPLICA, 6381))
+    assert group.verdict().startswith(verdict)
+
+
 def test_a_replica_that_is_gone_is_listed_with_the_reason_until_it_returns():
     group = Group()
     group.after(1)

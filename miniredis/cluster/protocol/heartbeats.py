@@ -12,6 +12,7 @@ from miniredis.cluster.protocol.messages import (
     Update,
 )
 from miniredis.cluster.protocol.node import (
+    CANNOT_VOTE,
     HANDSHAKE,
     MEET,
     NOADDR,
@@ -140,6 +141,7 @@ class Heartbeats(Sender):
             sender.config_epoch = header.config_epoch
             view.save_later(sync=True)
         sender.offset, sender.announced_epoch = header.offset, header.config_epoch
+        sender.is_unsaved = header.flags & CANNOT_VOTE != 0
         if header.is_paused and self.myself.primary is sender:
             self.manual.receive_offset(header.offset)
 

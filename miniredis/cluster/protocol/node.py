@@ -21,6 +21,8 @@ NOADDR: Final = 64
 MEET: Final = 128  # send MEET to it
 MIGRATE_TO: Final = 256  # a primary that may receive replicas of others
 NOFAILOVER: Final = 512
+#: Only in the headers of our own lines: the sender cannot save a vote.
+CANNOT_VOTE: Final = 1 << 15
 
 FLAG_NAMES: Final = (
     (MYSELF, b"myself"),
@@ -54,6 +56,7 @@ class ClusterNode:
         "id",
         "inbound",
         "ip",
+        "is_unsaved",
         "link",
         "link_failure",
         "offset",
@@ -106,6 +109,8 @@ class ClusterNode:
         self.link: Link | None = None  # the link that we opened
         #: Why our last link to it has failed; empty once it has answered.
         self.link_failure = ""
+        #: Whether its last attempt to save its state has failed: then it can neither vote nor ask for votes.
+        self.is_unsaved = False
         self.inbound: Link | None = None  # the link that it opened
         #: It rejected a binary frame: our links to it begin with lines.
         self.reads_lines_only = False

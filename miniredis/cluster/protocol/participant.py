@@ -45,8 +45,6 @@ class Participant(Heartbeats):
         self.election = Election(view)
         self.desertion = Desertion(view)
         self.takeovers = 0
-        #: Whether the last attempt to save has failed: then this node can neither vote nor ask for votes.
-        self.is_unsaved = False
         self.announce()
 
     def announce(self) -> None:
@@ -224,11 +222,11 @@ class Participant(Heartbeats):
     def save_now(self, sync: bool = True) -> bool:
         view = self.view
         if not self.world.save(render(view, self.world.wall_offset_ms()), sync):
-            if not self.is_unsaved:
+            if not view.myself.is_unsaved:
                 self.world.log("warning", "The cluster's state could not be saved.")
-            self.is_unsaved = True
+            view.myself.is_unsaved = True
             return False
-        view.is_dirty = view.must_sync = self.is_unsaved = False
+        view.is_dirty = view.must_sync = view.myself.is_unsaved = False
         return True
 
     # -- called by commands

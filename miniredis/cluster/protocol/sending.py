@@ -23,6 +23,7 @@ from miniredis.cluster.protocol.messages import (
     VoteRequest,
 )
 from miniredis.cluster.protocol.node import (
+    CANNOT_VOTE,
     ClusterNode,
     Link,
 )
@@ -83,8 +84,9 @@ class Sender:
         world = self.world
         if myself.is_primary:
             myself.offset = world.offset()
+        flags = myself.flags | (CANNOT_VOTE if myself.is_unsaved else 0)
         return Header(
-            myself.id, myself.flags, myself.port, myself.tls_port, myself.bus_port, world.settings.ip,
+            myself.id, flags, myself.port, myself.tls_port, myself.bus_port, world.settings.ip,
             myself.hostname, myself.human_name, myself.shard_id,
             myself.primary.id if myself.primary is not None else b"",
             view.current_epoch, head.config_epoch, world.offset(), head.ranges, view.is_up,

@@ -380,6 +380,10 @@ class AccessControl(Rule):
                 words.append(PASSWORD_FILE + files[word])
         return words
 
+    def note_password_file(self, name: bytes, password: bytes, path: bytes) -> None:
+        """This password of the user came from a file."""
+        self._password_files.setdefault(name, {})[b"#" + hash_password(password)] = path
+
     def _rule_from_file(self, path: bytes) -> bytes:
         if self.read_password is None:
             raise RuleError(PASSWORD_FILE + path, b"This server reads no files")

@@ -220,10 +220,11 @@ class SyncGroup:
     def _report_problems(self) -> None:
         """The link of a replica reports its own problems."""
         is_short = self.commits is not None and not self.is_serving() and not self.barrier.is_new_node()
-        is_stuck = self.is_candidate()
+        is_refused = bool(self.problem) and self.commits is None and not self.link.is_up()
+        takeover = f"This server cannot become the primary: {self.problem}" if is_refused else ""
         for kind, cause in (
             (SYNC_SHORTAGE, f"Too few replicas confirm writes. {self.explain()}" if is_short else ""),
-            (SYNC_TAKEOVER, self.explain() if is_stuck else ""),
+            (SYNC_TAKEOVER, takeover or (self.explain() if self.is_candidate() else "")),
             (SYNC_RISK, self.diagnosis.of_risks(self.commits) if self._is_attached() else ""),
         ):
             if cause:
