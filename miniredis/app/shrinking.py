@@ -11,12 +11,8 @@ from typing import Final
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.memory_limit import DATA_LIMIT
 
-#: It outlasts the short times with room that a full queue has.
-DATA_LIMIT: Final = ProblemKind(
-    "data_limit", "Delete keys, raise the limit, or choose a maxmemory-policy that can evict them.", expiry_ms=2000
-)
 PAUSE_SECONDS: Final = 0.001
 #: Keys removed from the tracking table before the clock is read again.
 TRACKED_AT_ONCE: Final = 20
@@ -31,12 +27,14 @@ class Shrinking:
         self._job = engine.scheduler.job("making room")
 
     def begin(self) -> None:
-        """Start if a limit is exceeded."""
+        """Start if a limit is exceeded, and list the problem if writes are refused."""
         if self._is_too_much():
             self._job.start(self._slice)
-            if self.engine.memory_limit.was_full and self._is_over_memory():
-                refusal = self.engine.memory_limit.refusal().message.decode()
-                self.engine.problems.enter(DATA_LIMIT, "", f"Commands that add data are refused: {refusal}")
+        limit = self.engine.memory_limit
+        is_reported = limit.room is not None and limit.room.report()
+        if not is_reported and limit.was_full and self._is_over_memory():
+            refusal = limit.refusal().message.decode()
+            self.engine.problems.enter(DATA_LIMIT, "", f"Commands that add data are refused: {refusal}")
 
     def _slice(self, end_ns: int) -> float | None:
         engine = self.engine

@@ -14,7 +14,7 @@ count falls as soon as a key is deleted.  app/defrag.py keeps the process near t
 5. If the policy finds no key, commands with the flag DENYOOM get an OOM error, and the others run.
 
 A server with segments has a `RoomPolicy`, which says what counts.  The data's excess over maxdisk then counts as an
-excess over the limit of memory.
+excess over the limit of memory.  That policy also stops producers early (producers.py), and lets moves pass the limit.
 
 app/shrinking.py calls `make_room` in the background too, so that a lowered limit applies without any command.
 app/wiring.py passes the directives on.
@@ -32,10 +32,12 @@ from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
+from miniredis.dispatch.producers import Producers, is_move
 from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import EventSink
 from miniredis.dispatch.stats.memory_usage import MemoryUsage
+from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.effects import Effects
@@ -51,6 +53,14 @@ EVICTIONS_OF_EXCESS: Final = 128
 ANY_BYTES: Final = 1 << 60
 #: A low estimate of the entries that one step of `DISCARDED.free` frees.
 ENTRIES_A_STEP: Final = 8
+#: It outlasts the short times with room that a full queue has.
+DATA_LIMIT: Final = ProblemKind(
+    "data_limit", "Delete keys, raise the limit, or choose a maxmemory-policy that can evict them.", expiry_ms=2000
+)
+#: The same problem with data on disk, where room comes and goes with each checkpoint.
+DATA_LIMIT_ON_DISK: Final = ProblemKind(
+    DATA_LIMIT.name, "Run the consumers, delete keys, or provide more of the room that the cause names.", expiry_ms=10_000
+)
 
 
 class RoomPolicy:
@@ -69,7 +79,23 @@ class RoomPolicy:
         raise NotImplementedError
 
     def unfit_key(self) -> Candidate | None:
-        """A key that passes maxdisk alone, so that evicting others is of no use."""
+        """A key that passes a limit alone, so that evicting others is of no use."""
+        raise NotImplementedError
+
+    def spares_consumers(self) -> bool:
+        """False while maxmemory is exceeded without hot-memory: that limit works as in Redis."""
+        raise NotImplementedError
+
+    def shortage(self) -> bytes:
+        """The error for producers while only the reserve for consumers is left; otherwise empty."""
+        raise NotImplementedError
+
+    def count_request(self, size: int) -> None:
+        """Raise an error reply if the disk has no room for the log of a request with so many bytes."""
+        raise NotImplementedError
+
+    def report(self) -> bool:
+        """Enter the standing problem if room is short, and return whether it is."""
         raise NotImplementedError
 
 
@@ -108,6 +134,7 @@ class MemoryLimit(Rule):
         self._ceiling: int = ANY_BYTES
         #: Whether memory was short before the running request.  Scripts go by that, since they must not evict.
         self.was_full = False
+        self.producers = Producers()
         self._modifications = ModifiedKeys(keyspace)
 
     def set_limit(self, limit: int) -> None:
@@ -161,13 +188,18 @@ class MemoryLimit(Rule):
         if not self.was_full:
             return None
         admission = self._admission
-        if admission.flags_to_check(session, command, argv) & DENYOOM:
+        if admission.flags_to_check(session, command, argv) & DENYOOM and not self.lets_pass(command):
             raise self.refusal()
         if command.name == b"exec" and any(
-            admission.flags_of(each.command, each.argv) & DENYOOM for each in session.queued
+            admission.flags_of(each.command, each.argv) & DENYOOM and not self.lets_pass(each.command)
+            for each in session.queued
         ):
             raise self.refusal()
         return None
+
+    def lets_pass(self, command: Command) -> bool:
+        """Whether a command with the flag DENYOOM may run at the limit."""
+        return self.room is not None and is_move(command) and self.room.spares_consumers()
 
     def make_room(self) -> bool:
         """Evict keys as the policy allows; return whether commands that need memory may run."""

@@ -527,7 +527,8 @@ class Rewriter:
             checkpoints.note_spilled(problem)
             return
         text = (problem.strerror if isinstance(problem, OSError) else None) or f"{type(problem).__name__}: {problem}"
-        self.engine.problems.enter(REWRITE, "", f"{FAILURES.get(phase, 'Background AOF rewrite failed')}: {text}")
+        if not checkpoints.room.explains(problem):
+            self.engine.problems.enter(REWRITE, "", f"{FAILURES.get(phase, 'Background AOF rewrite failed')}: {text}")
         checkpoints.room.on_write_error(problem)
         self.last_ok = self.wants_compaction = False
         self.last_duration_s = self._now_s() - self._began_s

@@ -18,13 +18,14 @@ from miniredis.dispatch.gates import (
     GATE_STALE,
     GATE_WRITES_REFUSED,
 )
+from miniredis.dispatch.postponing.footprint import Call
+from miniredis.dispatch.producers import ScriptWatch, is_move
 from miniredis.dispatch.routing import Routing, ask_once, positions, read_from_replica, refusal_in_script
 from miniredis.dispatch.sinks import FOR_ALL
 from miniredis.keyspace.slots import COMING, key_slot
 from miniredis.resp.errors import ReplyError, error
 from miniredis.scripting.shebang import ALLOW_CROSS_SLOT, ALLOW_OOM, ALLOW_STALE, NO_CLUSTER, NO_WRITES, UNDECLARED
 
-OUT_OF_MEMORY: Final = b"OOM command not allowed when used memory > 'maxmemory'."
 READ_ONLY_REPLICA: Final = b"READONLY You can't write against a read only replica."
 #: Commands that would change the state of the running script or of its session.
 NEVER_IN_SCRIPTS: Final = frozenset(
@@ -46,6 +47,8 @@ class Run:
         self.is_function = False
         self.has_written = False
         self.is_out_of_memory = False
+        #: Set while room on disk, or with hot-memory, is short.
+        self._watch: ScriptWatch | None = None
         self.repl_flags = FOR_ALL
         self.outer_context = b""
         self.resp = 2
@@ -62,6 +65,9 @@ class Run:
             return
         if gates & GATE_MEMORY and engine.memory_limit.was_full:
             self.is_out_of_memory = True
+        if gates & GATE_DISK and engine.memory_limit.producers.is_short and not self.caller.is_replaying:
+            if not flags & ALLOW_OOM or engine.memory_limit.producers.disk_refusal:
+                self._watch = ScriptWatch(engine.memory_limit.producers, self.argv)
         if flags & UNDECLARED:
             if gates & GATE_STALE:
                 raise ReplyError(engine.admission.stale_refusal)
@@ -114,8 +120,15 @@ class Run:
                 raise ReplyError(READ_ONLY_REPLICA)
             engine.admission.rules[GATE_WRITES_REFUSED].apply(self.caller, command, argv)
         if self.is_out_of_memory and flags & DENYOOM and not self.flags & ALLOW_OOM and not self.has_written:
-            raise ReplyError(OUT_OF_MEMORY)
+            if not engine.memory_limit.lets_pass(command):
+                raise engine.memory_limit.refusal()
         if flags & WRITE:
+            watch = self._watch
+            if watch is not None:
+                refusal = engine.memory_limit.producers.disk_refusal
+                if refusal and flags & DENYOOM and not self.has_written and not is_move(command):
+                    raise ReplyError(refusal)
+                watch.note(Call(command, argv, session.context.db))
             self.has_written = True
         if gates & GATE_CLUSTER and not gates & GATE_PRIMARY_LINK:
             self._admit_slots(engine, session, command, argv)

@@ -38,6 +38,10 @@ class Pin:
         return self.idle_ms == GUEST_MS
 
 
+def _last_use(pin: Pin) -> int:
+    return pin.used_ms
+
+
 class PinnedValues:
     def __init__(self) -> None:
         self.pins: list[Pin] = []
@@ -98,6 +102,11 @@ class PinnedValues:
             pin.weight = weight
             if weight < LARGE_BYTES:
                 self.pins = [each for each in self.pins if each is not pin]
+
+    def release_beyond(self, most_bytes: int) -> None:
+        """Let the least recently used values go until the others fit.  The last one would only be loaded again."""
+        while len(self.pins) > 1 and sum([pin.weight for pin in self.pins]) > most_bytes:
+            self.pins.remove(min(self.pins, key=_last_use))
 
     def release_idle(self, now_ms: int) -> None:
         for pin in [each for each in self.pins if abs(now_ms - each.used_ms) > each.idle_ms]:

@@ -12,6 +12,7 @@ from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.backing import Backings, TableBacking
 from miniredis.keyspace.segments.key_list import KeyList
+from miniredis.keyspace.segments.largest import LargestValue
 from miniredis.keyspace.segments.page_segments import PageSegments
 from miniredis.keyspace.segments.paged_keys import PagedKeys
 from miniredis.keyspace.segments.pinned import PinnedValues
@@ -76,6 +77,7 @@ class SegmentStore(Backings):
         self._clean: int = 0
         self._credit: int = 0
         self.pinned = PinnedValues()
+        self.largest = LargestValue(keyspace)
         self.pages = PageSegments(self.segments, keyspace.values, self.cache)
         self.paged_bytes: int = PAGED_BYTES
         self._reports_pages = False
@@ -147,6 +149,7 @@ class SegmentStore(Backings):
         for segment in backing.segments:
             segment.is_replaced = True
         backing.paged = PagedKeys()
+        self.largest.forget(backing)
         self._passing.clear()
         self._chosen = []
 
@@ -192,6 +195,8 @@ class SegmentStore(Backings):
                 if self.keyspace.databases[index].table.backing is pin.backing:
                     weight = self.keyspace.databases[index].table.last_memory_of(pin.key)
             self.pinned.resize(pin, weight)
+            if pin.backing.changed.contains(pin.key):
+                self.largest.note(pin.backing, pin.key, weight)
             paged = pin.backing.paged.by_key.get(pin.key)
             if paged is None or paged.recorded is None:
                 self._credit += 3 * pin.weight // 2
@@ -234,6 +239,8 @@ class SegmentStore(Backings):
         self.unsaved = unsaved
 
     def note_size(self, backing: TableBacking, key: bytes, weight: int, is_load: bool) -> None:
+        if not is_load and weight >= self.paged_bytes:
+            self.largest.note(backing, key, weight)
         limit = min(self.limit, self.unsaved_limit)
         self.pinned.note(backing, key, weight, is_load, limit, self.keyspace.now_ms)
 

@@ -264,7 +264,7 @@ class Checkpoints:
         most = config.int("maxdisk")
         if most == 0 and self.store.limit > 0 and self._starts_without_rewrites:
             most = max(self.store.data_bytes(), config.int("auto-aof-rewrite-min-size"))
-        if (self.room.reserve.is_spent or 0 < most < held) and not self._overrides_hold:
+        if (self.room.reserve.is_spent or self.room.is_disk_short() or 0 < most < held) and not self._overrides_hold:
             self._overrides_hold = True
             self._engine.log("warning", HOLD_OVERRIDDEN)
         return not self._overrides_hold
@@ -308,7 +308,7 @@ class Checkpoints:
         if self.is_closing or self.room.reserve.is_spent:
             return gain >= max(CLOSING_TAIL_BYTES, cost // 2) or (not store.backings and data > MIN_DATA_BYTES)
         least = max(config.int("auto-aof-rewrite-min-size"), segment_bytes(data))
-        if config.int("maxdisk") > 0 or now_ms - self._tail_ms >= IDLE_MS:
+        if config.int("maxdisk") > 0 or self.room.is_disk_short() or now_ms - self._tail_ms >= IDLE_MS:
             return gain > max(min(least, data // 16), MIN_DATA_BYTES, cost // 2)
         return gain >= max(least, 2 * cost)
 
@@ -373,7 +373,8 @@ class Checkpoints:
         if problem is None:
             self._engine.problems.remove(SEGMENTS, operation)
             return ""
-        self._engine.problems.enter(SEGMENTS, operation, f"{what}: {problem}")
+        if not self.room.explains(problem):
+            self._engine.problems.enter(SEGMENTS, operation, f"{what}: {problem}")
         if not self.room.on_write_error(problem):
             self._retry_ms = self._engine.keyspace.now_ms + RETRY_MS
         return str(problem)
@@ -396,7 +397,8 @@ class Checkpoints:
                     return self._merge_steps(table, backing, merged)
             self.room.needs_reserve = False
             if all(each.is_committed or each.is_replaced for each in self.store.segments.values()):
-                self._overrides_hold = self._overrides_hold and self.room.reserve.is_spent
+                is_short = self.room.reserve.is_spent or self.room.is_disk_short()
+                self._overrides_hold = self._overrides_hold and is_short
         self.compacts_up_to = -1
         return None
 

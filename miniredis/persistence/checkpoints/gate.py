@@ -1,6 +1,7 @@
 """Lets a command wait for the disk without delaying others: for its cold values, or for room for its changes.
 
 No result depends on this gate.  A command that cannot wait, or uses a key that it does not name, reads in its lookup.
+While room is short, the gate also refuses requests before they begin; room.py has the rules.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from miniredis.commands.declaration import DENYOOM, WRITE, Command
+from miniredis.commands.declaration import DENYOOM, SCRIPT_RUNNER, WRITE, Command
 from miniredis.datatypes.paging.stubs import Page
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.clients.session import Session
@@ -18,6 +19,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import WaitQueue
+from miniredis.dispatch.producers import is_move, pushes
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.segments.backing import TableBacking
@@ -42,6 +44,8 @@ CACHED_BYTES: Final = 1 << 20
 #: only one value in FUTILE_LOOKS.
 LOOKS: Final = 6
 FUTILE_LOOKS: Final = 16
+#: The bytes that the log adds to an argument, about.
+FRAME_BYTES: Final = 8
 #: These commands name keys whose values they do not read; so does SET with at most an expiry.
 WITHOUT_VALUES: Final = frozenset({
     b"del", b"unlink", b"exists", b"type", b"ttl", b"pttl", b"expiretime", b"pexpiretime", b"watch", b"mset", b"setex",
@@ -122,8 +126,9 @@ class DiskGate(Rule):
             store.settle(is_between_commands=True)
         flags = command.flags
         store.may_convert = flags & WRITE != 0
-        if flags & DENYOOM and self.refusal and not session.gates & GATE_PRIMARY_LINK and not engine.delivery.nesting:
-            raise ReplyError(self.refusal)
+        if flags & (DENYOOM | SCRIPT_RUNNER) or command.name == b"exec":
+            if not session.gates & GATE_PRIMARY_LINK and not engine.delivery.nesting:
+                self._refuse_without_room(session, command, argv)
         if store.unsaved_limit == 0:
             return None
         if self._dirty != engine.effects.dirty:
@@ -135,6 +140,30 @@ class DiskGate(Rule):
             ):
                 return None
         return self._wait_if_needed(session, command, argv)
+
+    def _refuse_without_room(self, session: Session, command: Command, argv: list[bytes]) -> None:
+        limit = self._engine.memory_limit
+        room, producers = limit.room, limit.producers
+        if self.refusal and command.flags & DENYOOM and not is_move(command):
+            raise ReplyError(self.refusal)
+        if room is None or session.is_replaying:
+            return
+        if not command.flags & DENYOOM or pushes(command):
+            is_full = limit.was_full and room.spares_consumers()
+            shortage = self.refusal or (limit.refusal().message if is_full else room.shortage())
+            producers.is_short, producers.disk_refusal = len(shortage) > 0, self.refusal
+            if shortage:
+                calls = calls_of(session, command, argv)
+                if producers.is_producer(calls) or ((is_full or self.refusal) and producers.has_adding_script(calls)):
+                    raise ReplyError(shortage)
+                if self.refusal and _needs_room(calls):
+                    raise ReplyError(self.refusal)
+        if session.retried is None:
+            size = _size_of(argv)
+            if command.name == b"exec":
+                for queued in session.queued:
+                    size += _size_of(queued.argv) if queued.command.flags & (DENYOOM | SCRIPT_RUNNER) else 0
+            room.count_request(size)
 
     def _note_changes(self) -> None:
         store = self._store
@@ -154,8 +183,6 @@ class DiskGate(Rule):
                 self._note_changes()
             return None
         calls = calls_of(session, command, argv)
-        if self.refusal and _may_run(calls, DENYOOM):
-            raise ReplyError(self.refusal)
         if self._for_values.has_held(session.retried):
             fetched = self._fetches.get(session.id)
             if fetched is not None:
@@ -163,7 +190,7 @@ class DiskGate(Rule):
             return None
         if session.id == self._forced_id:
             self._forced_id = 0
-        elif self.is_behind() and _may_run(calls, WRITE):
+        elif self.is_behind() and _may_write(calls):
             return self._for_room
         fetch = self._fetch(session.id, calls)
         if not fetch.reads:
@@ -291,9 +318,24 @@ def _first_pages(table: Table, key: bytes, command: Command, argv: list[bytes]) 
     return [] if extent is None else [extent.page]
 
 
-def _may_run(calls: list[Call], flag: int) -> bool:
-    """Whether a request has a command with this flag of writes; a script that may write can have any."""
-    return any(call.command.flags & flag or (call.is_script() and call.may_write()) for call in calls)
+def _may_write(calls: list[Call]) -> bool:
+    return any(call.command.flags & WRITE or (call.is_script() and call.may_write()) for call in calls)
+
+
+def _needs_room(calls: list[Call]) -> bool:
+    """A script checks its own writes.  That is too late within a transaction, whose other commands would run."""
+    return any(
+        (call.command.flags & DENYOOM and not is_move(call.command))
+        or (len(calls) > 1 and call.is_script() and call.may_write())
+        for call in calls
+    )
+
+
+def _size_of(argv: list[bytes]) -> int:
+    size = 0
+    for word in argv:
+        size += len(word) + FRAME_BYTES
+    return size
 
 
 def _warm_up(table: Table, key: bytes, address: bytes, data: bytes | None) -> None:

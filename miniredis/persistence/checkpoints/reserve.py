@@ -1,6 +1,7 @@
 """Holds room on the disk in a file, so that deleting keys still works when the disk is full.
 
 A deletion needs room itself: for its command in the log, for a checkpoint, and for the merge that then frees its bytes.
+The free space is watched too, so that room.py can stop producers before that file is needed.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from typing import Final
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.memory_limit import DATA_LIMIT_ON_DISK
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.file_step import FileStep
 
@@ -24,7 +25,10 @@ ROOMY_BYTES: Final = 1 << 30
 MARGIN_BYTES: Final = 1 << 20
 #: After any other error than a full disk, the file is made again after this time.
 RETRY_MS: Final = 1000
-FULL_DISK: Final = ProblemKind("full_disk", "Deleting keys frees room.")
+#: The free space of a roomy disk is read at most once in this time.
+LOOK_MS: Final = 1000
+#: The free space before it is known.
+UNKNOWN_BYTES: Final = 1 << 60
 
 
 def is_full_disk(problem: Exception | None) -> bool:
@@ -42,6 +46,11 @@ class Reserve:
         self.is_disk_short = False
         #: Whether the reserve was given up: then commands that add data are refused.
         self.is_spent = False
+        #: The free space with the reserve, less the requests that were admitted since it was read.
+        self.room_bytes = UNKNOWN_BYTES
+        self._is_looking = False
+        self._look_ms = 0
+        self._dirty = -1
 
     def _path(self) -> str:
         return self._files.path(self._files.prefix()) + names.RESERVE
@@ -80,16 +89,38 @@ class Reserve:
 
         self._in_thread(work, lambda problem: None)
 
+    def watch_disk(self, is_near: bool) -> None:
+        """Update `room_bytes` in the background.  `is_near`: little is left, so each change matters."""
+        now_ms, dirty = self._engine.keyspace.now_ms, self._engine.effects.dirty
+        if self._is_looking or not (is_near or (dirty != self._dirty and abs(now_ms - self._look_ms) >= LOOK_MS)):
+            return
+        self._is_looking, self._look_ms, self._dirty = True, now_ms, dirty
+        disk, folder, path, before = self._files.disk, self._files.folder(), self._path(), self.room_bytes
+        found: list[int] = []
+
+        def work() -> None:
+            found.append(disk.free_bytes(folder) + (disk.size(path) if disk.exists(path) else 0))
+
+        def follow(problem: OSError | None) -> None:
+            self._is_looking = False
+            # If the system cannot tell, only a failed write shows that the disk is full.
+            self.room_bytes = found[0] - (before - self.room_bytes) if found else UNKNOWN_BYTES
+
+        self._in_thread(work, follow)
+
     def spend(self) -> bool:
         """The disk is full; return whether that has freed any room."""
         had_room = self.release()
         self.is_spent = True
-        self._engine.problems.enter(FULL_DISK, "", "The disk is full: commands that add data are refused")
+        self.report()
         return had_room
+
+    def report(self) -> None:
+        cause = "Commands that add data are refused: the disk is full (No space left on device)"
+        self._engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause)
 
     def note_room(self) -> None:
         self.is_spent = False
-        self._engine.problems.remove(FULL_DISK)
 
     def leave_for_start(self) -> None:
         """The disk may fill while no server runs.  The next start deletes this file, and so has room to delete keys."""

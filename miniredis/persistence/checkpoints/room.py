@@ -2,13 +2,21 @@
 
 Eviction cannot be undone, so keys are evicted only for what lasts and is known:
 
-1. Values leave memory first.  With hot-memory, keys are evicted only for what cannot leave: names, addresses, indexes.
-   Values get what these and the buffers of clients leave of maxmemory, and always their `_least_hot` bytes.
+1. Values leave memory first.  With hot-memory, keys are evicted only for what cannot leave: names, addresses, indexes,
+   and the largest value that changes.  Values get what these and the buffers of clients leave of maxmemory, and always
+   their `_least_hot` bytes.
 2. Without hot-memory, maxmemory limits the data as in Redis.  Values leave memory to pay for the lists of warm and
    changed keys.
 3. maxdisk evicts by the sizes of records.  A changed key counts with its last record until it has a new one.
 4. A value that can never fit is refused.  If that shows only when it is saved, it is the first key to be evicted.
 5. Segments stay open only with descriptors that no client can take.
+
+Where nothing can be evicted, requests are refused in two stages, and always before their first write:
+
+    short   Only a reserve is left of maxdisk, of maxmemory with hot-memory, or of the disk.  Producers are refused
+            (dispatch/producers.py), so that workers have room for their bookkeeping.
+    full    The limit is reached, or the file of reserve.py is spent.  All that adds data is refused, except moves and
+            scripts that begin by consuming.
 
 Others do the work: dispatch/memory_limit.py evicts, keyspace/segments/store.py cools, gate.py lets writers wait,
 reserve.py holds disk space, and checkpoints.py writes.
@@ -22,8 +30,8 @@ from typing import Final
 from miniredis import operating_system
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.gates import GATE_DISK
-from miniredis.dispatch.memory_limit import RoomPolicy
+from miniredis.dispatch.gates import GATE_DISK, GATE_LOADING
+from miniredis.dispatch.memory_limit import DATA_LIMIT_ON_DISK, RoomPolicy
 from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats import lzf
 from miniredis.formats.rdb_file import shown_key
@@ -33,11 +41,13 @@ from miniredis.keyspace.segments.key_list import weight_at
 from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.keyspace.segments.store import SegmentStore, backing_of
 from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate, reads_values
-from miniredis.persistence.checkpoints.reserve import MIN_BYTES, Reserve, is_full_disk
+from miniredis.persistence.checkpoints.reserve import MARGIN_BYTES, MIN_BYTES, ROOMY_BYTES, Reserve, is_full_disk
 from miniredis.resp.errors import ReplyError
 
 #: Names and indexes leave this part of maxmemory to values.
 HOT_PART: Final = 8
+#: Producers leave this part of maxmemory and of maxdisk to consumers, and on the disk this part of the data.
+CONSUMERS_PART: Final = 8
 #: Changes may pass maxmemory or maxdisk by this part, or by MIN_SLACK_BYTES, before they force a checkpoint.
 SLACK_PART: Final = 16
 MIN_SLACK_BYTES: Final = 1 << 16
@@ -54,6 +64,10 @@ PROBE_BYTES: Final = 1 << 15
 #: The commands of these groups store all their arguments in one value.
 STORING_GROUPS: Final = ("list", "hash", "stream")
 FULL_DISK: Final = b"OOM command not allowed when the disk is full. Deleting keys frees room."
+SHORT_DISK: Final = b"OOM command not allowed when the disk is full but for the reserve for consumers."
+SHORT_MAXDISK: Final = b"OOM command not allowed when the data > 'maxdisk' less the reserve for consumers."
+SHORT_MAXMEMORY: Final = b"OOM command not allowed when used memory > 'maxmemory' less the reserve for consumers."
+TOO_LARGE_FOR_DISK: Final = b"OOM command not allowed when the disk is full for a request of this size."
 LARGE_VALUES: Final = ProblemKind("large_values", "Raise hot-memory, or split these keys.", expiry_ms=60_000)
 
 
@@ -73,6 +87,12 @@ class Room(RoomPolicy):
         #: Whether a checkpoint or a merge may still need the room of the spent reserve.
         self.needs_reserve = False
         self._descriptors: int = 0
+        #: As of `lasting_memory`: the memory that stays when all values have left, and whether maxmemory is exceeded.
+        self._fixed_bytes: int = 0
+        self._is_memory_full = False
+        #: As of `review`: the bytes that a merge writes before it frees any, and the free space for consumers.
+        self._merge_bytes: int = 0
+        self._consumers_bytes: int = 0
         engine.admission.disk_rule = self.gate
         engine.storage.is_behind = self.gate.is_behind
         engine.storage.read_values = self.gate.read_values
@@ -112,7 +132,9 @@ class Room(RoomPolicy):
     def lasting_memory(self, counted: int, maxmemory: int) -> int:
         store, keyspace = self._store, self._engine.keyspace
         if store.limit == 0:
-            return counted - self._uncovered_lists()
+            counted -= self._uncovered_lists()
+            self._is_memory_full = counted > maxmemory
+            return counted
         for index in range(keyspace.statistics.used_databases):
             table = keyspace.databases[index].table
             if table.size() > 0:
@@ -122,8 +144,13 @@ class Room(RoomPolicy):
                     counted -= backing.lists_memory() - backing.warm.contents_memory()
         counted -= store.reported_page_bytes()
         least = self._least_hot(maxmemory)
-        self._grant(max(min(maxmemory - counted, store.limit), least))
-        return counted - self._engine.clients.memory.total + least
+        self._grant(max(min(maxmemory - counted - store.pinned.weight(of_guest=True), store.limit), least))
+        self._fixed_bytes = counted - self._engine.clients.memory.total
+        # Without eviction it counts on disk too.  Otherwise it would grow by one call each time it has left memory.
+        largest = store.largest.weight(even_if_cold=not self._engine.memory_limit.eviction.has_candidates())
+        counted = self._fixed_bytes + max(least, largest)
+        self._is_memory_full = counted > maxmemory
+        return counted
 
     def _uncovered_lists(self) -> int:
         """Without hot-memory: the bytes by which used_memory is above that of a server without segments."""
@@ -155,6 +182,8 @@ class Room(RoomPolicy):
         self._warn_of_pinned()
         if maxmemory > 0:
             self.lasting_memory(self._engine.memory.counted(), maxmemory)
+            if self._store.limit > 0:
+                self._store.pinned.release_beyond(maxmemory - self._fixed_bytes)
         if self._store.is_over_limit() or self.excess_of_lists() > 0:
             self._cooling.start(self._cool_slice)
 
@@ -215,9 +244,9 @@ class Room(RoomPolicy):
     def wants_no_waste(self, is_closing: bool) -> bool:
         """Whether merges must free what they can, whatever that costs."""
         limit = self._store.disk_limit
-        if self.reserve.is_spent or not is_closing or limit == 0:
-            return bool(self.reserve.is_spent)
-        return self._segment_bytes() > limit + limit // WASTE_PART
+        if self.reserve.is_spent or self.is_disk_short():
+            return True
+        return is_closing and limit > 0 and self._segment_bytes() > limit + limit // WASTE_PART
 
     def _segment_bytes(self) -> int:
         return sum([int(each.total_bytes) for each in self._store.segments.values() if not each.is_replaced])
@@ -274,7 +303,71 @@ class Room(RoomPolicy):
                 if 0 < store.disk_limit < size + backing.paged.stored_bytes_of(key):
                     return Candidate(0, database.index, key)
             store.unfit_keys.pop()
+        maxmemory, home = self._engine.memory_limit.limit, store.largest.database()
+        if home is not None and store.limit > 0 and maxmemory > 0 and self._is_memory_full:
+            if store.largest.weight(even_if_cold=False) > maxmemory - self._least_hot(maxmemory):
+                return Candidate(0, home.index, store.largest.key)
         return None
+
+    # -- the reserve for consumers
+
+    def spares_consumers(self) -> bool:
+        return self._store.limit > 0 or self._engine.memory_limit.limit == 0 or not self._is_memory_full
+
+    def shortage(self) -> bytes:
+        engine, store = self._engine, self._store
+        if store.unsaved_limit == 0 or self.is_passive or engine.role.is_replica:
+            return b""
+        if self.is_disk_short():
+            return SHORT_DISK
+        maxmemory = engine.memory_limit.limit if store.limit > 0 else 0
+        if (maxmemory == 0 and store.disk_limit == 0) or engine.memory_limit.eviction.has_candidates():
+            return b""
+        if store.disk_limit > 0 and self.disk_bytes() > store.disk_limit - store.disk_limit // CONSUMERS_PART:
+            return SHORT_MAXDISK
+        if maxmemory > 0:
+            # Saving or loading a value makes a copy of it.
+            used = self._fixed_bytes + max(self._least_hot(maxmemory), 2 * store.largest.weight(even_if_cold=True))
+            if used > maxmemory - maxmemory // CONSUMERS_PART:
+                return SHORT_MAXMEMORY
+        return b""
+
+    def _working_bytes(self) -> int:
+        """The disk space that the next checkpoint and a merge need before they free any."""
+        store = self._store
+        return max(store.unsaved, store.largest.weight(even_if_cold=True)) + self._merge_bytes + MIN_BYTES
+
+    def is_disk_short(self) -> bool:
+        """The reserve file holds a little more than the working space, and the work needs as much beside it."""
+        return self._store.unsaved_limit > 0 and self._spare_bytes() < 0
+
+    def _spare_bytes(self) -> int:
+        return int(self.reserve.room_bytes) - self._working_bytes() * 9 // 4 - self._consumers_bytes
+
+    def count_request(self, size: int) -> None:
+        if self._store.unsaved_limit > 0:
+            # A small request is left to the reserve file.  A large one is written twice: to the log and to a segment.
+            if size > MIN_BYTES // 4 and 2 * size > self.reserve.room_bytes:
+                raise ReplyError(TOO_LARGE_FOR_DISK)
+            self.reserve.room_bytes -= size
+
+    def report(self) -> bool:
+        limit = self._engine.memory_limit
+        if self.reserve.is_spent:
+            self.reserve.report()
+            return True
+        if self._engine.admission.gates & GATE_LOADING:
+            return False
+        if limit.is_exceeded() and limit.was_full:
+            if not self.spares_consumers():
+                return False
+            cause = f"Commands that add data are refused: {limit.refusal().message.decode()}"
+        elif shortage := self.shortage():
+            cause = f"Requests that only add to a list or a stream are refused: {shortage.decode()}"
+        else:
+            return False
+        self._engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause)
+        return True
 
     # -- a full disk
 
@@ -288,12 +381,15 @@ class Room(RoomPolicy):
             self.drop_reserve()
         elif is_closing:
             reserve.release()
-        elif not reserve.is_spent or not (is_busy or self.needs_reserve):
+        else:
             data = store.data_bytes()
+            self._merge_bytes = min(segment_size, data // 4)
+            self._consumers_bytes = min(data // CONSUMERS_PART, ROOMY_BYTES) + MARGIN_BYTES
+            if not reserve.is_spent or not (is_busy or self.needs_reserve):
+                plain_bytes = RESERVING_BYTES if reserve.is_disk_short else MIN_BYTES
+                reserve.keep(self._working_bytes() if self.has_limits() else plain_bytes)
             if self.has_limits():
-                reserve.keep(store.unsaved + min(segment_size, data // 4) + MIN_BYTES)
-            else:
-                reserve.keep(RESERVING_BYTES if reserve.is_disk_short else MIN_BYTES)
+                reserve.watch_disk(is_near=self._spare_bytes() < ROOMY_BYTES)
         is_stuck = len(failure) > 0 and store.pressure() >= WAITING_PRESSURE
         stuck = b"MISCONF Errors writing a checkpoint: " + ascii(failure).encode() if is_stuck else b""
         self.gate.refusal = FULL_DISK if reserve.is_spent else stuck
@@ -308,9 +404,13 @@ class Room(RoomPolicy):
         self.reserve.note_room()
         self.gate.refusal = b""
 
+    def explains(self, problem: Exception | None) -> bool:
+        """Whether a failed write belongs to the standing problem of a full disk, and needs none of its own."""
+        return is_full_disk(problem) and self._has_reserve()
+
     def on_write_error(self, problem: Exception | None) -> bool:
         """Return whether another attempt may succeed at once."""
-        if not is_full_disk(problem) or not self._has_reserve():
+        if not self.explains(problem):
             return False
         self.gate.refusal, self.needs_reserve = FULL_DISK, True
         return self.reserve.spend()

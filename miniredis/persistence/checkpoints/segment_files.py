@@ -22,7 +22,7 @@ from miniredis.keyspace.segments.page_format import NO_DATABASE
 from miniredis.keyspace.segments.segment import Segment, SegmentFile, key_list_of
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.aof_files import AofFiles
-from miniredis.persistence.checkpoints.reserve import Reserve
+from miniredis.persistence.checkpoints.reserve import ROOMY_BYTES, Reserve
 from miniredis.persistence.loading import LoadedFile, warn_of_lost_pages
 from miniredis.persistence.task import in_background
 
@@ -282,7 +282,7 @@ class SegmentFiles:
                 yield from new.backing.adopt(new.table, self._add(file, keys), keys, is_merge, cools)
 
     def _write_piece(self, file: DiskSegment, parts: list[bytes], key_list: bytes) -> None:
-        if self._reserve.is_spent:
+        if self._reserve.is_spent or self._reserve.room_bytes < ROOMY_BYTES:
             size = sum([len(part) for part in parts]) + len(key_list)
             # A small piece leaves less: it may have the deletions that free the disk.
             if self._disk.free_bytes(self._files.folder()) < size + min(size, LOG_ROOM_BYTES):

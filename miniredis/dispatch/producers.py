@@ -1,0 +1,135 @@
+"""Tells producers from consumers, so that a server that is short of room can stop the producers first.
+
+A *producer* is a request that adds to a list or a stream, and removes nothing.  All other writes may be the bookkeeping
+of a worker.  The connection tells nothing: workers register before their first job, and use several connections.
+
+The declarations say what a command or a transaction will do.  A script shows that only when it runs, and must not be
+stopped halfway.  So it is judged by an earlier call of the same *shape*: one call passes, and the next is refused.
+persistence/checkpoints/room.py decides when room is short.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Final
+
+from miniredis.commands.declaration import DENYOOM, Command
+from miniredis.dispatch.postponing.footprint import Call
+from miniredis.formats.crc64 import crc64
+
+#: The number of shapes that are remembered; the oldest is forgotten first.
+MAX_SHAPES: Final = 1024
+#: A longer argument of a script is data, and not the name of an operation.
+MAX_VERB_BYTES: Final = 24
+QUEUE_GROUPS: Final = ("list", "stream", "sorted_set")
+
+
+class Role(Enum):
+    """What calls of one shape have done."""
+
+    #: Nothing that needs room.
+    UNKNOWN = 0
+    #: Added data, but to no queue.
+    WRITER = 1
+    PRODUCER = 2
+    #: Removed something, but from no queue.
+    REMOVER = 3
+    CONSUMER = 4
+
+
+def _has_key_flag(command: Command, flag: str) -> bool:
+    return any(flag in spec.flags for spec in command.key_specs)
+
+
+def is_move(command: Command) -> bool:
+    """Whether a command adds only what it takes from another key, as LMOVE does."""
+    return command.flags & DENYOOM != 0 and _has_key_flag(command, "delete")
+
+
+def pushes(command: Command) -> bool:
+    if command.group == "list":
+        return _has_key_flag(command, "insert") and not is_move(command)
+    return command.full_name == b"xadd"  # its declaration does not differ from that of XSETID
+
+
+def _removes(call: Call) -> bool:
+    return _has_key_flag(call.command, "delete") and any(call.db.table.contains(key) for key in call.named_keys())
+
+
+def _shape_of(argv: list[bytes]) -> int:
+    """The script, the number of its arguments, and those that may select an operation: words and single characters."""
+    shape = crc64(argv[1], len(argv))
+    for at in range(3, len(argv)):
+        word = argv[at]
+        if len(word) == 1 or (len(word) <= MAX_VERB_BYTES and word.replace(b"_", b"").isalpha()):
+            shape = crc64(word, shape)
+    return shape
+
+
+class Producers:
+    """The roles of the scripts of one server."""
+
+    def __init__(self) -> None:
+        self._roles: dict[int, Role] = {}
+        #: Whether producers were refused before the running request.  Scripts are watched only then.
+        self.is_short = False
+        #: The error that its scripts get for adding data, if the disk was full then.
+        self.disk_refusal: bytes = b""
+
+    def _role_of(self, call: Call) -> Role:
+        return self._roles.get(_shape_of(call.argv), Role.UNKNOWN) if call.is_script() else Role.UNKNOWN
+
+    def is_producer(self, calls: list[Call]) -> bool:
+        """Whether a request with these commands lengthens a queue, and removes nothing."""
+        if not any(pushes(call.command) or self._role_of(call) is Role.PRODUCER for call in calls):
+            return False
+        return not any(_removes(call) or self._role_of(call) in (Role.REMOVER, Role.CONSUMER) for call in calls)
+
+    def has_adding_script(self, calls: list[Call]) -> bool:
+        """Redis lets a script add anything after its first write.  That is safe only for a script that consumes."""
+        return any(self._role_of(call) not in (Role.UNKNOWN, Role.CONSUMER) for call in calls)
+
+    def learn(self, shape: int, role: Role) -> None:
+        """A shape that has ever consumed stays a consumer, although its next call may find the queue empty."""
+        if role.value > self._roles.get(shape, Role.UNKNOWN).value:
+            self._roles[shape] = role
+            if len(self._roles) > MAX_SHAPES:
+                del self._roles[next(iter(self._roles))]
+
+
+class ScriptWatch:
+    """Learns the role of a running script from its writes."""
+
+    def __init__(self, producers: Producers, argv: list[bytes]) -> None:
+        self._producers = producers
+        self._shape = _shape_of(argv)
+        self._adds = False
+        self._adds_key = False
+        self._adds_entry = False
+        self._role = Role.WRITER
+
+    def note(self, call: Call) -> None:
+        """The script is about to run this write."""
+        command = call.command
+        if _removes(call):
+            self._become(Role.CONSUMER if command.group in QUEUE_GROUPS else Role.REMOVER)
+        elif command.flags & DENYOOM:
+            self._adds = True
+            self._adds_key = self._adds_key or not all(call.db.table.contains(key) for key in call.named_keys())
+            if pushes(command):
+                # Workers report their progress to a stream that they keep short.  A new job also needs a key.
+                if command.group == "list" or not _limits_length(call.argv):
+                    self._become(Role.PRODUCER)
+                self._adds_entry = True
+            if self._adds_entry and self._adds_key:
+                self._become(Role.PRODUCER)
+        if self._adds or self._role is Role.CONSUMER:
+            self._producers.learn(self._shape, self._role)
+
+    def _become(self, role: Role) -> None:
+        if role.value > self._role.value:
+            self._role = role
+
+
+def _limits_length(xadd: list[bytes]) -> bool:
+    return any(word.upper() in (b"MAXLEN", b"MINID") for word in xadd[2:5] if len(word) <= MAX_VERB_BYTES)
