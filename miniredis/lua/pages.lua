@@ -1,7 +1,10 @@
 -- For Redis and Valkey: makes values of the pages that miniredis has written (keyspace/segments/heads.py).
 -- ARGV: the hash of the pages, the hash of the heads, and the databases that have segments.
 local pages, heads, piece = ARGV[1], ARGV[2], ARGV[1] .. ':piece'
+-- It must raise no error, which would crash these servers.  But any call can fail: the script has the rights of the
+-- default user, and obeys min-replicas-to-write.  So the pages and the heads stay unless every value was made.
 local call, db = redis.call
+local is_complete = true
 
 local function read(name)
   call('SELECT', 0)
@@ -34,8 +37,11 @@ local function patch(text)
   end
 end
 
-local function assemble(key, head)
-  local expiry = call('PEXPIRETIME', key)
+local function expire(key, expiry)
+  if expiry < 0 then call('PERSIST', key) else call('PEXPIREAT', key, ('%.0f'):format(math.min(expiry, 9.2e18))) end
+end
+
+local function assemble(key, head, expiry)
   call('DEL', key)
   for letter, rest in head:match('\n(.*)'):gmatch('(%a)(%S+)') do
     local first, second, third = rest:match(letter == 'q' and '(.*)%-(.*)' or '([^,]*),?([^,]*),?([^,]*)')
@@ -46,22 +52,47 @@ local function assemble(key, head)
     elseif letter == 'x' then call('XSETID', key, first, 'ENTRIESADDED', second, 'MAXDELETEDID', third)
     else for number = first, second do append(key, number, 0) end end
   end
-  if expiry < 0 then call('PERSIST', key) else call('PEXPIREAT', key, ('%.0f'):format(math.min(expiry, 9.2e18))) end
+  expire(key, expiry)
 end
 
-for at = 3, #ARGV do
-  db = ARGV[at]
+local function fail(subject, problem)
+  is_complete = false
+  local reason = type(problem) == 'table' and problem.err or problem
+  redis.log(redis.LOG_WARNING, '== CRITICAL == ' .. subject .. ' cannot be loaded (' .. tostring(reason) ..
+    '). The pages are kept. Stop this server, and use SAVE in miniredis')
+end
+
+local function assemble_database()
   call('SELECT', db)
   local found = call('HGETALL', heads)
   for index = 1, #found, 2 do
     local key, head = found[index], found[index + 1]
     local marker = 'miniredis:pages:' .. redis.sha1hex(head)
-    if call('TYPE', key).ok == 'string' and call('GET', key) == marker and not pcall(assemble, key, head) then
-      call('SET', key, marker)  -- commands then fail, instead of using a part of the value
-      redis.log(redis.LOG_WARNING, '== CRITICAL == The key ' .. key .. ' cannot be loaded. Use SAVE in miniredis')
+    if call('TYPE', key).ok == 'string' and call('GET', key) == marker then
+      local expiry = call('PEXPIRETIME', key)
+      call('SET', key, marker, 'KEEPTTL')  -- shows that the marker can be put back
+      local is_made, problem = pcall(assemble, key, head, expiry)
+      if not is_made then
+        fail('The key ' .. key, problem)
+        call('SET', key, marker)  -- commands then fail, instead of using a part of the value
+        pcall(expire, key, expiry)
+      end
     end
   end
-  call('DEL', heads, piece)
 end
-call('SELECT', 0)
-call('DEL', pages)
+
+local function delete(database, key)
+  call('SELECT', database)
+  call('DEL', key)
+end
+
+for at = 3, #ARGV do
+  db = ARGV[at]
+  local is_read, problem = pcall(assemble_database)
+  if not is_read then fail('The large values of database ' .. db, problem) end
+  pcall(delete, db, piece)
+end
+if is_complete then
+  for at = 3, #ARGV do pcall(delete, ARGV[at], heads) end
+  pcall(delete, 0, pages)
+end
