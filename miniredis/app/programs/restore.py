@@ -26,7 +26,9 @@ from miniredis.persistence.persistence import Persistence
 from miniredis.persistence.start_files import follow_folder
 
 #: For a folder that remembers none of its own.
-SETTINGS: Final = {"databases": b"256", "hot-memory": b"256mb", "appendonly": b"yes"}
+SETTINGS: Final = {"databases": b"256", "appendonly": b"yes"}
+#: Each value is needed at most once, so the hot-memory of a server would be of no use.
+HOT_MEMORY: Final = b"16mb"
 #: The latest times that the commands accept.
 LAST_KEY_MS: Final = (1 << 63) - 1
 LAST_ITEM_MS: Final = (1 << 46) - 1
@@ -46,6 +48,7 @@ def review_expiries(folder: str, moment_s: int, now_s: int, shifts: bool) -> str
     for name, value in SETTINGS.items():
         if config.is_default(name):
             config.assign(name, value)
+    config.assign("hot-memory", HOT_MEMORY)
     source = TimeSource(lambda: moment_s * 1_000_000, time.monotonic_ns, Clock().callLater, time.sleep)
     engine = build_engine(config, source, Random(), lambda level, text: None)
     persistence = Persistence(engine, Disk(), _at_once)

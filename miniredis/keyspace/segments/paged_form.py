@@ -137,13 +137,14 @@ class PagedForm(CheckpointForm):
         head.stubs = value.parts()
         if isinstance(value, StreamValue):
             head.ids, large.is_live = stream_ids(value), True
-            sink, step_end = RdbSink(compress=False), STEP_BYTES
-            sink.write_byte(code)
+            sink = RdbSink(compress=False)
+            parts: list[bytes] = []
             for _ in stream_codec.save_emptied(value, sink, code):
-                if sink.size >= step_end:
-                    step_end = sink.size + STEP_BYTES
+                if sink.size >= STEP_BYTES:
+                    parts.append(sink.take())  # the tiny pieces of pending entries take many times their bytes
                     yield
-            head.base, large.is_live = self._write_new_page(PAYLOAD, [seal_payload(sink, version)]), False
+            parts.append(sink.take())
+            head.base, large.is_live = self._write_new_page(PAYLOAD, _payload(code, parts, version)), False
         yield from self._write_pages(numbers)
         yield
         head.measure(cache)
@@ -180,14 +181,19 @@ class PagedForm(CheckpointForm):
             return
         kind = head.kind = entry.kind
         if kind.code != PLAIN:
-            parts = [kind.code.to_bytes(1, "little"), *parts, kind.version.to_bytes(2, "little")]
-            crc = 0
-            for part in parts:
-                crc = crc64(part, crc)
-            parts.append(crc.to_bytes(8, "little"))
+            parts = _payload(kind.code, parts, kind.version)
         head.base = self._write_new_page(STRING if kind.code == PLAIN else PAYLOAD, parts)
         head.measure(self._cache)
         self._write_head(table, entry, head)
+
+
+def _payload(code: int, body: list[bytes], version: int) -> list[bytes]:
+    """The parts of what DUMP would give."""
+    parts = [code.to_bytes(1, "little"), *body, version.to_bytes(2, "little")]
+    crc = 0
+    for part in parts:
+        crc = crc64(part, crc)
+    return [*parts, crc.to_bytes(8, "little")]
 
 
 def _may_follow(last: Head, head: Head) -> bool:

@@ -11,6 +11,8 @@ from typing import NoReturn
 from miniredis import __version__, operating_system
 from miniredis.data_folder.disk import Disk
 from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.paging.queues import Queue
+from miniredis.datatypes.paging.stubs import Page, PageSource, stub_for
 from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import RdbReader
@@ -18,6 +20,8 @@ from miniredis.formats.rdb_values import build_registry
 from miniredis.formats.registry import SkippedValue
 
 CHUNK = 1 << 20
+#: With each so many stubs, a stub stands for one more chunk: a long value would otherwise get too many.
+STUBS_PER_CHUNK = 1024
 USAGE = "Usage: miniredis-check-rdb <file.rdb>"
 HELP = f"""{USAGE}
 
@@ -43,6 +47,20 @@ class RdbReport:
     size: int = 0
 
 
+def _drop_checked_blocks(value: object, key: bytes) -> None:
+    """Leave only the counts and IDs of most blocks of a list or a stream that is being read.
+
+    The loader needs no more, except of the blocks at both ends.  So the stub needs no page behind it.
+    """
+    if not isinstance(value, Queue) or value.block_count() < 4:
+        return
+    first, *middle, last = value.parts()
+    stubs = [part for part in middle if part.extent() is not None]
+    blocks = middle[len(stubs) :]
+    if sum(block.listpack_bytes() for block in blocks) >= CHUNK * max(len(stubs) // STUBS_PER_CHUNK, 1):
+        value.set_parts([first, *stubs, stub_for(Page(PageSource(), 0), blocks, 0, len(blocks)), last], key)
+
+
 def check_rdb(path: str, disk: Disk | None = None) -> RdbReport:
     """Read a whole file.  Raises FormatError with the offset of damage, or OSError.
 
@@ -58,6 +76,7 @@ def check_rdb(path: str, disk: Disk | None = None) -> RdbReport:
         while True:
             event = reader.next_event()
             if event == rdb_file.NEED_INPUT:
+                _drop_checked_blocks(reader.partial_value(), reader.key)
                 chunk = disk.read(descriptor, CHUNK)
                 if chunk:
                     reader.feed(chunk)
