@@ -29,8 +29,12 @@ SEGMENTS: Final = "segments"
 FEATURES: Final = frozenset({SEGMENTS})
 RECORD_LINE: Final = b"#FORMAT:"
 AUX_FIELD: Final = b"miniredis-format"
-#: The first line that a server of a release without records has logged.
-_BANNER: Final = re.compile(rb"miniredis 0\.([1-5])\.[0-9]+ \(")
+#: The first line that a server of a release without records has logged, in any log-format.  It must begin the message:
+#: other lines quote keys and the names of clients.
+_BANNER: Final = re.compile(
+    rb'^(?:[0-9]+:[A-Z] [^*#"\n]+ [*#] |(?:pid=|\{)[^\n]*?message(?:=|": ?)")?miniredis 0\.([1-5])\.[0-9]+ \(',
+    re.MULTILINE,
+)
 _LOG_END_BYTES: Final = 4 << 20
 
 

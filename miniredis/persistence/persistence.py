@@ -292,7 +292,8 @@ class Persistence:
         config = self.engine.config
         # If the log lacks writes, or was given up, only a snapshot can keep them.
         needs_snapshot = not is_logged or (self._has_given_up_log and self.log is None)
-        wanted = (bool(self.snapshots.save_points()) or needs_snapshot) if save is None else save
+        is_usual = bool(self.snapshots.save_points()) or self.snapshots.is_kept_beyond_maxdisk()
+        wanted = (is_usual or needs_snapshot) if save is None else save
         if wanted and not config.sentinel:
             self.engine.log("notice", "Saving the final RDB snapshot before exiting.")
             if not self.snapshots.save():

@@ -234,6 +234,18 @@ class Snapshots:
         self.index_files.save()
         return True
 
+    def is_kept_beyond_maxdisk(self) -> bool:
+        """Whether a stop replaces the file although maxdisk has no room for it.
+
+        No save point writes a file of more than half of maxdisk.  So it is from SAVE, or from release 0.5, whose stops
+        always wrote it: somebody relies on it.
+        """
+        config = self.engine.config
+        if config.save_points() and config.int("maxdisk") and not config.int("hot-memory"):
+            with suppress(OSError):
+                return 2 * self.disk.size(self.path()) > config.int("maxdisk")
+        return False
+
     def delete_outdated(self) -> None:
         """For a stop that would have replaced the file, if maxdisk had room for it."""
         path = self.path()
@@ -386,7 +398,7 @@ class Snapshots:
         """A backup script may go on copying the file, and would never fail."""
         config, path = self.engine.config, self.path()
         limit = "hot-memory" if config.int("hot-memory") else "data of more than half of maxdisk"
-        if self._has_warned or self.has_room():
+        if self._has_warned or self.has_room() or self.is_kept_beyond_maxdisk():
             return
         if ("save" in config.chosen and config.save_points()) or self.disk.exists(path):
             self._has_warned = True

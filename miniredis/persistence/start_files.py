@@ -110,6 +110,8 @@ class StartFiles:
             return [self._snapshot(self.snapshots.path(), becomes_base=self.engine.config.flag("appendonly"))]
         if not (number := upgrades.last_format(self.log_files)):
             self.engine.log("warning", upgrades.UNKNOWN_RENAMES)
+        elif number <= upgrades.LAST_WITH_OLD_RENAMES:
+            self.engine.log("warning", upgrades.OLD_RENAMES.format(number))
         for file in files:
             file.has_old_renames = 0 < number <= upgrades.LAST_WITH_OLD_RENAMES
         return files

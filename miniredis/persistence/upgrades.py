@@ -25,6 +25,10 @@ UNKNOWN_RENAMES: Final = (
     "The append only file does not say which release wrote it. Compaction rules follow its RENAME commands, as in "
     "Redis; up to miniredis 0.4 they ended there. TS.INFO shows the rules"
 )
+OLD_RENAMES: Final = (
+    "The append only file does not say which release wrote it. The text log names miniredis 0.{} last, so compaction "
+    "rules end at its RENAME commands, as they did then. TS.INFO shows the rules"
+)
 
 
 def depends_on_release(files: AofFiles) -> bool:
