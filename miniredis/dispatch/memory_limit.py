@@ -59,7 +59,9 @@ DATA_LIMIT: Final = ProblemKind(
 )
 #: The same problem with data on disk, where room comes and goes with each checkpoint.
 DATA_LIMIT_ON_DISK: Final = ProblemKind(
-    DATA_LIMIT.name, "Run the consumers, delete keys, or provide more of the room that the cause names.", expiry_ms=10_000
+    DATA_LIMIT.name,
+    "Run the consumers, delete keys, or provide more of the room that the cause names.",
+    expiry_ms=10_000,
 )
 
 
@@ -95,7 +97,7 @@ class RoomPolicy:
         raise NotImplementedError
 
     def report(self) -> bool:
-        """Enter the standing problem if room is short, and return whether it is."""
+        """Enter the standing problem if a lack of room refuses writes, and return whether it does."""
         raise NotImplementedError
 
 

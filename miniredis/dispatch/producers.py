@@ -13,7 +13,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import Final
 
-from miniredis.commands.declaration import DENYOOM, Command
+from miniredis.commands.declaration import DENYOOM, WRITE, Command
 from miniredis.dispatch.postponing.footprint import Call
 from miniredis.formats.crc64 import crc64
 
@@ -29,7 +29,7 @@ class Role(Enum):
 
     #: Nothing that needs room.
     UNKNOWN = 0
-    #: Added data, but to no queue.
+    #: Added data after a first write that needs no room, but to no queue.
     WRITER = 1
     PRODUCER = 2
     #: Removed something, but from no queue.
@@ -53,7 +53,12 @@ def pushes(command: Command) -> bool:
 
 
 def _removes(call: Call) -> bool:
-    return _has_key_flag(call.command, "delete") and any(call.db.table.contains(key) for key in call.named_keys())
+    """A group takes and acknowledges the entries of a stream without deleting them; that counts too."""
+    command = call.command
+    may_remove = _has_key_flag(command, "delete") or (
+        command.group == "stream" and command.flags & (WRITE | DENYOOM) == WRITE
+    )
+    return may_remove and any(call.db.table.contains(key) for key in call.named_keys())
 
 
 def _shape_of(argv: list[bytes]) -> int:
@@ -75,6 +80,8 @@ class Producers:
         self.is_short = False
         #: The error that its scripts get for adding data, if the disk was full then.
         self.disk_refusal: bytes = b""
+        #: The last error that a producer has got, until the standing problem has it.
+        self.unreported: bytes = b""
 
     def _role_of(self, call: Call) -> Role:
         return self._roles.get(_shape_of(call.argv), Role.UNKNOWN) if call.is_script() else Role.UNKNOWN
@@ -103,7 +110,9 @@ class ScriptWatch:
     def __init__(self, producers: Producers, argv: list[bytes]) -> None:
         self._producers = producers
         self._shape = _shape_of(argv)
-        self._adds = False
+        self._is_notable = False
+        #: Whether its first write needed no room; None before that write.
+        self._began_freely: bool | None = None
         self._adds_key = False
         self._adds_entry = False
         self._role = Role.WRITER
@@ -111,10 +120,12 @@ class ScriptWatch:
     def note(self, call: Call) -> None:
         """The script is about to run this write."""
         command = call.command
+        if self._began_freely is None:
+            self._began_freely = not command.flags & DENYOOM or is_move(command)
         if _removes(call):
             self._become(Role.CONSUMER if command.group in QUEUE_GROUPS else Role.REMOVER)
         elif command.flags & DENYOOM:
-            self._adds = True
+            self._is_notable = self._is_notable or self._began_freely
             self._adds_key = self._adds_key or not all(call.db.table.contains(key) for key in call.named_keys())
             if pushes(command):
                 # Workers report their progress to a stream that they keep short.  A new job also needs a key.
@@ -123,7 +134,9 @@ class ScriptWatch:
                 self._adds_entry = True
             if self._adds_entry and self._adds_key:
                 self._become(Role.PRODUCER)
-        if self._adds or self._role is Role.CONSUMER:
+        # Any other script is stopped at its first write, and may only read next time.
+        self._is_notable = self._is_notable or self._role in (Role.PRODUCER, Role.CONSUMER)
+        if self._is_notable:
             self._producers.learn(self._shape, self._role)
 
     def _become(self, role: Role) -> None:

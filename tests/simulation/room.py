@@ -1,5 +1,8 @@
 """Checks the limits of one server: they hold, and neither evict nor refuse more than they must."""
 
+from miniredis.commands.declaration import DENYOOM, WRITE
+from miniredis.dispatch.producers import is_move
+
 #: What a key may take beside its value, in the keyspace and in indexes; and the clients' buffers, which come and go.
 KEY_BYTES = 6000
 #: What remains of a value when it has left memory.
@@ -22,12 +25,14 @@ class Room:
     def _store(self):
         return self.machine.service.persistence.persistence.checkpoints.store
 
-    def _is_short(self, extra_bytes: int) -> bool:
+    def _is_short(self, extra_bytes: int, for_producers: bool = False) -> bool:
         """Whether the data would pass a limit with so many more bytes, even if all values had left memory."""
         config, figures = self.engine.config, self.machine.info("persistence")
         memory = self.engine.memory.counted() + KEY_BYTES
         if config.int("hot-memory"):  # an eighth is kept for values, and clients take their room from those
-            memory += config.int("maxmemory") // 8 - self.engine.clients.memory.total
+            largest = self._store().largest.weight(even_if_cold=True) * (2 if for_producers else 1)
+            memory += max(config.int("maxmemory") // 8, largest) - self.engine.clients.memory.total
+            memory += config.int("maxmemory") // 8 if for_producers else 0
             # hot_bytes counts the list of changed keys twice, since a checkpoint will copy it.  It also counts that of
             # an empty database, which used_memory does not.
             counted = self.engine.keyspace.keys_memory() + self._store().reported_page_bytes()
@@ -38,6 +43,7 @@ class Room:
         else:
             memory += self._client_bytes + extra_bytes
         disk = int(figures.get("disk_data_bytes", 0)) + extra_bytes + KEY_BYTES
+        disk += config.int("maxdisk") // 8 if for_producers else 0
         return 0 < config.int("maxmemory") < memory or 0 < config.int("maxdisk") < disk
 
     def watch(self) -> None:
@@ -48,7 +54,7 @@ class Room:
             refusals = self.engine.stats.error_counts.get(b"OOM", 0) + self.engine.stats.error_counts.get(
                 b"EXECABORT", 0
             )
-            if refusals != self._refusals and self._is_short(self.machine.site.plan.largest_bytes):
+            if refusals != self._refusals and self._is_short(self.machine.site.plan.largest_bytes, for_producers=True):
                 self._short_at = self.world.now
             self._refusals = refusals
 
@@ -67,12 +73,20 @@ class Room:
         if not self._is_short(3 * largest):
             self.world.fail(f"{self.machine} evicts more than it must: {len(places)} keys, {places[:3]}", places[0][1])
 
-    def check_growth(self) -> None:
-        """A command that adds data is about to run."""
+    def check_script(self, earlier: list, command) -> None:
+        """A script is about to run a command after the earlier calls.  As in Redis, only its first write is refused."""
+        if not any(self.engine.commands.look_up(each.argv).flags & WRITE for each in earlier):
+            self.check_growth([command])
+
+    def check_growth(self, commands: list) -> None:
+        """These commands are about to run."""
         config = self.engine.config
+        if not any(each.flags & DENYOOM and not (config.int("hot-memory") and is_move(each)) for each in commands):
+            return
         if config.int("maxmemory") and config.string("maxmemory-policy") == "noeviction":
             figures = self.machine.info("persistence")
             slack = LATE_BYTES + self._client_bytes + int(figures["hot_bytes"]) if "hot_bytes" in figures else 0
+            slack -= self._store().largest.weight(even_if_cold=False) if config.int("hot-memory") else 0
             is_within = self.engine.memory.counted() <= config.int("maxmemory") + KEY_BYTES + slack
             self.world.require(is_within, f"{self.machine} adds data above maxmemory")
 

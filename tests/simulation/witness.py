@@ -9,7 +9,7 @@ from functools import partial
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import NOT_READY
-from miniredis.commands.declaration import BLOCKING, DENYOOM, WRITE
+from miniredis.commands.declaration import BLOCKING, WRITE
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.dispatch.gates import GATE_LOADING, GATE_MULTI
 from miniredis.modules.search.ft.catalog import Catalog
@@ -94,6 +94,8 @@ class Witness:
         if not calls:
             finish = self._checking(self._prepare, command, session, call)
         elif calls[-1] is not None:
+            if len(calls) == 1 and calls[0].argv[0].lower() != b"exec" and self.machine.is_primary:
+                self._checking(self.room.check_script, list(calls[0].inner), command)
             calls[-1].inner.append(call)
             self.world.tell(f"{self.machine} within", argv)
         if command.full_name in choices.SEEDED:
@@ -175,8 +177,7 @@ class Witness:
         if command.name == b"exec":
             if session.queue_is_bad or not session.gates & GATE_MULTI:
                 return None
-            if any(each.command.flags & DENYOOM for each in session.queued):
-                self.room.check_growth()
+            self.room.check_growth([each.command for each in session.queued])
             queued = [each.argv for each in connection.transaction_of(request)]
             words = [word for argv in queued for word in argv]
         self._bring_up_to_date(self._places(words), command)
@@ -195,8 +196,7 @@ class Witness:
         areas = {self.site.area_of((0, argv[at])) for at in command.key_positions(argv)} - {None}
         if self.engine.keyspace.is_frozen or not all(map(self.mirror.leads, areas)):
             self.world.fail(f"{self.machine} runs {shown(argv)} in a pause, or without being its primary")
-        if command.flags & DENYOOM:
-            self.room.check_growth()
+        self.room.check_growth([command])
 
     def _session_of(self, connection, session):
         """The same client in the plain engine."""

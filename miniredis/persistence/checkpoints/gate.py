@@ -155,6 +155,7 @@ class DiskGate(Rule):
             if shortage:
                 calls = calls_of(session, command, argv)
                 if producers.is_producer(calls) or ((is_full or self.refusal) and producers.has_adding_script(calls)):
+                    producers.unreported = shortage
                     raise ReplyError(shortage)
                 if self.refusal and _needs_room(calls):
                     raise ReplyError(self.refusal)

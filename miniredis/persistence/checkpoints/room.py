@@ -353,6 +353,7 @@ class Room(RoomPolicy):
 
     def report(self) -> bool:
         limit = self._engine.memory_limit
+        refusal, limit.producers.unreported = limit.producers.unreported, b""
         if self.reserve.is_spent:
             self.reserve.report()
             return True
@@ -362,10 +363,13 @@ class Room(RoomPolicy):
             if not self.spares_consumers():
                 return False
             cause = f"Commands that add data are refused: {limit.refusal().message.decode()}"
-        elif shortage := self.shortage():
-            cause = f"Requests that only add to a list or a stream are refused: {shortage.decode()}"
         else:
-            return False
+            # Room is short for a moment during many a merge, so the problem begins only with a refusal.
+            if not refusal and self._engine.problems.find(DATA_LIMIT_ON_DISK) is not None:
+                refusal = self.shortage()
+            if not refusal.startswith(b"OOM"):  # a failed checkpoint is a problem of its own
+                return False
+            cause = f"Requests that only add to a list or a stream are refused: {refusal.decode()}"
         self._engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause)
         return True
 

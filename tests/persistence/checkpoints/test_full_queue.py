@@ -1,0 +1,215 @@
+"""Limits hold for every way to write, and stop the producers of a queue before its consumers."""
+
+import tracemalloc
+from itertools import count
+
+import pytest
+
+from miniredis.commands.declaration import DENYOOM, NOSCRIPT, WRITE
+from miniredis.dispatch.producers import is_move
+from persistence.checkpoints.test_changes import run
+from persistence.checkpoints.test_limits import MB, OK, VALUE, SmallDisk, figure, store
+from persistence.checkpoints.test_problems import listed as all_listed
+
+pytestmark = pytest.mark.medium
+PLAIN = {"hot_memory": "500kb", "rdbcompression": "no"}
+CALL = b"return redis.call(unpack(ARGV))"
+LIBRARY = b"#!lua name=own\nredis.register_function('call', function(_, words) return redis.call(unpack(words)) end)"
+#: Each way to send a command gives its requests.
+WAYS = {
+    "command": lambda words: [words],
+    "transaction": lambda words: [[b"MULTI"], words, [b"EXEC"]],
+    "script": lambda words: [[b"EVAL", CALL, b"0", *words]],
+    "function": lambda words: [[b"FCALL", b"call", b"0", *words]],
+}
+#: Each lets one value grow; # stands for a number, and $ and % for 100 kB.
+GROWTH = {
+    "hash": "HSET k # $",
+    "set": "SADD k #$",
+    "sorted set": "ZADD k 1 #$",
+    "appended string": "APPEND k $",
+    "string with a gap": "SETRANGE k #00000 x",
+    "array": "ARSET k # $",
+    "JSON": 'JSON.SET k .a# "%"',
+}
+#: Shows that it is alive before it knows what to do, and keeps the jobs in a hash.
+BROKER = b"""
+redis.call('ZADD', 'alive', 1, 'client')
+if ARGV[1] == 'put' then redis.call('HSET', 'texts', ARGV[2], ARGV[3]) return redis.call('RPUSH', 'jobs', ARGV[2]) end
+local job = redis.call('LPOP', 'jobs')
+redis.call('SADD', 'taken', job)
+return redis.call('HDEL', 'texts', job)
+"""
+
+
+def send(server, client, requests):
+    """The replies, after any checkpoint for which a request waits."""
+    replies = b""
+    for words in requests:
+        reply = client.call(*words)
+        while not reply:
+            server.poll()
+            reply = client.received()
+        replies += reply
+    return replies
+
+
+def listed(server, seconds=0.1):
+    """hot-memory is too small for the large values of these tests, which is another problem."""
+    return [name for name in all_listed(server, seconds) if name != "large_values"]
+
+
+def grown(line, number):
+    words = line.replace("#", str(number + 1)).replace("%", "x" * 5 * len(VALUE)).encode().split()
+    return [word.replace(b"$", VALUE * 5) for word in words]
+
+
+@pytest.mark.parametrize(
+    ("kind", "way"), [*[(kind, "script") for kind in GROWTH], *[("hash", way) for way in WAYS if way != "script"]]
+)
+def test_one_value_keeps_the_memory_of_the_process_near_maxmemory(begin, kind, way):
+    client = (server := begin(maxmemory="2mb", **PLAIN)).client()
+    client.call(b"FUNCTION", b"LOAD", LIBRARY)
+    client.run("JSON.SET k . {}" if kind == "JSON" else "PING")
+    tracemalloc.start()
+    try:
+        for number in range(80):
+            if b"OOM" in send(server, client, WAYS[way](grown(GROWTH[kind], number))):
+                break
+            server.poll(0.01)
+        server.checkpoint()
+        held = tracemalloc.get_traced_memory()[0]
+    finally:
+        tracemalloc.stop()
+    assert 10 < number < 30
+    assert server.engine.memory.used() < 2.3 * MB and held < 3.5 * MB
+    for later in range(number, number + 3):
+        server.poll(10)  # the value leaves memory
+        server.checkpoint()
+        reply = send(server, client, WAYS[way](grown(GROWTH[kind], later)))
+    assert b"OOM" in reply
+
+
+@pytest.mark.parametrize("limit", ["maxmemory", "maxdisk", "disk"])
+def test_at_a_limit_each_command_that_adds_data_is_refused_in_every_way(begin, tmp_path, limit):
+    client = (server := begin(disk=(disk := SmallDisk(tmp_path)), **PLAIN)).client()
+    client.call(b"FUNCTION", b"LOAD", LIBRARY)
+    client.call(b"HSET", b"large", *[word for number in range(60) for word in (b"%d" % number, VALUE)])
+    server.checkpoint()
+    server.poll()
+    if limit == "disk":
+        disk.room = disk.used()
+        client.run("SET last 1")
+    else:
+        assert client.run(f"CONFIG SET {limit} 1mb") == OK
+    server.engine.commands.import_commands(b"")
+    adding = [each for each in server.engine.commands if each.flags & DENYOOM and each.flags & WRITE]
+    assert len(adding) > 100
+    dirty = server.engine.effects.dirty
+    for command in [each for each in adding if not is_move(each) and not each.flags & NOSCRIPT]:
+        words = command.full_name.split(b"|")
+        words += [b"1"] * (command.min_arguments - len(words))
+        for way, requests in WAYS.items():
+            assert b"OOM" in send(server, client, requests(words)), (way, words)
+    assert server.engine.effects.dirty == dirty
+    assert listed(server) == ["data_limit"]
+
+
+def test_a_script_that_adds_after_another_write_passes_the_limit_once(begin):
+    client = (server := begin(maxdisk="100kb", **PLAIN)).client()
+    client.call(b"MSET", *[word for number in range(6) for word in (b"%d" % number, VALUE)])
+    script = b"redis.call('DEL', 'none') return redis.call('SET', ARGV[1], 1)"
+    replies = [send(server, client, [[b"EVAL", script, b"0", b"k1%d" % number]]) for number in range(3)]
+    assert [reply[:3] for reply in replies] == [b"+OK", b"-OO", b"-OO"]
+
+
+def test_a_value_that_outgrows_maxmemory_is_evicted_and_no_other(begin):
+    store(server := begin(maxmemory="2mb", maxmemory_policy="allkeys-lru", **PLAIN), range(20))
+    client = server.client()
+    for number in range(30):
+        assert send(server, client, WAYS["script"](grown(GROWTH["hash"], number))) == b":1\r\n"
+        server.poll(0.01)
+    assert (server.engine.keyspace.statistics.evicted, client.run("DBSIZE")) == (1, b":21\r\n")
+
+
+def put_in_list(name):
+    return [[b"LPUSH", b"jobs", name + VALUE]]
+
+
+def take_from_list(name):
+    taken = [[b"MULTI"], [b"ZADD", b"times", b"1", name], [b"HSET", b"taken", name, VALUE], [b"EXEC"]]
+    return [[b"RPOP", b"jobs"], *taken, [b"SETEX", b"result" + name, b"9", b"1"], [b"HDEL", b"taken", name]]
+
+
+def put_in_key(name):
+    return [[b"MULTI"], [b"HSET", name, b"text", VALUE], [b"RPUSH", b"jobs", name], [b"EXEC"]]
+
+
+def take_from_key(name):
+    done = [[b"MULTI"], [b"XADD", b"results", b"*", b"job", name], [b"DEL", name, b"active"], [b"EXEC"]]
+    return [[b"LMOVE", b"jobs", b"active", b"LEFT", b"RIGHT"], [b"HSET", name, b"state", b"begun"], *done]
+
+
+#: The requests of a producer and of a worker for the job with some name.
+QUEUES = {
+    "list": (put_in_list, take_from_list),
+    "keys": (put_in_key, take_from_key),
+    "script": (
+        lambda name: [[b"EVAL", BROKER, b"0", b"put", name, VALUE]],
+        lambda _: [[b"EVAL", BROKER, b"0", b"take", b"j0", b"00"]],
+    ),
+}
+
+
+@pytest.mark.parametrize(
+    ("queue", "limit"), [("list", "disk"), ("list", "maxdisk"), ("keys", "disk"), ("script", "maxmemory")]
+)
+def test_a_full_queue_is_worked_off_while_its_producer_keeps_trying(begin, tmp_path, queue, limit):
+    disk, (put, take) = SmallDisk(tmp_path), QUEUES[queue]
+    server = begin(disk=disk, **PLAIN, **({} if limit == "disk" else {limit: "3mb"}))
+    disk.room = 6 * MB if limit == "disk" else 0
+    names, waiting = (b"job%d" % number for number in count()), []
+
+    def try_to_put():
+        name, dirty, producer = next(names), server.engine.effects.dirty, server.client()
+        is_refused = b"OOM" in send(server, producer, put(name))
+        assert (server.engine.effects.dirty == dirty) == is_refused
+        assert producer.run("PING") == b"+PONG\r\n"
+        producer.disconnect()
+        waiting.extend([] if is_refused else [name])
+        server.poll(0.01)
+        return not is_refused
+
+    while try_to_put():
+        assert len(waiting) < 300
+    assert len(waiting) > 40 and listed(server) == ["data_limit"]
+    for number in count():
+        if not waiting:
+            break
+        worker = server.client()
+        assert b"OOM" not in send(server, worker, take(waiting.pop(0)))
+        worker.disconnect()
+        if number < 20:
+            try_to_put()
+            try_to_put()
+            assert listed(server) == ["data_limit"]
+    assert run(server, "LLEN jobs") == b":0\r\n" and figure(server, "disk_full") == 0
+    assert [listed(server, 6) for _ in range(4)][-1] == [] and try_to_put()
+    assert sum("Problem data_limit" in line for _, line in server.logged) == 2
+
+
+@pytest.mark.parametrize(("hot_memory", "reply"), [("0", b"-OOM"), ("500kb", b"$1\r\n")])
+def test_a_move_passes_maxmemory_only_with_hot_memory(begin, hot_memory, reply):
+    run(server := begin(hot_memory=hot_memory), "RPUSH jobs a")
+    server.checkpoint()
+    run(server, "CONFIG SET maxmemory 1000")
+    assert run(server, "LMOVE jobs active LEFT RIGHT").startswith(reply)
+
+
+def test_a_request_that_the_disk_cannot_take_is_refused(begin, tmp_path):
+    client = (server := begin(disk=(disk := SmallDisk(tmp_path)), **PLAIN)).client()
+    disk.room = 3 * MB
+    store(server, range(2))
+    server.poll(2)
+    assert b"disk is full" in client.call(b"SET", b"large", VALUE * 200)
+    assert client.run("EXISTS large") == b":0\r\n"
