@@ -2,9 +2,9 @@
 
     full_queue.py --server 'miniredis-server --port {port} --dir {dir} --save ""' [--only WORD ...] [--megabytes 100]
 
-Each library meets a disk of that size, `maxdisk` of that size, and `maxmemory`.  The disk is a tmpfs in a mount namespace
-of the server's own, which needs `unshare`.  The workers start only when the server is full, and have their default
-settings, except that finished jobs are not kept.  The producer goes on trying until half of the backlog is done.
+Each library meets a disk of that size, `maxdisk` of that size, and `maxmemory`.  The disk is a tmpfs in a mount
+namespace of the server's own, which needs `unshare`.  The workers start only when the server is full.  They have their
+default settings, except that finished jobs are not kept.  The producer keeps trying until half of the jobs are done.
 """
 
 from __future__ import annotations

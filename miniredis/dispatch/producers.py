@@ -38,7 +38,10 @@ class Role(Enum):
 
 
 def _has_key_flag(command: Command, flag: str) -> bool:
-    return any(flag in spec.flags for spec in command.key_specs)
+    for spec in command.key_specs:  # noqa: SIM110 (each push asks this)
+        if flag in spec.flags:
+            return True
+    return False
 
 
 def is_move(command: Command) -> bool:
@@ -55,9 +58,8 @@ def pushes(command: Command) -> bool:
 def _removes(call: Call) -> bool:
     """A group takes and acknowledges the entries of a stream without deleting them; that counts too."""
     command = call.command
-    may_remove = _has_key_flag(command, "delete") or (
-        command.group == "stream" and command.flags & (WRITE | DENYOOM) == WRITE
-    )
+    is_of_group = command.group == "stream" and command.flags & (WRITE | DENYOOM) == WRITE
+    may_remove = is_of_group or _has_key_flag(command, "delete")
     return may_remove and any(call.db.table.contains(key) for key in call.named_keys())
 
 

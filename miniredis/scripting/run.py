@@ -66,8 +66,9 @@ class Run:
         if gates & GATE_MEMORY and engine.memory_limit.was_full:
             self.is_out_of_memory = True
         if gates & GATE_DISK and engine.memory_limit.producers.is_short and not self.caller.is_replaying:
-            if not flags & ALLOW_OOM or engine.memory_limit.producers.disk_refusal:
-                self._watch = ScriptWatch(engine.memory_limit.producers, self.argv)
+            producers = engine.memory_limit.producers
+            if not flags & ALLOW_OOM or producers.disk_refusal:
+                self._watch = ScriptWatch(producers, self.argv)
         if flags & UNDECLARED:
             if gates & GATE_STALE:
                 raise ReplyError(engine.admission.stale_refusal)
@@ -119,9 +120,9 @@ class Run:
             if gates & GATE_REPLICA:
                 raise ReplyError(READ_ONLY_REPLICA)
             engine.admission.rules[GATE_WRITES_REFUSED].apply(self.caller, command, argv)
-        if self.is_out_of_memory and flags & DENYOOM and not self.flags & ALLOW_OOM and not self.has_written:
-            if not engine.memory_limit.lets_pass(command):
-                raise engine.memory_limit.refusal()
+        is_stopped = self.is_out_of_memory and not self.flags & ALLOW_OOM and not self.has_written
+        if is_stopped and flags & DENYOOM and not engine.memory_limit.lets_pass(command):
+            raise engine.memory_limit.refusal()
         if flags & WRITE:
             watch = self._watch
             if watch is not None:

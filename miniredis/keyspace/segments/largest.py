@@ -1,4 +1,4 @@
-"""The largest value that the server has changed.  A value is in memory whole while it changes, so limits need room for it.
+"""The largest value that the server has changed.  Limits need room for it, since it is in memory whole meanwhile.
 
 Of a list or a stream, only the part outside its pages counts.  A value that was only read can leave memory at any time.
 """

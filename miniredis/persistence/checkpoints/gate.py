@@ -126,9 +126,9 @@ class DiskGate(Rule):
             store.settle(is_between_commands=True)
         flags = command.flags
         store.may_convert = flags & WRITE != 0
-        if flags & (DENYOOM | SCRIPT_RUNNER) or command.name == b"exec":
-            if not session.gates & GATE_PRIMARY_LINK and not engine.delivery.nesting:
-                self._refuse_without_room(session, command, argv)
+        may_add = flags & (DENYOOM | SCRIPT_RUNNER) != 0 or command.name == b"exec"
+        if may_add and not session.gates & GATE_PRIMARY_LINK and not engine.delivery.nesting:
+            self._refuse_without_room(session, command, argv)
         if store.unsaved_limit == 0:
             return None
         if self._dirty != engine.effects.dirty:
@@ -146,7 +146,8 @@ class DiskGate(Rule):
         room, producers = limit.room, limit.producers
         if self.refusal and command.flags & DENYOOM and not is_move(command):
             raise ReplyError(self.refusal)
-        if room is None or session.is_replaying:
+        if room is None or session.is_replaying or (self._store.unsaved_limit == 0 and not self.refusal):
+            producers.is_short = False
             return
         if not command.flags & DENYOOM or pushes(command):
             is_full = limit.was_full and room.spares_consumers()

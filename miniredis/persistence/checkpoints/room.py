@@ -304,10 +304,10 @@ class Room(RoomPolicy):
                     return Candidate(0, database.index, key)
             store.unfit_keys.pop()
         maxmemory, home = self._engine.memory_limit.limit, store.largest.database()
-        if home is not None and store.limit > 0 and maxmemory > 0 and self._is_memory_full:
-            if store.largest.weight(even_if_cold=False) > maxmemory - self._least_hot(maxmemory):
-                return Candidate(0, home.index, store.largest.key)
-        return None
+        if home is None or store.limit == 0 or maxmemory == 0 or not self._is_memory_full:
+            return None
+        is_unfit = store.largest.weight(even_if_cold=False) > maxmemory - self._least_hot(maxmemory)
+        return Candidate(0, home.index, store.largest.key) if is_unfit else None
 
     # -- the reserve for consumers
 
