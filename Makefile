@@ -284,6 +284,7 @@ bench: build/compiled/installed $(TEST_VENV)/complete
 	@PYTHONPATH=. $(PY) bench/backlog.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/shrinking.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/full_cache.py --server '$(BENCHED)' --write docs $(ARGS)
+	@PYTHONPATH=. $(PY) bench/full_queue.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/sweep.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=$(CURDIR)/build/compiled $(PY) bench/call_costs.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/paired.py --server '$(BENCHED)' --write docs $(ARGS)

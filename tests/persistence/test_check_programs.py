@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 import subprocess
 import sys
+import tracemalloc
 from collections.abc import Callable
 from pathlib import Path
 
@@ -226,3 +227,21 @@ def test_check_programs_answer_help_and_version(module: str, name: str) -> None:
     assert ask("--version").stdout == f"{name} {__version__}\n"
     wrong = ask("--nothing")
     assert (wrong.returncode, wrong.stdout) == (1, text.stdout.splitlines()[0] + "\n")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("adding", ["RPUSH k", "XADD k * text"])
+def test_check_rdb_holds_a_small_part_of_a_backlog(start: Start, tmp_path: Path, monkeypatch, adding: str) -> None:
+    monkeypatch.setattr(check_rdb, "CHUNK", 1 << 16)
+    client = start(rdbcompression="no").client()
+    for _ in range(200):
+        client.call(*adding.encode().split(), bytes(20_000))
+    for line in ("XDEL k 0-1", "XGROUP CREATE k all 0", "XREADGROUP GROUP all one COUNT 99 STREAMS k >", "SAVE"):
+        client.run(line)
+    assert rdb(str(tmp_path / "dump.rdb"))[0] == 0  # this also imports all that the check needs
+    tracemalloc.start()
+    try:
+        assert "1 keys" in rdb(str(tmp_path / "dump.rdb"))[1]
+        assert tracemalloc.get_traced_memory()[1] < 1_000_000
+    finally:
+        tracemalloc.stop()

@@ -92,6 +92,8 @@ from miniredis.persistence.task import Task
 MIN_DATA_BYTES: Final = 1 << 20
 #: A last close leaves a shorter tail to the next start.
 CLOSING_TAIL_BYTES: Final = 1 << 16
+#: On a nearly full disk, a checkpoint must free at least so much.
+SHORT_TAIL_BYTES: Final = 1 << 18
 #: A server whose tail has not grown for this long counts as idle.
 IDLE_MS: Final = 2000
 RETRY_MS: Final = 1000
@@ -308,7 +310,9 @@ class Checkpoints:
         if self.is_closing or self.room.reserve.is_spent:
             return gain >= max(CLOSING_TAIL_BYTES, cost // 2) or (not store.backings and data > MIN_DATA_BYTES)
         least = max(config.int("auto-aof-rewrite-min-size"), segment_bytes(data))
-        if config.int("maxdisk") > 0 or self.room.is_disk_short() or now_ms - self._tail_ms >= IDLE_MS:
+        if self.room.is_disk_short():  # the log of the consumers must not use up their reserve
+            return gain > max(min(least, data // 32), SHORT_TAIL_BYTES, cost // 2)
+        if config.int("maxdisk") > 0 or now_ms - self._tail_ms >= IDLE_MS:
             return gain > max(min(least, data // 16), MIN_DATA_BYTES, cost // 2)
         return gain >= max(least, 2 * cost)
 
@@ -391,7 +395,7 @@ class Checkpoints:
                 for segment in self.store.segments.values():
                     segment.unreadable_at = -1
             is_short = self.room.wants_no_waste(self.is_closing)
-            size = 0 if self.room.reserve.is_spent else segment_bytes(self.store.data_bytes())
+            size = min(segment_bytes(self.store.data_bytes()), self.room.reserve.room_for_merge())
             for table, backing in self.store.sets():
                 if merged := merging.choose(backing, size, is_short, self.compacts_up_to):
                     return self._merge_steps(table, backing, merged)

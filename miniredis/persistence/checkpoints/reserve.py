@@ -108,6 +108,10 @@ class Reserve:
 
         self._in_thread(work, follow)
 
+    def room_for_merge(self) -> int:
+        """The bytes that a merge may copy without needing the reserve; it takes one segment in any case."""
+        return 0 if self.is_spent else max(self.room_bytes - self._size, 0) // 2
+
     def spend(self) -> bool:
         """The disk is full; return whether that has freed any room."""
         had_room = self.release()

@@ -6,7 +6,7 @@
 import { command, ask, route, edit, expect, StaleError } from "./wire.js";
 import { h, fill, typeBadge, badge, attempt, dialog, confirm, size, count, duration, toast, loading } from "./dom.js";
 import { text, isBinary, pairs, items, number, object, draftOf, indented } from "./values.js";
-import { PAGE, MOST_TEXT, editable, ttlField, clipped, removal, pager } from "./rows.js";
+import { PAGE, MOST_TEXT, editable, ttlField, clipped, removal, pager, pageLike } from "./rows.js";
 import { infoPage, showJson, showSeries, showArray } from "./newer.js";
 import { showVectorSet, similarButtonsOfKey, vectorIndexesOf, vectorReader, shownVector } from "./vectors.js";
 
@@ -132,7 +132,8 @@ async function showList(body, key, run, change) {
     columns: [["Index", "num tight"], "Value", ""],
     controls: [h("button", { onclick: () => push("LPUSH") }, "Add in front"), h("button", { onclick: () => push("RPUSH") }, "Add at the end")],
     load: async (from) => {
-      const values = await run("LRANGE", key, String(from), String(from + PAGE - 1));
+      const most = pageLike(await run("LRANGE", key, String(from), String(from)));
+      const values = await run("LRANGE", key, String(from), String(from + most - 1));
       const row = (value, at) => {
         const index = String(from + at);
         // The elements before it are compared too: after a pop, an equal element may have moved to this index.
@@ -267,6 +268,7 @@ async function showSortedSet(body, key, run, change) {
 async function showStream(body, key, run, change, db) {
   const about = object(await run("XINFO", "STREAM", key));
   const total = number(about.length);
+  const most = pageLike(about["last-entry"]);
   let last = "+";
   const add = () => dialog("New entry", [{ name: "id", label: "ID", hint: "Empty: the server chooses it." }], {
     action: "Add",
@@ -284,10 +286,10 @@ async function showStream(body, key, run, change, db) {
     columns: ["ID", "Fields", ""],
     controls: [isBinary(key) ? null : h("a", { href: `#/streams/${db}/${encodeURIComponent(key)}` }, "Groups"), h("button", { onclick: add }, "Add an entry")],
     load: async () => {
-      const entries = await run("XREVRANGE", key, last, "-", "COUNT", String(PAGE));
+      const entries = await run("XREVRANGE", key, last, "-", "COUNT", String(most));
       if (entries.length) last = `(${text(entries[entries.length - 1][0])}`;
       return {
-        isEnd: entries.length < PAGE,
+        isEnd: entries.length < most,
         fresh: entries.map(([id, fields]) => [[text(id), "mono tight"],
           [pairs(fields).map(([name, value]) => h("div", {}, h("span", { className: "muted" }, `${text(name)} `), clipped(text(value)))), "mono"],
           [removal(text(id), () => change("Removed", [expect(["XREVRANGE", key, id, id], [[id, fields]])], ["XDEL", key, id])), "tight"]]),

@@ -6,6 +6,12 @@ import { text, isBinary } from "./values.js";
 export const PAGE = 100;
 export const MOST_TEXT = 65536;
 const FEW_ROWS = 20;
+const PAGE_TEXT = 1 << 20;
+
+// How many items of a queue to load at once, if they are as large as this one.
+export function pageLike(item) {
+  return Math.max(1, Math.min(PAGE, Math.floor(PAGE_TEXT / JSON.stringify(item ?? "").length)));
+}
 
 // A button that shows the value and opens a dialog to change it.
 export function editable(value, save, title = "Change the value", shown = null) {

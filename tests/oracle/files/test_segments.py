@@ -5,6 +5,7 @@ from functools import partial
 
 import pytest
 
+from miniredis.keyspace.segments.page_format import HEADS_KEY, PAGES_KEY
 from persistence.harness import FILL, DiskServer
 
 from oracle.servers import redis8_server, redis_server, reference_server, valkey_server
@@ -163,3 +164,33 @@ def test_redis_keeps_a_field_whose_old_expiry_has_passed(tmp_path, request, monk
     server.start_again()
     server.wait_ready()
     assert server.connect()(*b"HEXPIRETIME k FIELDS 2 0 2".split()) == b"*2\r\n:-1\r\n:9000000000\r\n"
+
+
+@pytest.mark.parametrize(
+    ("start", "hindrance"),
+    [
+        (redis8_server, "--user default off"),
+        (valkey_server, "--min-replicas-to-write 1"),
+        (valkey_server, "--user default on nopass ~* +@all -rpush"),
+    ],
+)
+def test_a_real_server_that_cannot_join_pages_keeps_them(tmp_path, request, monkeypatch, start, hindrance):
+    monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 200)
+    ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb", list_max_listpack_size="8").load()
+    request.addfinalizer(ours.persistence.close)
+    ours.client().call(b"RPUSH", b"list", *[b"%0300d" % number for number in range(40)])
+    ours.checkpoint()
+    server = start("--appendonly", "yes")
+    request.addfinalizer(server.remove)
+    server.stop()
+    shutil.rmtree(server.folder / "appendonlydir")
+    shutil.copytree(tmp_path, server.folder, dirs_exist_ok=True)
+    server.command += ["--user", "app", "on", ">secret", "~*", "+@all", *hindrance.split()]
+    server.start_again()
+    server.wait_ready()
+    theirs = server.connect()
+    theirs(b"AUTH", b"app", b"secret")
+    while (found := theirs(b"EXISTS", PAGES_KEY, HEADS_KEY)).startswith(b"-LOADING"):
+        pass
+    assert (found, theirs(b"TYPE", b"list")) == (b":2\r\n", b"+string\r\n")
+    assert "The pages are kept" in server.output

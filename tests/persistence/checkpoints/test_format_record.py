@@ -7,8 +7,9 @@ import pytest
 
 from miniredis.config.config import Config
 from miniredis.data_folder.copying import pass_on_settings
+from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import Folder
-from miniredis.data_folder.format_record import FORMAT, FormatRecord, NewerFormat
+from miniredis.data_folder.format_record import FORMAT, FormatRecord, NewerFormat, logged_format
 from miniredis.data_folder.settings import read_settings, settings_text
 from miniredis.formats.manifest import parse_manifest
 from miniredis.persistence.checks.check_aof import LogCheck, Options
@@ -115,3 +116,25 @@ def test_a_server_applies_only_the_settings_that_the_servers_of_their_release_ap
     assert read_settings(folder).items() >= settings.items()
     pass_on_settings(folder.disk, read_settings(folder), str(tmp_path / "backup"))
     assert taken_by_a_server(tmp_path / "backup")[:2] == expected[:2]
+
+
+def test_maxmemory_beside_hot_memory_has_a_name_that_release_0_4_does_not_know(tmp_path):
+    (folder := Folder(str(tmp_path))).create()
+    folder.write("settings.json", json.dumps({"maxmemory": [["4m"]], "hot-memory": [["1m"]], "format": [["6"]]}))
+    assert taken_by_a_server(tmp_path)[0] == 4_000_000
+    assert "maxmemory" not in json.loads(folder.read("settings.json"))
+    assert taken_by_a_server(tmp_path)[0] == 4_000_000
+
+
+@pytest.mark.parametrize(
+    ("line", "number"),
+    [
+        ("7:M 01 Jan 2030 10:00:00.000 * miniredis 0.4.0 (compiled)", 4),
+        ('pid=7 role=primary timestamp="01 Jan 2030" level=notice message="miniredis 0.5.0 (compiled)"', 5),
+        ('{"pid": 7, "level": "notice", "message": "miniredis 0.5.0 (compiled)"}', 5),
+        ("7:M 01 Jan 2030 10:00:00.000 # The key '* miniredis 0.4.0 (' is damaged", 0),
+    ],
+)
+def test_only_the_banner_of_a_text_log_names_a_release(tmp_path, line, number):
+    (tmp_path / "log").write_text(f"earlier\r\n{line}\r\n")
+    assert logged_format(Disk(), str(tmp_path / "log")) == number

@@ -213,3 +213,18 @@ def test_a_request_that_the_disk_cannot_take_is_refused(begin, tmp_path):
     server.poll(2)
     assert b"disk is full" in client.call(b"SET", b"large", VALUE * 200)
     assert client.run("EXISTS large") == b":0\r\n"
+
+
+def test_a_checkpoint_needs_little_memory_for_pending_entries(begin):
+    client = (server := begin(hot_memory="100mb")).client()
+    client.call(b"EVAL", b"for n = 1, 5000 do redis.call('XADD', 'k', n, 'text', ARGV[1]) end", b"0", bytes(250))
+    run(server, "XGROUP CREATE k all 0")
+    server.checkpoint()
+    run(server, "XREADGROUP GROUP all one STREAMS k >")
+    tracemalloc.start()
+    try:
+        server.checkpoint()
+        assert tracemalloc.get_traced_memory()[1] < 5000 * 320
+    finally:
+        tracemalloc.stop()
+    assert run(begin("copy"), "XPENDING k all").startswith(b"*4\r\n:5000")

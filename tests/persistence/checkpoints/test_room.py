@@ -273,3 +273,11 @@ def test_a_long_string_is_compressed_whatever_was_saved_before_it(begin, middle)
     server.checkpoint()
     assert keys(server) == 203
     assert figure(server, "disk_data_bytes") < 300_000
+
+
+def test_a_stop_keeps_a_snapshot_current_that_is_too_large_for_a_save_point(begin):
+    store(server := begin(maxdisk="300kb", rdbcompression="no", save="3600 1"), range(9))
+    server.checkpoint()
+    run(server, "SAVE; SET later 1")
+    assert server.persistence.stop(save=None)
+    assert b"later" in (server.folder / "dump.rdb").read_bytes()
