@@ -14,7 +14,7 @@ count falls as soon as a key is deleted.  app/defrag.py keeps the process near t
 5. If the policy finds no key, commands with the flag DENYOOM get an OOM error, and the others run.
 
 A server with segments has a `RoomPolicy`, which says what counts.  The data's excess over maxdisk then counts as an
-excess over the limit of memory.  That policy also stops producers early (producers.py), and lets moves pass the limit.
+excess over the limit of memory.  That policy also stops producers early, and lets moves pass the limit.
 
 app/shrinking.py calls `make_room` in the background too, so that a lowered limit applies without any command.
 app/wiring.py passes the directives on.
@@ -32,7 +32,7 @@ from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
-from miniredis.dispatch.producers import Producers, is_move
+from miniredis.dispatch.postponing.producers import Producers, is_move
 from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import EventSink

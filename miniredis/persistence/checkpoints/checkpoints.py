@@ -326,6 +326,7 @@ class Checkpoints:
     def begin(self) -> CheckpointWriter:
         """Write the keys as they are now."""
         self._written_before = self.segments.written_bytes
+        self.room.note_new_tail()
         return CheckpointWriter(self._snapshots, self._files, self.segments, self._form(self._engine.keyspace))
 
     def note_written(self) -> None:

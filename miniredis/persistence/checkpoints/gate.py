@@ -18,8 +18,8 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.dispatch.postponing.footprint import Call, calls_of
+from miniredis.dispatch.postponing.producers import is_move, pushes
 from miniredis.dispatch.postponing.queues import WaitQueue
-from miniredis.dispatch.producers import is_move, pushes
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.segments.backing import TableBacking
@@ -92,6 +92,8 @@ class DiskGate(Rule):
         self._wake = wake
         self._spill = spill
         self.refusal: bytes = b""
+        #: Set while the log takes so much of a nearly full disk that writers must wait for a checkpoint.
+        self.is_log_long = False
         self._failed_looks: int = 0
         self._dirty: int = 0
         self._pressure: int = 0
@@ -173,7 +175,7 @@ class DiskGate(Rule):
         before = store.unsaved
         store.measure()
         store.make_room(0, max(store.unsaved - before, 0) + COOLED_BYTES)
-        pressure = store.pressure()
+        pressure = max(store.pressure(), WAITING_PRESSURE if self.is_log_long else 0)
         if pressure > self._pressure:
             self._wake()
         self._pressure = pressure

@@ -14,7 +14,7 @@ Eviction cannot be undone, so keys are evicted only for what lasts and is known:
 Where nothing can be evicted, requests are refused in two stages, and always before their first write:
 
     short   Only a reserve is left of maxdisk, of maxmemory with hot-memory, or of the disk.  Producers are refused
-            (dispatch/producers.py), so that workers have room for their bookkeeping.
+            (dispatch/postponing/producers.py), so that workers have room for their bookkeeping.
     full    The limit is reached, or the file of reserve.py is spent.  All that adds data is refused, except moves and
             scripts that begin by consuming.
 
@@ -93,6 +93,8 @@ class Room(RoomPolicy):
         #: As of `review`: the bytes that a merge writes before it frees any, and the free space for consumers.
         self._merge_bytes: int = 0
         self._consumers_bytes: int = 0
+        #: The requests that were admitted on a nearly full disk since the last checkpoint began.
+        self._logged_bytes: int = 0
         engine.admission.disk_rule = self.gate
         engine.storage.is_behind = self.gate.is_behind
         engine.storage.read_values = self.gate.read_values
@@ -218,7 +220,7 @@ class Room(RoomPolicy):
     def needs_checkpoint(self) -> bool:
         """Whether a limit needs the changed values on disk."""
         store = self._store
-        if store.pressure() >= CHECKPOINT_PRESSURE:
+        if store.pressure() >= CHECKPOINT_PRESSURE or self.gate.is_log_long:
             return True
         if store.is_over_limit() and store.unsaved + store.lists > store.allowed_bytes() - store.pinned.warm_weight():
             return True
@@ -350,6 +352,13 @@ class Room(RoomPolicy):
             if size > MIN_BYTES // 4 and 2 * size > self.reserve.room_bytes:
                 raise ReplyError(TOO_LARGE_FOR_DISK)
             self.reserve.room_bytes -= size
+            if self.reserve.room_bytes < 2 * ROOMY_BYTES and self.is_disk_short():
+                # Bookkeeping that is deleted at once fills only the log.  During a checkpoint there are two tails.
+                self._logged_bytes += size
+                self.gate.is_log_long = self._logged_bytes > self._consumers_bytes // 3
+
+    def note_new_tail(self) -> None:
+        self._logged_bytes, self.gate.is_log_long = 0, False
 
     def report(self) -> bool:
         limit = self._engine.memory_limit
@@ -406,6 +415,7 @@ class Room(RoomPolicy):
     def drop_reserve(self) -> None:
         self.reserve.release()
         self.reserve.note_room()
+        self.note_new_tail()
         self.gate.refusal = b""
 
     def explains(self, problem: Exception | None) -> bool:
