@@ -120,7 +120,7 @@ def main() -> int:
     parser.add_argument("--only", nargs="+", default=LIBRARIES, choices=LIBRARIES)
     parser.add_argument("--limits", nargs="+", default=["disk", "maxdisk"], choices=["disk", "maxdisk"])
     parser.add_argument("--megabytes", type=int, default=100, help="of the disk or maxdisk; maxmemory is half of it")
-    parser.add_argument("--job-bytes", type=int, default=50_000)
+    parser.add_argument("--job-bytes", type=int, default=200_000)
     parser.add_argument("--libraries", type=Path, default=ROOT / "build" / "queues", help="where they are installed")
     parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
     options = figures.parse_options(parser, limits=["disk"])
