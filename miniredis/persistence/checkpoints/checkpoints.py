@@ -92,6 +92,8 @@ from miniredis.persistence.task import Task
 MIN_DATA_BYTES: Final = 1 << 20
 #: A last close leaves a shorter tail to the next start.
 CLOSING_TAIL_BYTES: Final = 1 << 16
+#: On a nearly full disk, a checkpoint must free at least so much.
+SHORT_TAIL_BYTES: Final = 1 << 18
 #: A server whose tail has not grown for this long counts as idle.
 IDLE_MS: Final = 2000
 RETRY_MS: Final = 1000
@@ -264,7 +266,7 @@ class Checkpoints:
         most = config.int("maxdisk")
         if most == 0 and self.store.limit > 0 and self._starts_without_rewrites:
             most = max(self.store.data_bytes(), config.int("auto-aof-rewrite-min-size"))
-        if (self.room.reserve.is_spent or 0 < most < held) and not self._overrides_hold:
+        if (self.room.reserve.is_spent or self.room.is_disk_short() or 0 < most < held) and not self._overrides_hold:
             self._overrides_hold = True
             self._engine.log("warning", HOLD_OVERRIDDEN)
         return not self._overrides_hold
@@ -308,6 +310,8 @@ class Checkpoints:
         if self.is_closing or self.room.reserve.is_spent:
             return gain >= max(CLOSING_TAIL_BYTES, cost // 2) or (not store.backings and data > MIN_DATA_BYTES)
         least = max(config.int("auto-aof-rewrite-min-size"), segment_bytes(data))
+        if self.room.is_disk_short():  # the log of the consumers must not use up their reserve
+            return gain > max(min(least, data // 32), SHORT_TAIL_BYTES, cost // 2)
         if config.int("maxdisk") > 0 or now_ms - self._tail_ms >= IDLE_MS:
             return gain > max(min(least, data // 16), MIN_DATA_BYTES, cost // 2)
         return gain >= max(least, 2 * cost)
@@ -322,6 +326,7 @@ class Checkpoints:
     def begin(self) -> CheckpointWriter:
         """Write the keys as they are now."""
         self._written_before = self.segments.written_bytes
+        self.room.note_new_tail()
         return CheckpointWriter(self._snapshots, self._files, self.segments, self._form(self._engine.keyspace))
 
     def note_written(self) -> None:
@@ -373,7 +378,8 @@ class Checkpoints:
         if problem is None:
             self._engine.problems.remove(SEGMENTS, operation)
             return ""
-        self._engine.problems.enter(SEGMENTS, operation, f"{what}: {problem}")
+        if not self.room.explains(problem):
+            self._engine.problems.enter(SEGMENTS, operation, f"{what}: {problem}")
         if not self.room.on_write_error(problem):
             self._retry_ms = self._engine.keyspace.now_ms + RETRY_MS
         return str(problem)
@@ -390,13 +396,14 @@ class Checkpoints:
                 for segment in self.store.segments.values():
                     segment.unreadable_at = -1
             is_short = self.room.wants_no_waste(self.is_closing)
-            size = 0 if self.room.reserve.is_spent else segment_bytes(self.store.data_bytes())
+            size = min(segment_bytes(self.store.data_bytes()), self.room.reserve.room_for_merge())
             for table, backing in self.store.sets():
                 if merged := merging.choose(backing, size, is_short, self.compacts_up_to):
                     return self._merge_steps(table, backing, merged)
             self.room.needs_reserve = False
             if all(each.is_committed or each.is_replaced for each in self.store.segments.values()):
-                self._overrides_hold = self._overrides_hold and self.room.reserve.is_spent
+                is_short = self.room.reserve.is_spent or self.room.is_disk_short()
+                self._overrides_hold = self._overrides_hold and is_short
         self.compacts_up_to = -1
         return None
 
