@@ -8,6 +8,7 @@ default user, that of `requirepass`.  So a new password in an included file coun
 
 from __future__ import annotations
 
+import hmac
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -97,8 +98,10 @@ def without_overruled(lines: list[Line]) -> list[Line]:
     return [line for line in lines if line.depth == 0 or line.words[0] not in own]
 
 
-def passwords_of(user: User) -> tuple[bool, frozenset[bytes]]:
-    return user.no_password, frozenset(user.passwords)
+def log_in_alike(first: User, second: User) -> bool:
+    """Whether two users have the same passwords."""
+    hashes = [b" ".join(sorted(user.passwords)) for user in (first, second)]
+    return hmac.compare_digest(*hashes) and first.no_password is second.no_password
 
 
 class IncludedUsers:
@@ -147,8 +150,8 @@ class IncludedUsers:
         if kind == "role":
             return [user.name, *user.describe_selectors().split(b" ")]
         name, *rules = self._acl.stored_words(user)
-        if any(passwords_of(each) == passwords_of(user) for each in sources):
-            if now is not None and passwords_of(now) == passwords_of(user):
+        if any(log_in_alike(each, user) for each in sources):
+            if now is not None and log_in_alike(now, user):
                 self._agreed[key] = now
             return [name, INHERIT, *[rule for rule in rules if not _is_password_rule(rule)]]
         return [name, *rules]

@@ -114,7 +114,7 @@ class Replication:
 
     def is_stuck(self) -> bool:
         """Whether this server has long tried in vain to take over its min-sync-replicas group."""
-        return False
+        raise NotImplementedError
 
     def is_following(self) -> bool:
         """Whether this server is a replica, like `engine.role.is_replica`."""

@@ -51,6 +51,9 @@ class MemoryReplication(Replication):
     def group_fields(self) -> list[tuple[str, object]]:
         return []
 
+    def is_stuck(self) -> bool:
+        return False
+
     def may_have_last_copy(self) -> bool:
         return False
 

@@ -81,7 +81,8 @@ def test_metrics_bind_sets_the_addresses(edge: Edge) -> None:
     reactor.taken.add("::1")
     web.privilegedStartService()
     assert reactor.addresses() == [("0.0.0.0", 9121)]
-    assert server.logged == [("notice", "HTTP (metrics) at http://0.0.0.0:9121/")]
+    assert server.logged[:-1] == [("notice", "HTTP (metrics) at http://0.0.0.0:9121/")]
+    assert [each.title() for each in server.engine.problems.listed()] == ["not_listening (::1:9121)"]
 
 
 def test_a_console_on_a_public_address_causes_a_warning(edge: Edge) -> None:

@@ -7,7 +7,7 @@ from typing import Final
 
 from miniredis.app.configuration.password_files import differing_from_files
 from miniredis.app.programs.options import Start, find_files, read_file
-from miniredis.app.users import INHERIT, IncludedUsers, passwords_of
+from miniredis.app.users import INHERIT, IncludedUsers, log_in_alike
 from miniredis.config.reader import Line
 from miniredis.config.rewriter import Baseline, rewrite
 from miniredis.data_folder.disk import Disk
@@ -94,4 +94,4 @@ class ConfigFile:
             own, theirs = self._engine.acl.user_of_line(line.words), self._engine.acl.user_of_line(words)
         except RuleError:  # the start reports a line that it cannot use
             return False
-        return own.enabled and passwords_of(own) != passwords_of(theirs)
+        return own.enabled and not log_in_alike(own, theirs)

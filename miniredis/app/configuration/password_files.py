@@ -11,6 +11,7 @@ The files are read at the start.  Whatever stores the configuration writes the p
 
 from __future__ import annotations
 
+import hmac
 import os
 import stat
 from typing import Final
@@ -95,7 +96,7 @@ def differing_from_files(config: Config) -> list[str]:
     names = []
     for name in sorted(config.passwords_from_files):
         try:
-            if read_password(config, config.text(name + FROM_FILE)) != config.text(name):
+            if not hmac.compare_digest(read_password(config, config.text(name + FROM_FILE)), config.text(name)):
                 names.append(name)
         except Refused:
             names.append(name)
