@@ -133,6 +133,8 @@ class MemoryNode:
         self.disk_fails = False
         self.sent: list[Message] = []
         self.is_down = False
+        #: Its links stay open, but it reads nothing from the bus and sends nothing.
+        self.is_frozen = False
         self.server.engine.begin_turn()
         self.world = EngineEnvironment(self.engine, Random(port), self.connect, self.save)
         self.cluster = Cluster(self.engine, self.world, text, port, 0)
@@ -205,7 +207,7 @@ class MemoryCluster:
                 if link.is_closed or twin is None or twin.is_closed or link.owner.is_down or twin.owner.is_down:
                     continue
                 message = twin.decoder.decode(line, True)
-                if message is not None:
+                if message is not None and not twin.owner.is_frozen:
                     twin.owner.engine.begin_turn()
                     twin.owner.participant.receive(twin, message)
         for node in self.nodes.values():
@@ -230,7 +232,7 @@ class MemoryCluster:
         for _ in range(round(seconds / TICK_S)):
             for node in self.nodes.values():
                 node.server.advance(TICK_S)
-                if not node.is_down:
+                if not node.is_down and not node.is_frozen:
                     node.participant.tick()
             self.pump()
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from twisted.internet.defer import Deferred, fail, succeed
 
@@ -129,6 +131,18 @@ class SearchingCluster:
             self.joined.run(0.1)
             reply = client.received()
         raise AssertionError("no reply")
+
+    @contextmanager
+    def frozen(self, node: MemoryNode) -> Iterator[None]:
+        """The node keeps its connections, and answers neither requests nor the bus."""
+        self.links.silent.add(node.port)
+        node.is_frozen = True
+        try:
+            yield
+        finally:
+            node.is_frozen = False
+            self.links.thaw()
+            self.joined.run(5)
 
     def expected(self, *argv: bytes, resp: int = 2) -> bytes:
         """The reply of the single server."""

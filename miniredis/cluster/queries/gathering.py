@@ -6,14 +6,15 @@
 3. *Moves by keys.*  The source answers for the keys that it still has, and lists them.  *Afterwards* the target answers
    for the slot without the listed keys.  A key that was not listed had reached the target before.
 4. *Replicas* answer for a primary that fails or is silent.  Their copy is older but complete, so 1 to 3 hold.
-5. A shard is *down* if no replica has a copy, and its primary is silent for the node timeout or lost on the bus.  Only
-   then does the result have a gap.  If slots stay open for any other reason, the query fails.
+5. A shard is *down* if no replica has a copy, and the bus has lost its primary or hears as little of it as the query.
+   Only then does the result have a gap.  If slots stay open for any other reason, the query fails.
 
 Nodes up to release 0.6 answer for whatever they have.  If one takes part, so do all others, and nothing is checked.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Awaitable
 from typing import Any, Final
 
@@ -33,6 +34,8 @@ from miniredis.resp.errors import ReplyError
 #: Errors of a node that cannot answer now.  If no other node of its shard can, the first kind ends the query at once.
 LASTING_ERRORS: Final = (b"LOADING", b"BUSY", b"TRYAGAIN")
 PASSING_ERRORS: Final = (b"MASTERDOWN", b"CLUSTERDOWN", b"UNCONFIRMED", b"NOREPLICAS", b"NOQUORUM")
+#: The user of this node lacks a right.  Other NOPERM errors are about the rights of the client.
+NOT_ALLOWED: Final = re.compile(rb"NOPERM User \S+ has no permissions to run ")
 #: The error of a node that has closed the connection for lack of room.
 NO_ROOM: Final = b"ERR max number of clients"
 #: A node that is silent for so long is passed over if another node of its shard can answer.
@@ -300,6 +303,8 @@ class Gathering:
         nodes = [node for node in (primary, *sorted(primary.replicas, key=_id)) if answers(node) or node is myself]
         if myself.primary is primary and self._cluster.world.is_in_step() and not rest:
             nodes.sort(key=lambda node: node is not myself)
+        if not nodes and self._is_heard(primary):  # it is back; the mark of its failure stays for two node timeouts
+            nodes = [primary]
         attempts = [(node, SHORT_PATIENCE_S if len(nodes) > 1 else question.patience_s) for node in nodes]
         obstacle: Exception = NotConnected("the cluster bus has lost it")
         has_copy = False
@@ -316,6 +321,7 @@ class Gathering:
                 return
             except (NotConnected, NotSent, ReplyError) as problem:
                 if isinstance(problem, ReplyError) and not self._may_pass(problem, node is not primary):
+                    self._note_refusal(primary, node, problem)
                     raise
                 obstacle = problem if node is primary else obstacle
                 if node is primary and isinstance(problem, TimedOut) and patience_s < question.patience_s:
@@ -334,6 +340,18 @@ class Gathering:
         if refusal.code() in LASTING_ERRORS or refusal.code() in PASSING_ERRORS or refusal.message.startswith(NO_ROOM):
             return True
         return is_replica and self._question.is_unprepared(refusal)
+
+    def _note_refusal(self, primary: ClusterNode, node: ClusterNode, refusal: ReplyError) -> None:
+        is_login = refusal.code() in (b"NOAUTH", b"WRONGPASS") or NOT_ALLOWED.match(refusal.message)
+        if is_login and node is not self._view.myself:
+            self._cause = f"{_address(node)}: {_reason(refusal)}"
+            self._note_missing(primary)
+
+    def _is_heard(self, node: ClusterNode) -> bool:
+        """Whether the bus shows that a node runs.  Pings go out after half the node timeout."""
+        world = self._cluster.world
+        quiet_ms = world.now_ms() - max(node.heard_ms, node.pong_ms)
+        return _is_linked(node) and quiet_ms < world.settings.node_timeout_ms * 3 // 4
 
     def _meet_old_node(self, order: Order) -> None:
         if self._only is not None:
@@ -369,7 +387,7 @@ class Gathering:
         self._cause, self._failed = f"{_address(primary)}: {_reason(obstacle)}", primary
         is_silent = isinstance(obstacle, TimedOut)
         is_lost = not answers(primary) or (isinstance(obstacle, NotConnected) and not _is_linked(primary))
-        if (is_silent or is_lost) and not has_copy:
+        if (is_silent or is_lost) and not has_copy and not self._is_heard(primary):
             self._open &= ~slots
             self._note_missing(primary)
             if is_silent:

@@ -319,18 +319,21 @@ def test_results_of_other_shards_are_returned_if_one_times_out(searching: Search
     grouping = b"FT.AGGREGATE i * GROUPBY 0 REDUCE COUNT 0 AS c TIMEOUT 100".split()
     late = searching.nodes[1]
     there = 60 - int(late.call("DBSIZE")[1:])
-    searching.links.silent.add(late.port)
+
+    def ask_beside_frozen(command: list[bytes], resp: int = 2) -> bytes:
+        with searching.frozen(late):
+            return searching.ask(*command, node=0, resp=resp)
+
     try:
-        reply = searching.ask(*search, node=0, resp=3)
+        reply = ask_beside_frozen(search, resp=3)
         assert b":%d\r\n" % there in reply
         assert reply.endswith(b"*1\r\n+Timeout limit was reached\r\n")
         assert any("has stopped waiting for" in text for _, text in searching.nodes[0].server.logged)
-        assert b"\r\n%d\r\n" % there in searching.ask(*grouping, node=0)
+        assert b"\r\n%d\r\n" % there in ask_beside_frozen(grouping)
         searching.nodes[0].call("CONFIG", "SET", "search-on-timeout", "fail")
         for command in (search, grouping):
-            assert searching.ask(*command, node=0) == b"-SEARCH_TIMEOUT Timeout limit was reached\r\n"
+            assert ask_beside_frozen(command) == b"-SEARCH_TIMEOUT Timeout limit was reached\r\n"
     finally:
-        searching.links.thaw()
         searching.nodes[0].call("CONFIG", "SET", "search-on-timeout", "return")
 
 

@@ -14,6 +14,7 @@ from miniredis.keyspace.slots import key_slot
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.commands import shard_commands
 from miniredis.modules.search.ft.coordinator import scopes
+from miniredis.modules.search.ft.index_access import NOT_PERMITTED
 from miniredis.testing.faults import ERROR, FaultRule
 from modules.searching_cluster import SearchingCluster
 from replication.synchronous.machines import Client, Restart
@@ -204,6 +205,39 @@ def test_a_shard_that_is_down_is_a_warning_and_a_problem():
     assert library.ask(*QUERIES[0].split(), node=0, resp=3).endswith(b"+A shard does not answer\r\n")
     assert library.source.engine.problems.find(SHARD_MISSING, "127.0.0.1:7002")
     assert library.ask(*QUERIES[10].split(), node=0) == b"-CLUSTERDOWN A shard does not answer\r\n"
+
+
+def test_a_shard_that_is_paused_but_heard_on_the_bus_is_not_down():
+    library = Library()
+    library.links.silent.add(library.target.port)
+    reply = library.ask(*QUERIES[0].split(), node=0)
+    assert reply == b"-CLUSTERDOWN No node has answered for the slots 5461-10921: 127.0.0.1:7002: it is silent\r\n"
+    assert library.source.engine.problems.find(SHARD_MISSING, "127.0.0.1:7002")
+
+
+def test_a_primary_that_is_back_answers_while_it_is_still_marked_as_failed():
+    library = Library()
+    seen = library.source.view.find(library.target.id)
+    library.target.is_down = True
+    while not seen.has_failed:
+        library.joined.run(0.1)
+    library.target.is_down = False
+    while seen.ping_sent_ms:
+        library.joined.run(0.1)
+    library.check(0, queries=[QUERIES[0], QUERIES[5]])
+    assert seen.has_failed
+
+
+@pytest.mark.parametrize(
+    "refusal", [b"WRONGPASS no", b"NOAUTH needed", b"NOPERM User m has no permissions to run it", NOT_PERMITTED]
+)
+def test_a_shard_that_refuses_this_node_is_a_problem_but_not_one_that_refuses_the_client(refusal):
+    library = Library()
+    FaultRule(library.target.engine).add(ERROR, refusal, "_FT.SHARD", None, 1, 1)
+    assert library.ask(*QUERIES[0].split(), node=0) == b"-%b\r\n" % refusal
+    assert bool(library.source.engine.problems.find(SHARD_MISSING, "127.0.0.1:7002")) == (refusal != NOT_PERMITTED)
+    library.check(0, queries=QUERIES[:1])
+    assert library.source.engine.problems.listed() == []
 
 
 def test_a_few_links_carry_all_queries_and_a_slow_one_holds_up_no_other(monkeypatch):
