@@ -57,6 +57,8 @@ def ask_shards(
     with nodes of other servers or earlier releases.
     """
     cluster = engine_of(ctx).parts.get(Cluster)
+    if not any(node.slots for node in cluster.view.primaries()):  # for instance, it was removed from its cluster
+        raise ReplyError(b"CLUSTERDOWN This node knows no owner of any slot")
     if not ctx.may_block or has_all_slots(cluster):
         return alone()
 

@@ -27,7 +27,7 @@ CONNECT_S: Final = 2.0
 MAX_WAIT_S: Final = 3600.0
 #: How often a link with open requests checks that its node is alive.
 WATCH_S: Final = 0.25
-#: A node that did not know a command is asked again after this time, since it may have been upgraded.
+#: A node that did not know a command is asked again after this time, or once its connection ends: it may be upgraded.
 OLD_FOR_MS: Final = 10_000
 
 #: Host, port and the commands that log in.
@@ -181,6 +181,13 @@ class SharedLink:
         if isinstance(reply, ReplyError) or not isinstance(reply, Exception):
             self._silent_s = 0.0
 
+    def lacks(self, command: bytes, now_ms: int) -> bool:
+        """Whether the node has lately refused this command as unknown, and has not restarted since."""
+        target = self._requests.target
+        if target is None or target.has_ended:
+            self.unknown.clear()
+        return self.unknown.get(command, 0) > now_ms
+
     def close_when_idle(self) -> None:
         self.is_kept = False
         if not self._patience:
@@ -225,7 +232,7 @@ class SharedLinks:
     def is_old(self, node: ClusterNode, command: bytes) -> bool:
         """Whether the node was lately found not to know orders with this command."""
         link = self._links.get(node)
-        return link is not None and link.unknown.get(command, 0) > self._world.now_ms()
+        return link is not None and link.lacks(command, self._world.now_ms())
 
     def note_old(self, node: ClusterNode, command: bytes) -> None:
         self.to(node).unknown[command] = self._world.now_ms() + OLD_FOR_MS

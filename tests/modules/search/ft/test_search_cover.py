@@ -290,6 +290,37 @@ def test_with_a_node_of_an_earlier_release_each_shard_answers_for_whatever_it_ha
     )
 
 
+def test_an_upgraded_node_gets_orders_as_soon_as_it_has_restarted():
+    library = Library()
+    FaultRule(library.source.engine).add(ERROR, b"ERR unknown command '_TS.SHARD'", "_TS.SHARD", None, 1, 1)
+    words = QUERIES[13].split()
+    assert library.ask(*words, node=2) != library.expected(*words)
+    for each in library.links.opened:
+        each.close()
+    library.check(2, queries=[QUERIES[13]])
+
+
+@pytest.mark.parametrize("asked", [0, 1])
+def test_answers_from_an_index_that_was_replaced_meanwhile_are_not_merged(asked):
+    library = Library()
+    library.target.is_down = True
+    for change in (b"FT.DROPINDEX i", b"FT.CREATE i FILTER @n<20 SCHEMA n NUMERIC"):
+        library.ask(*change.split(), node=0)
+    library.joined.run(0.3)
+    library.target.is_down = False
+    reply = library.ask(*b"FT.SEARCH i * LIMIT 0 0".split(), node=asked)
+    assert reply == (b"*1\r\n:20\r\n", b"-TRYAGAIN The index was created anew while this node was away\r\n")[asked]
+    library.joined.run(3)
+    assert library.ask(*b"FT.SEARCH i * LIMIT 0 0".split(), node=asked) == b"*1\r\n:20\r\n"
+
+
+def test_a_node_that_has_left_its_cluster_does_not_claim_that_there_are_no_series():
+    library = Library()
+    assert library.third.call("FLUSHALL") == library.third.call("CLUSTER", "RESET") == OK
+    for query in QUERIES[10:]:
+        assert library.ask(*query.split(), node=2) == b"-CLUSTERDOWN This node knows no owner of any slot\r\n"
+
+
 def test_series_of_other_shards_need_the_rights_of_the_client():
     library = Library()
     library.third.call("ACL", "SETUSER", "few", "on", "nopass", "~{a}*", "~{c}s2", "+@all")

@@ -18,7 +18,13 @@ from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.modules.search.ft.commands.hybrid import shard_hybrid
 from miniredis.modules.search.ft.coordinator.aggregate_merging import shard_aggregation
 from miniredis.modules.search.ft.coordinator.broadcast import VERSION
-from miniredis.modules.search.ft.coordinator.convergence import MERGE, NO_DEFINITIONS, SUMMARY, convergence_of
+from miniredis.modules.search.ft.coordinator.convergence import (
+    EXPECTING,
+    MERGE,
+    NO_DEFINITIONS,
+    SUMMARY,
+    convergence_of,
+)
 from miniredis.modules.search.ft.coordinator.requests import CHANGE, PATTERNS, READ
 from miniredis.modules.search.ft.coordinator.scopes import run_for_share
 from miniredis.modules.search.ft.coordinator.search_merging import shard_search
@@ -98,17 +104,19 @@ def ft_shard(ctx: Context, argv: list[bytes]) -> object:
     if cluster is not None and argv[1] == SHARE:
         mailbox, order, words = parse_order(argv)
         share = Share(cluster.world, order)
-        reply = _read(ctx, [argv[0], *words], share)
+        expected, words = (words[1:3], words[3:]) if words[0] == EXPECTING and len(words) > 3 else ([], words)
+        is_checked = share.visible and order.wanted is not None
+        reply = _read(ctx, [argv[0], *words], share, expected if is_checked else [])
         reply = (
             reply.addCallback(partial(with_report, share)) if isinstance(reply, Deferred) else with_report(share, reply)
         )
         return cluster.mailboxes.deliver(session_of(ctx), mailbox, reply)
     if cluster is not None and not cluster.world.has_copy():
         raise ReplyError(b"MASTERDOWN This replica has no copy of its shard yet")
-    return _read(ctx, argv, None)
+    return _read(ctx, argv, None, [])
 
 
-def _read(ctx: Context, argv: list[bytes], share: Share | None) -> object:
+def _read(ctx: Context, argv: list[bytes], share: Share | None, expected: list[bytes]) -> object:
     """The encoded reply, or a Deferred.  Nodes up to release 0.6 send no order, and so have no `share`."""
     patterns, argv = _split_rights(argv)
     catalog = catalog_of(ctx)
@@ -120,6 +128,8 @@ def _read(ctx: Context, argv: list[bytes], share: Share | None) -> object:
     command = _parse_request(ctx, argv, writes=False)
     if not catalog.had_any and not catalog.dictionaries and (share is None or share.visible):
         raise ReplyError(NO_DEFINITIONS + b" This node has joined after the indexes were made")
+    if expected:
+        _run_for_node(ctx, command, partial(_demand_version, expected[0], expected[1]), argv, patterns)
     run = partial(_run_for_node, ctx, command, PARTS.get(command.full_name, command.run), argv, patterns)
     resp = ctx.resp
     ctx.resp = 3
@@ -128,6 +138,12 @@ def _read(ctx: Context, argv: list[bytes], share: Share | None) -> object:
     finally:
         ctx.resp = resp
     return reply.addCallback(_written) if isinstance(reply, Deferred) else _written(reply)
+
+
+def _demand_version(name: bytes, version: bytes, ctx: Context, argv: list[bytes]) -> None:
+    """Raise an error reply if the index is not the one that the asking node means, or is closed to its client."""
+    if find_index(ctx, argv, name) is not None and (convergence := convergence_of(catalog_of(ctx))) is not None:
+        convergence.demand_version(name, _version(version))
 
 
 def _written(reply: object) -> object:

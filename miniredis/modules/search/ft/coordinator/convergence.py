@@ -20,7 +20,7 @@ from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.coordinator.requests import ANSWER_S, CHANGE, READ, ask_node, is_unknown
 from miniredis.modules.search.ft.coordinator.scopes import limit_to_node
-from miniredis.modules.search.ft.coordinator.versions import Versions
+from miniredis.modules.search.ft.coordinator.versions import INDEX, Versions
 from miniredis.modules.search.ft.definitions import definition_commands
 from miniredis.resp.errors import ReplyError
 
@@ -28,7 +28,9 @@ from miniredis.resp.errors import ReplyError
 SUMMARY: Final = b"VERSIONS"
 #: After CHANGE: an item, its version, and its rows, each after its length.
 MERGE: Final = b"MERGE"
-#: The error of a node that has never had an index.
+#: After an order: the name of the index, and its version on the asking node.
+EXPECTING: Final = b"EXPECTING"
+#: The error of a node that has never had an index, or only an outdated one.
 NO_DEFINITIONS: Final = b"NODEFINITIONS"
 #: The least time between two comparisons with one node, and after an error reply.
 INTERVAL_MS: Final = 1000
@@ -60,6 +62,21 @@ class Convergence:
         self.cluster.world.on_tick.remove(self._tick)
         self.cluster.world.on_foreign_changed.remove(self.catalog.indexer.slots_changed)
         self.catalog.engine.parts.remove(Convergence)
+
+    def expectation(self, name: bytes) -> list[bytes]:
+        """The words that tell another node which index of this name or alias is meant."""
+        entry = self.catalog.find(name)
+        if entry is None:
+            return []
+        return [EXPECTING, entry.definition.name, b"%d" % self.versions.of(INDEX + entry.definition.name)]
+
+    def demand_version(self, name: bytes, version: int) -> None:
+        """Raise an error reply if this node has another index under that name: the answers must not be merged."""
+        own = self.versions.of(INDEX + name) if name in self.catalog.entries else version
+        if own < version:
+            raise ReplyError(NO_DEFINITIONS + b" A node has missed that the index was created anew")
+        if own > version:
+            raise ReplyError(b"TRYAGAIN The index was created anew while this node was away")
 
     def _flushed(self) -> None:
         """Emptying a node without slots must not delete the cluster's indexes."""

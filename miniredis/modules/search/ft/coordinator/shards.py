@@ -54,7 +54,9 @@ class Shards:
 
 class SearchQuestion(Question):
     def __init__(self, shards: Shards, argv: list[bytes], here: Here, patience_s: float) -> None:
-        super().__init__(shards.cluster, READ, [*shards.rights, *argv], patience_s)
+        convergence = convergence_of(shards.catalog)
+        expected = convergence.expectation(argv[1]) if convergence is not None and len(argv) > 1 else []
+        super().__init__(shards.cluster, READ, [*expected, *shards.rights, *argv], patience_s)
         self.shards = shards
         self.argv = argv
         self.here = here
