@@ -100,6 +100,8 @@ def rewrite(
         name, value = directive.name, _stored_value(config, directive)
         if name == "include" or name in config.passwords_from_files:
             continue
+        if name == "replicaof" and config.flag("cluster-enabled"):  # nodes.conf has it; here it would stop the start
+            continue
         existing = [line for line in expanded if not line.depth and config.find(line.name) is directive]
         if name in included and not directive.file_only and by_hand.value(name) == value:
             page.remove([line for line in existing if line.is_generated])  # an override that is no longer needed

@@ -42,6 +42,13 @@ def test_an_unchanged_configuration_is_not_rewritten() -> None:
     assert rewritten(b"") == b""
 
 
+@pytest.mark.parametrize("text", [b"cluster-enabled yes\n", b""], ids=["in the file", "on the command line"])
+def test_the_primary_of_a_cluster_node_is_not_written(text: bytes) -> None:
+    config = loaded(b"cluster-enabled yes\n")
+    config.assign("replicaof", b"10.0.0.1 6379")
+    assert loaded(rewrite(text, config, no_files)).words("replicaof") == loaded(b"").words("replicaof")
+
+
 def test_all_defaults_are_written_if_wanted() -> None:
     text = b"# mine\nport 6380\nsave 60 1\n"
     config = loaded(text)
