@@ -75,6 +75,7 @@ OWN_FIELDS: Final = (
     "forkless_snapshots_in_progress",
     "forkless_delayed_commands",
     "forkless_longest_slice_usec",
+    "problems",
 )
 
 #: Fields of INFO that came with Redis 8.

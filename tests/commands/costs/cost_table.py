@@ -383,7 +383,7 @@ FORMS = {
 REASONS = {
     "reads no key": "lolwut pfselftest wait function| ssubscribe sunsubscribe spublish",
     "costs what its script does": "eval fcall",
-    "needs another server or a cluster": "migrate trimslots cluster _ft.",
+    "needs another server or a cluster": "migrate trimslots cluster _ft. _ts.",
     "runs the code of another command": (
         "restore-asking bitconvert bitroarop topk._ ft._drop ft.drop ft.safeadd ft.profile ft.hybrid ft.cursor"
     ),

@@ -17,8 +17,8 @@ from oracle.servers import PLAIN_OPTIONS, ServerProcess, free_port, redis8_serve
 from oracle.wire import Connection
 
 Start = Callable[..., ServerProcess]
-#: Fields named after a command, an error or a database.
-OF_SINGLE_THINGS = re.compile(r"(cmdstat|errorstat|latency_percentiles_usec)_.*|db\d+")
+#: Fields named after a command, an error, a database or a problem.
+OF_SINGLE_THINGS = re.compile(r"(cmdstat|errorstat|latency_percentiles_usec)_.*|(db|problem)\d+")
 STATES: dict[str, Callable[[], list[str]]] = {
     "plain": list,
     "log": lambda: ["--appendonly", "yes"],
@@ -102,6 +102,8 @@ def test_info_shows_sections_in_the_same_cases_as_the_real_servers(start: Start,
         re.findall(r"^# (.*)\r$", start(make).connect()(b"INFO", *words.encode().split()).decode(), re.MULTILINE)
         for make in (redis8_server, valkey_server, our_server)
     )
+    if words in ("", "default", "all", "everything"):
+        ours.remove("Problems")  # neither has it
     assert [name for name in ours if name not in OF_VALKEY] == redis
     assert [name for name in ours if name not in OF_REDIS] == valkey
 
