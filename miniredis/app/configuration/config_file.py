@@ -72,7 +72,7 @@ class ConfigFile:
             self._engine.problems.enter(OVERRIDDEN, subject, cause)
 
     def _subject(self, line: Line) -> str:
-        """Whose password the line sets; empty for other lines."""
+        """Name the user or directive whose password this line sets; empty if it sets no password."""
         directive = self._engine.config.find(line.name)
         if directive is None or not line.words:
             return ""

@@ -19,7 +19,7 @@ class IndexedKeys:
         raise NotImplementedError
 
     def keys_changed(self, keys: list[bytes]) -> None:
-        """The same for several keys of one command."""
+        """One command has set, changed or deleted these keys of database 0."""
         raise NotImplementedError
 
     def expiry_changed(self, key: bytes) -> None:
