@@ -28,13 +28,13 @@ from miniredis.keyspace.snapshot_forms import Form
 from miniredis.keyspace.view import KeyspaceView
 
 #: A slice also ends after this many steps, so that it is short under a simulated clock too.
-SLICE_STEPS: Final = 64
+SLICE_STEPS: int = 64
 #: The pause between slices while no snapshot can go on.
 POLL_S: Final = 0.001
 #: The first limit of the old data is this part of the memory in use, and it rises to at most MAX_LIMIT times that.
 FIRST_LIMIT_PART: Final = 60
 MAX_LIMIT: Final = 4
-MIN_LIMIT_BYTES: Final = 512 << 10
+MIN_LIMIT_BYTES: int = 512 << 10
 #: The limit rises by one byte for so many bytes of output, and by STALL_BYTES for each slice without output.
 OUTPUT_PER_BYTE: Final = 24
 STALL_BYTES: Final = 2 << 10

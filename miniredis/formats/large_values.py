@@ -38,11 +38,11 @@ from miniredis.formats.registry import ITEMS_PER_COMMAND, CommandSink, LargeValu
 from miniredis.resp.numbers import format_double
 
 #: A collection with more elements, or more than STEP_BYTES of memory, is large.
-STEP_ELEMENTS: Final = 256
+STEP_ELEMENTS: int = 256
 #: Copying a string up to this length takes about a millisecond; writers of a longer one have to wait.
-MAX_COPIED_BYTES: Final = 2 << 20
+MAX_COPIED_BYTES: int = 2 << 20
 #: Likewise for the pending entries and the message IDs of a stream.
-MAX_COPIED_ENTRIES: Final = 2000
+MAX_COPIED_ENTRIES: int = 2000
 #: The size of a command with a piece of a value, unless one element is larger.
 PIECE_BYTES: Final = 256 << 10
 

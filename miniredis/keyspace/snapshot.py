@@ -21,7 +21,7 @@ from miniredis.keyspace.view import KeyspaceView
 
 CHUNK: Final = 1 << 16
 SLICE: Final = 4096
-STEP_KEYS: Final = 256
+STEP_KEYS: int = 256
 #: Names the replication history that the data belongs to.
 REPLICATION_ID: Final = b"repl-id"
 

@@ -34,8 +34,8 @@ from miniredis.keyspace.snapshot_forms import Form, SavedKey
 from miniredis.keyspace.usage import KeyUsage
 
 #: The keys that one step reads, and that it inspects for values which need a newer format.
-MIN_STEP_KEYS: Final = 32
-MAX_STEP_KEYS: Final = 512 if IS_FLAT else 64
+MIN_STEP_KEYS: int = 32
+MAX_STEP_KEYS: int = 512 if IS_FLAT else 64
 INSPECTED_KEYS: Final = 8 * MAX_STEP_KEYS
 
 

@@ -162,6 +162,7 @@ class Rewriter:
             raise OSError(errno.EIO, child.message)
 
         yield from self._commit_base(base, [], tail, gaps, continues=False)
+        # rare: the log is rewritten
         self._count_rewrite()
 
         yield from self._delete_replaced()
@@ -526,6 +527,7 @@ class Rewriter:
         if operation is Operation.SPILL:
             checkpoints.note_spilled(problem)
             return
+        # rare: a checkpoint or a rewrite fails
         text = (problem.strerror if isinstance(problem, OSError) else None) or f"{type(problem).__name__}: {problem}"
         if not checkpoints.room.explains(problem):
             self.engine.problems.enter(REWRITE, "", f"{FAILURES.get(phase, 'Background AOF rewrite failed')}: {text}")

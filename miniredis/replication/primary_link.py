@@ -140,8 +140,10 @@ class PrimaryLink(PrimaryConnection):
             history.is_whole = False
             self.retry("Another master continues the stream of miniredis 0.1: only a full sync shows its version.")
             return
+        # rare: a replica continues its stream
         self.engine.log("notice", "Successful partial resynchronization with master.")
         if replication_id and replication_id != history.id:
+            # rare: a replica continues with a new primary
             history.rename(replication_id)
             self.engine.log("warning", f"Master replication ID changed to {replication_id.decode('latin-1')}")
             self.on_renamed()
@@ -253,6 +255,7 @@ class PrimaryLink(PrimaryConnection):
         self.engine.problems.remove(REPLICA_DIFFERS, "functions")
         self.take_libraries(incoming.functions())
         self.engine.problems.remove(REPLICA_DIFFERS, "keys")
+        # rare: a replica loads a snapshot
         incoming.put_in_place()
         self.incoming = None
         self.retry_delay.end()
@@ -288,6 +291,7 @@ class PrimaryLink(PrimaryConnection):
         if self._link is not None:
             self._link.read_pending()
         if self.stream is stream:
+            # rare: a promotion applies what the replica has received
             stream.waits_for_reads = False
             self._proceed(stream, NO_END_NS)
             stream.waits_for_reads = True

@@ -180,6 +180,7 @@ class ServerReplication(Replication):
         self.primary_link.follows_first_release = False
         engine.problems.retain(REPLICA_DIFFERS)
         if history.is_whole:
+            # rare: a replica becomes a primary
             history.part()
         else:
             history.begin_new()
@@ -206,6 +207,7 @@ class ServerReplication(Replication):
     def _offer_primary_role(self, host: str, port: int) -> None:
         """Become a replica of our own replica, and ask it to take over (FAILOVER)."""
         self.follow(host, port)
+        # rare: a primary offers its role
         self.primary_link.asks_failover = True
 
     def stop(self) -> None:

@@ -180,6 +180,7 @@ class PrimaryStream:
         engine, session = self.engine, self.session
         queue = engine.reads.queue_for(session, self._calls_of(self._block or [argv])) if self.waits_for_reads else None
         if queue is not None:
+            # rare: the stream of a primary waits for a long read
             engine.replying.postpone(session, argv, queue)
         return queue is not None
 
@@ -311,6 +312,7 @@ class PrimaryStream:
         is_of_disk = isinstance(reply, UnreadableValue)
         if not self._may_fail(argv, is_explained=not is_of_disk) and (is_defect or not has_changed or is_of_disk):
             self.failure = f"the primary's command {name!r} fails here: {self.last_failure}"
+            # rare: a replica stops at a command that fails
             self.is_failure_of_disk = is_of_disk
             return
         if argv[0].upper() not in MAY_FAIL and (is_defect or not has_changed or is_of_disk):

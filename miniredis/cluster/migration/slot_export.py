@@ -184,6 +184,7 @@ class Export(Migration):
 
     def pause(self) -> None:
         """Pause writes; clients that are already waiting continue when the migration ends."""
+        # rare: a move pauses writes
         self.cluster.world.pause_writes(self.longest_pause_ms(), is_migration=True)
         self.enter(MigrationState.FAILOVER_PAUSED)
 
@@ -210,6 +211,7 @@ class Export(Migration):
 
         name = b"%040x" % world.random.getrandbits(160) if self._shard_id else b""
         offer = self.offer = Transfer(Kind.OFFER, self.mask, self._shard_id or self.node.shard_id, self.node.id, name)
+        # rare: a source offers its slots
         ownership.in_handover |= self.mask
         ownership.write(record.adding(offer))
         self.stream.end()

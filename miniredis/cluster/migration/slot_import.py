@@ -117,6 +117,7 @@ class Import(Migration):
             else:
                 committed(is_committed=False)
 
+        # rare: a target takes its slots
         self._is_taken = True
         record = ownership.current().taking(self.mask)
         ownership.in_handover |= self.mask

@@ -35,6 +35,7 @@ class HeldSlots(Rule):
             return None
         if not session.may_wait() or (session.retried is not None and self._is_overdue(session.retried)):
             raise ReplyError(UNDECIDED)
+        # rare: a request waits for the owner of its slot
         return self._queue
 
     def _uses_held(self, call: Call) -> bool:

@@ -168,8 +168,10 @@ class Participant(Heartbeats):
         if refusal := self.world.promote():
             return refusal
         if elected_epoch:
+            # rare: a node is elected
             myself.config_epoch = max(myself.config_epoch, elected_epoch)
         else:
+            # rare: a node takes over without an election
             view.raise_own_epoch()
         vacated = [slot for slot, last in view.vacated.items() if last is old] if is_deserted else []
         view.make_primary(myself)

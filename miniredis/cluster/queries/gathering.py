@@ -366,12 +366,14 @@ class Gathering:
             these = mask_in(text) & slots
             declined |= these
             if is_final and owner_id:
+                # rare: a query asks again for slots that have moved
                 self._owners[owner_id] = self._owners.get(owner_id, 0) | these
             elif is_final and these & self._unassigned:
                 self._give_up_unassigned(these & self._unassigned)
         for slot, target_id, keys in answer.leaving:
             moving |= 1 << slot
             self._targets[target_id] = self._targets.get(target_id, 0) | 1 << slot
+            # rare: a query meets a move by keys
             self._skipped += keys
         self._open &= ~slots | declined | moving
         if answer.reply is not None:

@@ -112,6 +112,7 @@ class PagedList(Quicklist):
             most -= len(offsets)
             start = self.size - passed - block.count if backwards else passed
             if block.extent() is not None:
+                # rare: a change searches a page of a list
                 indexes += [start + offset for offset in offsets]
             passed += block.count
         for index in indexes:

@@ -61,6 +61,7 @@ class Paging:
         """
         blocks = self.page_at(row, place, extent)
         first, end = int(extent.first), int(extent.end)
+        # rare: a page is thawed
         parts = _rest(extent, blocks, first, index)
         thawed_place = place + len(parts)
         parts.append(cast(QueueBlock, blocks[index].copy()))
@@ -83,6 +84,7 @@ def read_ahead(row: Deque, place: int, step: int) -> None:
         place += step
         extent = cast(QueueBlock, row.item(place)).extent() if 0 <= place < row.size() else None
         if extent is not None and not extent.page.is_read_ahead:
+            # rare: a page is read ahead of a consumer
             extent.page.source.read_ahead(extent.page)
 
 

@@ -157,6 +157,7 @@ class ReplyBarrier(Rule):
         session = held.session
         if session.closed:
             return
+        # rare: replies stay unconfirmed
         data = b"".join(session.out)
         session.out.clear()
         if session.gates & RECEIVES_PUSHES or held.is_partial or session.drawn is not None:

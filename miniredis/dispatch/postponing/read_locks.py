@@ -166,6 +166,7 @@ class ReadLock:
             return None
         for call in calls:
             if self.is_changed_by(call) or (self._is_strict and (call.is_script() or not call.named_keys())):
+                # rare: a write waits for a long read
                 self._writers[session] = None
                 self._job.start(self._run_slice)  # a stop of the server may have cancelled it
                 return self.writes

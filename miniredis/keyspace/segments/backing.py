@@ -48,7 +48,7 @@ from miniredis.keyspace.segments.segment import (
 from miniredis.keyspace.segments.segment_set import SegmentSet
 
 #: The entries that one step of a start loads.
-STEP_ENTRIES: Final = 4096
+STEP_ENTRIES: int = 4096
 #: Without hot-memory, a string up to this weight leaves memory once it is saved: as a warm key it would take much more
 #: memory than it did before.
 SMALL_WEIGHT: Final = 512

@@ -32,7 +32,7 @@ from miniredis.keyspace.segments.text import BLOCK_RECORDS, checksum_of, entry_f
 from miniredis.keyspace.snapshot_forms import Form, SavedKey
 
 #: The limit of the text that waits for the disk; the view pauses there.
-MAX_WAITING_BYTES: Final = 2 << 20
+MAX_WAITING_BYTES: int = 2 << 20
 #: A string longer than PLAIN_BYTES is compressed if a piece of it shrinks by a tenth.  After FUTILE_PROBES failures in
 #: a row, only one short string in FUTILE_PROBES is tried.  A long one may fit maxdisk only if it is compressed, so it
 #: is always tried, at more places the longer it is.

@@ -18,7 +18,7 @@ from miniredis.keyspace.segments.segment_set import SegmentSet
 WASTE_PERCENT: Final = 45
 #: The same while room is short.
 SHORT_WASTE_PERCENT: Final = 1
-MIN_WASTE_BYTES: Final = 1 << 18
+MIN_WASTE_BYTES: int = 1 << 18
 #: Deletions alone may take this part of the others' bytes.
 DELETIONS_PART: Final = 8
 #: Rules (count, part, bytes) for merging small segments, since each costs time at the start.  A rule applies if
@@ -87,6 +87,7 @@ def _most_useful(backing: SegmentSet, size: int, is_short: bool, compacts_up_to:
     if oldest and (
         oldest[0].file.number <= compacts_up_to or deletions > max(needed // DELETIONS_PART, MIN_WASTE_BYTES)
     ):
+        # rare: a merge drops old deletions
         return _first(oldest, size)
     for count, part, most in SMALL_SEGMENTS:
         below = min(size // part, most)
@@ -124,5 +125,6 @@ def _copy_block(table: Table, backing: SegmentSet, read: ReadBlock, oldest_dead:
             if 0 <= oldest_dead <= entry.offset and not backing.address_of(table, entry.key):
                 output.add(table, backing, entry, [])
         elif state != DEAD:
+            # rare: a merge copies a record
             backing.before_copy(entry)
             output.add(table, backing, entry, [read.value(entry, backing)])

@@ -11,7 +11,7 @@ from miniredis.keyspace.segments.text import SegmentText
 
 #: A segment is complete at this share of the data, within these bounds.
 SEGMENTS: Final = 128
-MIN_SEGMENT_BYTES: Final = 4 << 20
+MIN_SEGMENT_BYTES: int = 4 << 20
 MAX_SEGMENT_BYTES: Final = 64 << 20
 
 

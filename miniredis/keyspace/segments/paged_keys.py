@@ -17,7 +17,7 @@ from miniredis.keyspace.segments.heads import Head
 #: Patches may cost this part of the memory of their value.
 PATCHES_PART: Final = 2
 #: Each patch counts so many bytes more, for the read that it adds to each load.
-READ_BYTES: Final = 2048
+READ_BYTES: int = 2048
 #: The bytes of the name of a patch, which each later head repeats in its segment and its key list.
 NAME_BYTES: Final = 16
 #: A byte of these types' commands takes so many times longer to run than a byte of the value to load.
@@ -81,6 +81,7 @@ class PagedKeys:
     def add_command(self, paged: PagedKey, text: bytes) -> None:
         paged.is_pending = False
         if paged.commands is not None:
+            # rare: a command joins a patch
             paged.commands.extend(text)
             self.command_bytes += len(text)
             if len(paged.commands) > paged.allowance:

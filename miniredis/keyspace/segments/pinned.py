@@ -13,7 +13,7 @@ from typing import Final
 from miniredis.keyspace.segments.backing import TableBacking
 
 #: A value is large from this size on, and from this part of the limit.
-LARGE_BYTES: Final = 1 << 20
+LARGE_BYTES: int = 1 << 20
 LARGE_PART: Final = 16
 GUEST_MS: Final = 5000
 #: A value counts as returning if it is among the last REMEMBERED large ones, and was there within MAX_IDLE_MS.

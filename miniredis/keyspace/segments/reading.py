@@ -34,7 +34,7 @@ from miniredis.keyspace.segments.text import checksum_of
 from miniredis.native import from_native
 
 #: Consecutive blocks are read together, up to this size.
-RUN_BYTES: Final = 1 << 20
+RUN_BYTES: int = 1 << 20
 _NOT_LIVE: Final = bytes([DEAD, CHANGED, DELETION])
 
 #: Encodes the live records of a block for an RDB file: its entries, its states, the type code of each kind, bytes of

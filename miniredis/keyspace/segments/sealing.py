@@ -38,6 +38,7 @@ def seal(value: Queue, key: bytes, cache: PageCache, min_bytes: int, max_bytes: 
         last = [run.pop()] if run and at == len(parts) else []
         while len(sealed) > 1 and _is_small(sealed[-1], size, page_bytes):
             size += sealed[-1].listpack_bytes()
+            # rare: new blocks take in a small page
             run.insert(0, sealed.pop())
         while at < len(parts) - 1 and _is_small(parts[at], size, page_bytes):
             size += parts[at].listpack_bytes()

@@ -37,7 +37,7 @@ CACHE_PART: Final = 4
 #: Its size without hot-memory.
 UNLIMITED_CACHE_BYTES: Final = 16 << 20
 #: Writers do not wait for less.
-MIN_UNSAVED_BYTES: Final = 1 << 20
+MIN_UNSAVED_BYTES: int = 1 << 20
 
 
 def backing_of(database: Database) -> TableBacking | None:

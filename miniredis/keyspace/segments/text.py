@@ -39,7 +39,7 @@ from miniredis.keyspace.segments.page_format import BLOCKS, HEADS_KEY, NO_DATABA
 
 #: A block is the work of one step, for all that reads a whole segment.
 BLOCK_BYTES: Final = 1 << 17
-BLOCK_RECORDS: Final = 256
+BLOCK_RECORDS: int = 256
 _RESTORE_END: Final = b"\r\n$7\r\nREPLACE\r\n$6\r\nABSTTL\r\n"
 
 

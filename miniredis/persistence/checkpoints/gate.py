@@ -158,6 +158,7 @@ class DiskGate(Rule):
             if shortage:
                 calls = calls_of(session, command, argv)
                 if producers.is_producer(calls) or ((is_full or self.refusal) and producers.has_adding_script(calls)):
+                    # rare: a producer is refused
                     producers.unreported = shortage
                     raise ReplyError(shortage)
                 if self.refusal and _needs_room(calls):
@@ -195,10 +196,12 @@ class DiskGate(Rule):
         if session.id == self._forced_id:
             self._forced_id = 0
         elif self.is_behind() and _may_write(calls):
+            # rare: a write waits for a checkpoint
             return self._for_room
         fetch = self._fetch(session.id, calls)
         if not fetch.reads:
             return None
+        # rare: a request waits for its values
         self._fetches[session.id] = fetch
         self._engine.storage.fetching += 1
         self._failed_looks += 1

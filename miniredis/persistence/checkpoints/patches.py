@@ -103,6 +103,7 @@ class Patches:
         ctx = session.context
         ctx.keyspace.clock.now_ms = self._engine.keyspace.now_ms
         try:
+            # rare: a patch is run
             ctx.db.table.set(key, value)
             for argv in commands:
                 try:

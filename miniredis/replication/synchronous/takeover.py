@@ -232,6 +232,7 @@ class Takeover:
             self._fail("the state cannot be saved.")
             return
         self.term = term
+        # rare: a takeover fences the other members
         self._enter(Phase.FENCE)
         asked = [peer for peer, each in answers.values() if not peer.is_foreign or each.position is not None]
         for peer in survey.peers.values():

@@ -30,14 +30,14 @@ from miniredis.modules.search.index.doc_table import Document
 from miniredis.resp.replies import Status
 
 #: The number of matches ranked in one step.
-MATCHES_AT_ONCE: Final = 512
+MATCHES_AT_ONCE: int = 512
 #: Queries with more nodes than this rank fewer matches in one step, but at least MIN_AT_ONCE.
 FEW_NODES: Final = 10
 MIN_AT_ONCE: Final = 8
 #: The number of matches in one step whose sort key is computed apart.
-KEYS_AT_ONCE: Final = 64
+KEYS_AT_ONCE: int = 64
 #: The number of documents read in one step.
-SHOWN_AT_ONCE: Final = 32
+SHOWN_AT_ONCE: int = 32
 
 
 def options_of(request: SearchRequest, definition: Definition) -> Options:

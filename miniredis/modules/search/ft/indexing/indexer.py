@@ -365,6 +365,7 @@ class Indexer:
             entry.deadlines.note(self.engine.keyspace.databases[0], old)
             if is_same and index.documents.find(old) is not None and entry.definition.covers(new):
                 index.remove(new)
+                # rare: an index renames a document
                 index.documents.rename(old, new)
                 entry.deadlines.note(self.engine.keyspace.databases[0], new)
             else:
@@ -499,6 +500,7 @@ class Indexer:
     def _begin_next(self, entry: Entry) -> None:
         """Index the key that has expired, or has waited longest."""
         if entry.deadlines.has_due:
+            # rare: an index drops what has expired
             key = entry.deadlines.take_due()
         else:
             key, _ = entry.changed_keys.popitem(last=False)
@@ -534,6 +536,7 @@ class Indexer:
             index.keep(known, values)
             return None
         if is_long(values):
+            # rare: a long document is indexed in steps
             return LongDocument(key, put_in_steps(index, key, values, score, language, payload, digest))
         index.put(key, values, score, language, payload, digest)
         return None
@@ -543,6 +546,7 @@ class Indexer:
         entry.current_index.deadline_bytes = entry.deadlines.memory()
         self.memory.recount(entry.current_index)
         if entry.current_index.needs_cleaning() and entry.cleaning is None:
+            # rare: an index is cleaned
             entry.cleanings += 1
             entry.cleaned_bytes += entry.current_index.garbage_bytes
             entry.last_cleaning_ns = 0
@@ -623,6 +627,7 @@ class Indexer:
         scan = KeyScan(self.engine.keyspace.databases[0].size())
         for entry in entries:
             entry.scan = scan
+            # rare: an index is rebuilt
             entry.awaits_scan = True
         if entries:
             self.fill_slice(entries[0], scan, self.slice_end_ns())
