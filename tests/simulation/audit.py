@@ -4,47 +4,53 @@ import os
 import shutil
 from pathlib import Path
 
-from miniredis.keyspace.segments import store
-from miniredis.modules.search.ft.catalog import Catalog
 from simulation.backups import loaded_by, spare_machine
-from simulation.choices import value_of
-from simulation.contents import DEFINITIONS, NEVER, places_of, states_of
+from simulation.contents import NEVER, places_of, states_of
+from simulation.ledger import Loss
 from simulation.mirror import stored_in
-from simulation.wire import Error, words_of
+from simulation.weights import miscount
+from simulation.wire import Error
 
 #: The figures of INFO that show unfinished work.
 JOBS = """rdb_bgsave_in_progress aof_rewrite_in_progress aof_rewrite_scheduled loading blocked_clients
 aof_buffer_length""".split()
 QUERIES = {
-    "doc": ["FT.SEARCH docs * NOCONTENT LIMIT 0 999", "FT.SEARCH docs hello|(@g:{red}) NOCONTENT LIMIT 0 999"],
+    "doc": [
+        "FT.SEARCH docs * NOCONTENT LIMIT 0 999",
+        "FT.SEARCH docs hello|(@g:{red}) NOCONTENT LIMIT 0 999",
+        "FT.AGGREGATE docs * GROUPBY 1 @g REDUCE SUM 1 @n AS sum REDUCE COUNT 0 AS count",
+    ],
     "json": ["FT.SEARCH trees world NOCONTENT LIMIT 0 999"],
     "ts": ["TS.QUERYINDEX area=red"],
 }
 #: A disk gets at most so many bytes for each byte of a change, and these for each second.
 AMPLIFICATION, BYTES_A_SECOND = 12, 2000
-#: Each checkpoint also writes the manifests, which outweigh its data if a seed has made checkpoints this small.
-TINY_CHECKPOINT_BYTES, TINY_AMPLIFICATION = 4096, 36
+#: Manifests are counted apart, since they outweigh the data of tiny checkpoints: one for so many bytes of changes.
+BYTES_A_MANIFEST = 200
+PAGE_ROWS = 7
 #: More open files than this, beside those of segments, are a leak.
 MAX_OPEN_FILES = 8
 
 
 async def audit(site) -> dict:
     """Returns the states that all disks must have now."""
-    await site.demand(lambda: _unfinished_work(site), 30)
+    await site.demand(lambda: unfinished_work(site), 30)
     data = _compare_data(site)
+    _check_definitions(site)
     site.ledger.close_round(data)
+    site.audited_s, site.holders = site.world.now, {area: {*site.owners_of(area)} for area in site.areas}
     for machine in site.machines:
         machine.is_behind = False
-        machine.arrived_tags.clear()
+        machine.arrived_areas.clear()
         _check_costs(site, machine)
     is_stored = site.settings["appendonly"] == "yes" or _saves_each_second(site)
     if is_stored:
         await _compare_log(site, site.chance.choice(site.machines))
     for query in [query for kind in sorted({*site.plan.kinds} & {*QUERIES}) for query in QUERIES[kind]]:
         for machine in site.machines:
-            reply = await machine.call(*query.split())  # outside of a cluster, the witness checks it
-            if site.is_cluster and machine.is_primary and query.startswith("FT"):
-                _compare_with_shards(site, machine, query, reply, data)
+            await machine.call(*query.split())  # the witness checks it
+    if site.is_cluster and site.machines[0].has_index(b"docs"):
+        await _check_pages(site, site.chance.choice(site.machines), data)
     return data if is_stored else {}
 
 
@@ -52,7 +58,7 @@ def _saves_each_second(site) -> bool:
     return site.settings["save"] == "1 1" and site.settings["appendonly"] == "no"
 
 
-def _unfinished_work(site) -> str:
+def unfinished_work(site) -> str:
     for machine in site.machines:
         figures, primary = machine.info("clients", "persistence"), site.followed_by(machine) or machine
         if jobs := [name for name in JOBS if figures.get(name, "0") != "0"]:
@@ -67,6 +73,8 @@ def _unfinished_work(site) -> str:
             return f"{machine} keeps expired keys"
         if excess := machine.witness.room.excess():
             return excess
+    if site.has_new_index() or (site.is_cluster and site.definitions_differ()):
+        return "the indexes are not complete, or differ between the nodes"
     return next(filter(None, (client.audit() for client in site.clients)), "")
 
 
@@ -76,6 +84,8 @@ def _compare_data(site) -> dict:
     for machine in site.machines:
         with machine.process.inspected():
             stored[machine] = states_of(machine.engine, places_of(machine.engine))
+            miscounted = miscount(machine, stored[machine], site.world.latest_ms)
+        site.world.require(not miscounted, miscounted)
     for machine in site.machines:
         if primary := site.followed_by(machine):
             site.ledger.require_equal(stored[machine], stored[primary], f"The replica {machine} differs from {primary}")
@@ -101,27 +111,21 @@ async def _compare_log(site, machine) -> None:
     site.world.counts["checked logs"] += 1
 
 
-def _compare_with_shards(site, machine, query: str, reply, data: dict) -> None:
-    catalog = machine.engine.parts.find(Catalog)
-    if "flushes" in site.plan.features or catalog is None or catalog.find(query.split()[1].encode()) is None:
-        return  # a node without files may have lost the index
-    if isinstance(reply, Error):
-        site.world.fail(f"A healthy cluster answers {query} on {machine} with {reply}")
-        return
-    if site.plan.features & {"maxmemory", "maxdisk"}:
-        return
-    expected = set()
-    for primary in site.primaries():
-        with primary.process.inspected():
-            plain = primary.witness.plain
-            plain.copy_from(machine.engine, DEFINITIONS)
-            keys = value_of(plain.execute(plain.session, words_of(query)), 2)[1:]
-        expected |= {key for key in keys if site.area_of((0, key)) in primary.witness.promises.trails}
-    wrong = [
-        key for key in sorted(expected ^ set(reply[1:])) if all(fact[0] == NEVER for fact in data.get((0, key), ()))
-    ]
-    if wrong or reply[0] != len(set(reply[1:])):
-        site.world.fail(f"The indexes differ from the data: {query} on {machine} has or lacks {wrong}", *wrong[:1])
+def _check_definitions(site) -> None:
+    """The nodes of a cluster give each other their indexes, so one is gone only if it was flushed or all have lost it."""
+    may_be_lost = site.flushed_s >= site.audited_s or Loss.ANY in site.ledger.allowed_losses.values()
+    for name in site.indexes if site.is_cluster and not may_be_lost else ():
+        site.world.require(site.machines[0].has_index(name), f"The cluster has lost the index {name}")
+
+
+async def _check_pages(site, machine, data: dict) -> None:
+    """The pages of a search with equal scores are together its whole result."""
+    if all(fact[0] == NEVER for place, state in data.items() if place[1][3:6] == b"doc" for fact in state):
+        limits = [f"0 {3 * PAGE_ROWS}", *[f"{page * PAGE_ROWS} {PAGE_ROWS}" for page in range(3)]]
+        whole, *pages = await machine.call_all([f"FT.SEARCH docs * NOCONTENT LIMIT {limit}" for limit in limits])
+        if not any(isinstance(reply, Error) for reply in [whole, *pages]):
+            keys = [key for page in pages for key in page[1:]]
+            site.world.require(keys == whole[1:], f"The pages of a search on {machine} skip or repeat keys")
 
 
 def _check_costs(site, machine) -> None:
@@ -130,9 +134,9 @@ def _check_costs(site, machine) -> None:
     open_files = sum(os.fstat(each).st_ino not in segments for each in machine.process.open_files())
     world.require(open_files <= MAX_OPEN_FILES, f"{machine} keeps {open_files} files open")
     copies = site.full_copies + world.now * (site.settings["save"] == "1 1")
-    is_tiny = "hot-memory" in site.plan.features and store.MIN_UNSAVED_BYTES <= TINY_CHECKPOINT_BYTES
-    amplification = TINY_AMPLIFICATION if is_tiny else AMPLIFICATION
-    allowed = amplification * site.changed_bytes + copies * site.peak_bytes + BYTES_A_SECOND * (world.now + 10)
+    manifests = site.changed_bytes / BYTES_A_MANIFEST + 3 * copies + 10
+    world.require(machine.disk.manifests <= manifests, f"{machine} has written {machine.disk.manifests} manifests")
+    allowed = AMPLIFICATION * site.changed_bytes + copies * site.peak_bytes + BYTES_A_SECOND * (world.now + 10)
     world.require(
         machine.disk.written <= allowed, f"{machine} has written {machine.disk.written}, over {allowed:.0f} bytes"
     )

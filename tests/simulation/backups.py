@@ -5,11 +5,11 @@ import shutil
 from contextlib import suppress
 
 from miniredis.persistence.checkpoints.checkpoints import HOLD_OVERRIDDEN
-from simulation.excuses import OUTAGES
+from simulation.disk import ROOMY_BYTES
 from simulation.mirror import stored_in
 from simulation.process import End
 from simulation.wire import Error, fields_of
-from simulation.world import Cause
+from simulation.world import OUTAGES, Cause
 
 
 def spare_machine(site):
@@ -18,6 +18,7 @@ def spare_machine(site):
     spare.settings = {"cluster-enabled": "no", "min-sync-replicas": "0", "maxmemory": "0", "maxdisk": "0"}
     spare.settings |= {"aof-checkpoints": "yes"} if "maxdisk" in site.plan.features else {}
     spare.is_spare = True
+    spare.disk.usual_capacity = spare.disk.capacity = ROOMY_BYTES
     return spare
 
 
@@ -46,7 +47,10 @@ async def back_up(site, chance) -> None:
         is_taken = await way(machine, spare)
     except FileNotFoundError as problem:
         is_taken = False
-        world.require(world.causes & OUTAGES, f"A file vanishes during a backup: {problem}")
+        world.require(
+            machine.had([Cause.RESTART]) or machine.witness is not witness or not machine.is_primary,
+            f"A file vanishes during a backup: {problem}",
+        )
     if is_taken and machine.is_primary and machine.witness is witness:
         wanted, stored = witness.promises.since(number), await loaded_by(spare)
         for area, moments in wanted.items():
@@ -66,15 +70,15 @@ async def _has_finished(machine, *figures: str) -> bool:
 
 
 async def _snapshot(machine, spare) -> bool:
-    saves = machine.info("persistence")["rdb_saves"]
+    saves, began_s = machine.info("persistence")["rdb_saves"], machine.world.now
     if isinstance(await machine.call("BGSAVE"), Error) or not await _has_finished(machine, "rdb_bgsave_in_progress"):
         return False
     figures = machine.info("persistence")
-    if (
-        figures["rdb_last_bgsave_status"] != "ok"
-        or figures["rdb_saves"] == saves
-        or "flushes" in spare.site.plan.features
-    ):
+    if machine.site.flushed_s >= began_s:  # FLUSHALL ends a snapshot, and may write one of its own
+        return False
+    if figures["rdb_last_bgsave_status"] != "ok" or figures["rdb_saves"] == saves:
+        has_cause = machine.had([Cause.DISK, Cause.RESTART], began_s) or not machine.is_primary
+        machine.world.require(has_cause or machine.promoted_s >= began_s, f"BGSAVE fails on {machine} without a cause")
         return False
     shutil.copy2(os.path.join(machine.disk.folder, machine.engine.config.string("dbfilename")), spare.disk.folder)
     return True
@@ -114,6 +118,6 @@ async def _log_files(machine, spare) -> bool:
                 shutil.copy2(os.path.join(source, file), target)
             await world.sleep(0.2 / len(names))
         is_warned = any(line[1:] == (f"{machine} log", HOLD_OVERRIDDEN) for line in world.story[first_line:])
-        return not is_warned and not world.causes & {*OUTAGES, Cause.STORAGE}
+        return not is_warned and not site.shard_had(machine, [*OUTAGES, Cause.STORAGE])
     finally:
         await site.configure({"auto-aof-rewrite-percentage": before})

@@ -17,7 +17,8 @@ from simulation import templates
 from simulation.world import EPOCH_S
 
 KINDS = list(templates.FREQUENT)
-KEYS_OF_KIND = {"doc": 12, "string": 8, "json": 5, "stream": 2, "queue": 2}
+KEYS_OF_KIND = {"doc": 12, "string": 8, "json": 5, "stream": 2, "queue": 2, "tenant": 60, "ledger": 2}
+KEYED = {*KINDS, *KEYS_OF_KIND}
 #: Clients send these with their own logic.
 OF_CLIENTS = (b"migrate", b"wait", b"waitaof", b"rm")
 MEMBERS = "a b c d 1 2 30 naïve"
@@ -42,7 +43,7 @@ POOLS = {
         "type": "string hash list",
         "path prefix": "a ab abc b",
         "colour": "red green blue",
-        "query": "* * hello world @g:{red} @g:{green|blue} -@g:{red} hel*",
+        "query": "* * hello world @g:{red} @g:{green|blue} -@g:{red} hel* @n:[0,2]",
         "ifdeq-digest ifdne-digest": "e6c632b61e964e1f 65cd25028f98f158",
     }.items()
 }
@@ -109,7 +110,7 @@ class Calls:
             elif "|" in word or word.isupper():
                 words.append(self.chance.choice(word[1:-1].split("|")).encode())
             else:
-                words.append(self.key(word[1:-1]) if word[1:-1] in KINDS else self.value(word[1:-1]))
+                words.append(self.key(word[1:-1]) if word[1:-1] in KEYED else self.value(word[1:-1]))
         return words
 
     def key(self, kind: str) -> bytes:
@@ -155,6 +156,18 @@ class Calls:
             return b"%d" % (100 + self.world.now * 300 - chance.choice([0, 0, 0, 70]))
         if name == "text":
             return b" ".join(chance.choices([b"hello", b"world", b"help", b"tree"], k=chance.choice([1, 2, 2, 50])))
+        if name == "number":
+            return b"%d" % chance.randrange(100)
+        if name == "serial":
+            return b"%d" % chance.getrandbits(40)
+        if name == "job":
+            return b"x" + chance.randbytes(chance.randrange(1000, 3000))
+        if name == "essay":  # an index takes it in several steps
+            return self.value("text") + (b" " + b"tree" * 25) * chance.choice([1, 1, 210])
+        if name == "accounts":
+            return json.dumps({"n": 0, "all": [{"name": chance.randbytes(200).hex()} for _ in range(12)]}).encode()
+        if name == "deep-path":
+            return chance.choice([b"$.all[*].p%d.q", b"$.p%d.q"]) % chance.randrange(30)
         if name == "tree":
             texts = {
                 "s": self.value("text").decode(),

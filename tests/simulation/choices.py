@@ -8,8 +8,7 @@ UNCOMPARED_GROUPS = {"server", "connection", "cluster", "pubsub"}
 COMPARED = {b"dbsize", b"flushdb", b"flushall", b"swapdb", b"select", b"echo"}
 UNCOMPARED = set(
     b"""wait waitaof migrate multi discard object|idletime object|freq pfselftest function|stats function|dump
-    script|load script|exists script|show script|flush ft.cursor|read ft.cursor|del ft.cursor|gc ft.config|get
-        ft.config|set""".split()
+    ft.cursor|read ft.cursor|del ft.cursor|gc ft.config|get ft.config|set""".split()
 )
 #: These tell inner forms, or estimates that depend on them.  Only their errors and their changes are compared.
 ONLY_SUCCESS = set(

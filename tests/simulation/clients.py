@@ -91,6 +91,12 @@ class Client:
             self.forget_primaries()
         return replies
 
+    async def follow(self, machine, commands: list) -> None:
+        for command, reply in zip(commands, await self.ask(machine, commands), strict=True):
+            if isinstance(reply, Error) and reply.code == "ASK":
+                host = reply.split()[2].split(b":")[0].decode()
+                await self.ask(next(each for each in self.site.machines if each.host == host), ["ASKING", command])
+
 
 class Worker(Client):
     """Sends commands of all kinds, alone and in transactions and scripts."""
@@ -109,24 +115,18 @@ class Worker(Client):
         elif luck < 0.2 and "transactions" in features:
             await self._transaction(machine, commands)
         elif 0.2 < luck < 0.3 and "scripts" in features:
-            await self._follow(machine, [self._script(commands)])
+            await self.follow(machine, [self.script(commands)])
         elif 0.3 < luck < 0.45 and (rare := self._rare_calls()):
-            await self._follow(machine, [*commands, self.calls.fill(chance.choice(rare))])
+            await self.follow(machine, [*commands, self.calls.fill(chance.choice(rare))])
         else:
-            await self._follow(machine, commands)
-
-    async def _follow(self, machine, commands: list) -> None:
-        for command, reply in zip(commands, await self.ask(machine, commands), strict=True):
-            if isinstance(reply, Error) and reply.code == "ASK":
-                host = reply.split()[2].split(b":")[0].decode()
-                await self.ask(next(each for each in self.site.machines if each.host == host), ["ASKING", command])
+            await self.follow(machine, commands)
 
     async def _transaction(self, machine, commands: list) -> None:
         if self.chance.random() < 0.4:
             await self.ask(machine, [["WATCH", self.calls.key(self.chance.choice(self.plan.kinds))]])
         await self.ask(machine, ["MULTI", *commands, "DISCARD" if self.chance.random() < 0.05 else "EXEC", "UNWATCH"])
 
-    def _script(self, commands: list) -> list:
+    def script(self, commands: list) -> list:
         ways = [("EVAL", templates.SCRIPT), ("EVALSHA", CONSTANT_WORDS["sha"]), ("FCALL", "run")]
         if all(map(self.site.is_read, commands)):
             ways = [("EVAL_RO", templates.SCRIPT), ("EVALSHA_RO", CONSTANT_WORDS["sha"]), ("FCALL_RO", "read")]
@@ -260,11 +260,3 @@ class Cache(Client):
                 if not has_expired and [content[-1] for *_, content in state] != [value]:
                     return f"{connection.machine} never tells {self.name} that {key} has changed"
         return ""
-
-
-def clients_of(site) -> list[Client]:
-    features = site.plan.features
-    classes = [Worker] * site.chance.choice([3, 6, 20]) + [Subscriber] * 2 * ("messages" in features)
-    classes += [Cache] * ("caching" in features) + [Flood] * ("flood" in features) + [Hoarder] * ("hoard" in features)
-    classes += [Librarian] * 3 * (site.plan.kinds.count("doc") > 1)
-    return [each(site, f"{each.__name__.lower()}{number}") for number, each in enumerate(classes)]

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from twisted.internet.defer import Deferred
 from twisted.internet.protocol import Protocol
 
-from simulation.excuses import is_explained
+from simulation.excuses import excuse_for
 from simulation.network import Connector
 from simulation.story import shown, shown_difference
 from simulation.wire import LOST, Error, Push, encode, parse, words_of
@@ -26,9 +26,16 @@ class ClientHost:
 @dataclass(eq=False)
 class Request:
     argv: list[bytes]
-    #: The causes of the time in which it was sent.
-    causes: set
+    sent_s: float
     has_run: bool = False
+    #: As it ran: whether it has waited for other nodes, whether its reply was made in pieces, and whether the log was on.
+    is_spread: bool = False
+    is_drawn: bool = False
+    had_log: bool = False
+    #: The error of the plain engine for a command whose other replies are not compared.
+    plain_error: bytes = b""
+    #: What the server showed of its state when it had refused this command of the operator.
+    reports: bytes = b""
     #: Whether it was blocked and got what it waited for.
     was_served: bool = False
     #: It has begun, but has changed nothing, and may still be refused.
@@ -45,10 +52,11 @@ class Request:
 
 
 class Connection(Protocol):
-    def __init__(self, site, machine, name: str, is_checked: bool = True) -> None:
+    def __init__(self, site, machine, name: str) -> None:
         self.site, self.world, self.machine, self.name = site, site.world, machine, name
-        #: Whether its errors need an explanation.
-        self.is_checked = is_checked
+        #: Whether its client has closed it, and whether that was because the server did not answer.
+        self.is_closed = self.has_timed_out = False
+        self.process, self.made_s = None, 0.0
         self.requests: list[Request] = []
         self.is_lost = False
         self.on_push = None
@@ -69,7 +77,7 @@ class Connection(Protocol):
     def connectionMade(self) -> None:
         address = self.transport.getHost()
         self.site.connections[b"%b:%d" % (address.host.encode(), address.port)] = self
-        self.witness = self.machine.witness
+        self.witness, self.process, self.made_s = self.machine.witness, self.transport.other.owner, self.world.now
         self._send(self.requests)
 
     def _send(self, requests: list[Request]) -> None:
@@ -79,7 +87,7 @@ class Connection(Protocol):
         """Send a pipeline, and return its replies."""
         if self.is_lost:
             return [LOST] * len(commands)
-        requests = [Request(words_of(command), self.world.causes) for command in commands]
+        requests = [Request(words_of(command), self.world.now) for command in commands]
         self.requests += requests
         if self.connected:
             self._send(requests)
@@ -90,8 +98,18 @@ class Connection(Protocol):
     def unanswered(self) -> Request | None:
         return self.requests[self._answered] if self._answered < len(self.requests) else None
 
+    def is_irreplaceable(self) -> bool:
+        """Whether it gets pushed messages, or waits for a reply that is made in pieces."""
+        verbs = [b" ".join(request.argv[:2]) for request in self.requests]
+        is_drawn = any(request.is_drawn for request in self.requests[self._answered :])
+        return is_drawn or any(b"SUBSCRIBE" in verb or verb == b"CLIENT TRACKING" for verb in verbs)
+
+    def time_out(self) -> None:
+        self.has_timed_out = True
+        self.close()
+
     def close(self) -> None:
-        self.is_checked = False
+        self.is_closed = not self.has_timed_out
         if self.connected:
             self.transport.abortConnection()
         else:
@@ -144,14 +162,14 @@ class Connection(Protocol):
             normal = request.normal or (lambda reply: reply)
             wanted = normal(parse(expected[-1])[0]) if expected else "no reply yet"
             world.fail(f"Wrong reply: {asked}{shown_difference(normal(reply), wanted)}", *self._keys_of(request))
-        elif not self.is_checked or is_explained(reply, request, self):
-            world.counts[f"refused: {reply.code}"] += 1
+        elif excuse := "client_has_left" if self.is_closed else excuse_for(reply, request, self, self.machine):
+            world.counts[f"excused: {excuse.replace('_', ' ')}"] += 1
         else:
             world.fail(f"Nothing explains {shown(reply)}: {asked}; expected {shown(expected)}", *self._keys_of(request))
 
     def transaction_of(self, request: Request) -> list[Request]:
         """The requests between MULTI and this EXEC."""
-        end = start = self.requests.index(request)
+        end = start = self.requests.index(request, max(self._answered - 20, 0))
         while start > 0 and self.requests[start - 1].argv != [b"MULTI"]:
             start -= 1
         return self.requests[start:end]

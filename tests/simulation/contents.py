@@ -10,6 +10,7 @@ from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.value import Value
+from miniredis.modules.json.value import JsonValue
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.definitions import creation_commands, definition_words, field_words, synonym_commands
 from miniredis.modules.sketches.digest import Digest
@@ -63,12 +64,14 @@ def _content(engine, value):
         # PFCOUNT caches its result in the header, also on a replica.
         return bytes(value[:8] + value[16:] if value.startswith(b"HYLL") else value)
     if isinstance(value, ListValue):
-        return tuple(value.range(0, value.size() - 1))
+        return "list", *value.range(0, value.size() - 1)
+    if isinstance(value, JsonValue):
+        return "json", value.text()
     if isinstance(value, StreamValue):
         return _stream(value)
     if isinstance(value, Digest):  # a read or a save merges its centroids
-        return value.compression, value.lowest, value.highest, value.merged_weight + value.waiting_weight
-    return value.type_name(), engine.keyspace.values.digest(value, -1)
+        return "digest", value.compression, value.lowest, value.highest, value.merged_weight + value.waiting_weight
+    return "module", value.type_name(), engine.keyspace.values.digest(value, -1)
 
 
 def _stream(value: StreamValue) -> tuple:
@@ -92,7 +95,7 @@ def _stream(value: StreamValue) -> tuple:
     ]
     blocks = value.all_blocks()
     entries = [(entry.id, *entry.items) for block in blocks for entry in block.all_entries() if not entry.is_deleted]
-    return value.last_id, value.max_deleted_id, value.entries_added, *groups, *entries
+    return "stream", value.last_id, value.max_deleted_id, value.entries_added, *groups, *entries
 
 
 def _definitions(engine):

@@ -1,66 +1,111 @@
-"""Checks the replies of queries that ask all shards of a cluster.
+"""Checks the replies of queries that ask all shards of a cluster, one by one.
 
-Each shard answers for a moment of its own, and a replica for an older one.  But all of these lie after the last audit,
-so a key that has not changed since is in the reply if and only if it matches, wherever its slot has moved.
+Each shard answers for a moment of its own while the query runs.  A replica answers for an older one, but that lies after
+the last audit.  So each key counts with one of the states that it has had in that time, wherever its slot has moved.
 """
 
 import re
 
+from simulation import scan
 from simulation.choices import value_of
-from simulation.contents import DEFINITIONS, NEVER
-from simulation.excuses import OUTAGES
+from simulation.contents import ABSENT, NEVER
 from simulation.ledger import Loss
 from simulation.story import shown
+from simulation.wire import fields_of
+from simulation.world import OUTAGES
 
-KEY = re.compile(rb"\{\w\}(doc|json|ts):\d+")
+SERIES = re.compile(rb"\{\w\}ts:\d+")
 
 
-def listing_of(argv: list[bytes]) -> list[bytes] | None:
-    """The command that lists the keys which a query must show; None if it is not checked."""
-    if argv[0] == b"FT.SEARCH" and argv[1] in (b"docs", b"trees") and argv[-3:] == [b"LIMIT", b"0", b"999"]:
-        return [*argv[:3], b"NOCONTENT", *argv[-3:]]
+def _listing_of(argv: list[bytes]) -> list[bytes] | None:
+    """The command that lists the series which a query must show; None for any other command."""
     if argv[0] in (b"TS.MRANGE", b"TS.MREVRANGE", b"TS.MGET") and not {b"GROUPBY", b"EXCLUDEEMPTY"} & {*argv}:
         return [b"TS.QUERYINDEX", *argv[argv.index(b"FILTER") + 1 :]] if b"FILTER" in argv else None
     return argv if argv[0] == b"TS.QUERYINDEX" else None
 
 
-def keys_in(reply) -> list[bytes]:
+def is_checked(argv: list[bytes]) -> bool:
+    return scan.is_judged(argv) or _listing_of(argv) is not None
+
+
+def _series_in(reply) -> list[bytes]:
     if isinstance(reply, list):
-        return [key for part in reply for key in keys_in(part)]
-    return [reply] if isinstance(reply, bytes) and KEY.fullmatch(reply) else []
+        return [key for part in reply for key in _series_in(part)]
+    return [reply] if isinstance(reply, bytes) and SERIES.fullmatch(reply) else []
 
 
-def check_cover(connection, request, database: int, began_s: float) -> None:
-    site, world, machine = connection.site, connection.world, connection.machine
-    listing, found = listing_of(request.argv), keys_in(request.reply)
-    asked = f"{connection.name} sends {shown(request.argv)} to {machine}"
-    if repeated := [key for key in found if found.count(key) > 1]:
-        world.fail(f"A query counts a key twice: {asked}", repeated[0])
-    is_search = listing[0] == b"FT.SEARCH"
-    if (
-        site.ledger.allowed_loss is Loss.ANY
-        or site.ledger.missed_tags
-        or (is_search and "flushes" in site.plan.features)
-    ):
-        return
-    lacks_shard = connection.witness.lacked_shard_s >= began_s and (request.causes | world.causes) & OUTAGES
-    database = 0 if is_search else database
-    for primary in [each for each in site.primaries() if each.is_ready]:
-        witness = primary.witness
-        with primary.process.inspected():
-            plain = witness.plain
-            if is_search:
-                plain.copy_from(primary.engine, DEFINITIONS)
-            session = plain.new_session()
-            session.context.may_block, session.context.db = False, plain.engine.keyspace.databases[database]
-            reply = value_of(plain.execute(session, listing), 2)
-            plain.engine.disconnect(session)
-        matches = set(keys_in(reply))
-        for area in witness.promises.trails if isinstance(reply, list) else ():
-            for (index, key), state in witness.mirror.states[area].items():
-                if index != database or not site.ledger.is_steady((index, key), state):
-                    continue
-                is_wrong = (key in found) != (key in matches) and (key in found or not lacks_shard)
-                if is_wrong and all(fact[0] == NEVER for fact in state):
-                    world.fail(f"A query {'has' if key in found else 'lacks'} {key}: {asked}", key)
-                world.counts["keys checked in queries of all shards"] += key in matches
+class Cover:
+    """One query, from the moment at which it begins to run."""
+
+    def __init__(self, connection, request, database: int) -> None:
+        self.site, self.world, self.machine = connection.site, connection.world, connection.machine
+        self.connection, self.request, self.database = connection, request, database
+        self._began_s, self._first = self.world.now, self.site.ledger.number if self.machine.is_primary else 0
+        self._has_new_index = self.site.has_new_index()
+
+    def check(self) -> None:
+        if scan.is_judged(self.request.argv):
+            self._check_documents()
+        else:
+            self._check_series()
+
+    def _fail(self, text: str, *keys: bytes) -> None:
+        self.world.fail(
+            f"A query {text}: {self.connection.name} sends {shown(self.request.argv)} to {self.machine}", *keys
+        )
+
+    def _may_lack(self, area: int) -> bool:
+        """Whether the server has reported a missing shard, and an outage has struck it or a shard of this slot."""
+        reply, site = self.request.reply, self.site
+        has_warning = (
+            self.request.argv[0].startswith(b"TS.") or isinstance(reply[0], int) or fields_of(reply)[b"warning"]
+        )
+        is_reported = has_warning and self.connection.witness.lacked_shard_s >= self._began_s
+        machines = [self.machine, *[mate for holder in site.holders[area] for mate in site.mates_of(holder)]]
+        return bool(is_reported) and any(each.had(OUTAGES, self._began_s) for each in machines)
+
+    def _is_unknown(self, area: int) -> bool:
+        """Whether a slot may have come back from older files, or without the keys that had just arrived."""
+        return self.site.ledger.allowed_losses[area] is Loss.ANY or area in self.site.ledger.missed_areas
+
+    def _check_documents(self) -> None:
+        site, argv = self.site, self.request.argv
+        if self._has_new_index or site.has_new_index() or site.flushed_s >= self._began_s:
+            self.world.counts["queries of a new index"] += 1
+            return
+        if any(map(self._is_unknown, site.areas)):
+            self.world.counts["queries after a loss"] += 1
+            return
+        first = 0 if site.had(OUTAGES, site.audited_s) else self._first
+        lacking = {area for area in site.areas if self._may_lack(area)}
+        states = {
+            place[1]: site.ledger.states_since(place, first) + [ABSENT] * (site.area_of(place) in lacking)
+            for place in site.ledger.places()
+            if scan.is_covered(argv[1], place)
+        }
+        if objection := scan.objection(argv, self.request.reply, states, self.world.latest_ms):
+            self._fail(*objection)
+        self.world.counts["checked queries of all shards"] += 1
+        if argv[0] == b"FT.AGGREGATE":
+            self.world.reach("an aggregation of all shards is compared")
+        if site.is_moving:
+            self.world.reach("a search of all shards runs during a move")
+
+    def _check_series(self) -> None:
+        """The plain engines know the labels.  Only series that have not changed since the last audit are judged."""
+        site, found = self.site, _series_in(self.request.reply)
+        if repeated := [key for key in found if found.count(key) > 1]:
+            self._fail("counts a key twice", repeated[0])
+        for primary in site.primaries():
+            witness = primary.witness
+            with primary.process.inspected():
+                reply = value_of(witness.plain.ask(_listing_of(self.request.argv), self.database), 2)
+            matches = set(_series_in(reply))
+            for area in witness.promises.trails if isinstance(reply, list) else ():
+                for place, state in witness.mirror.states[area].items() if not self._is_unknown(area) else ():
+                    key = place[1]
+                    if place[0] != self.database or (key in found) == (key in matches):
+                        continue
+                    is_lasting = all(fact[0] == NEVER for fact in state) and site.ledger.is_steady(place, state)
+                    if is_lasting and (key in found or not self._may_lack(area)):
+                        self._fail(f"{'has' if key in found else 'lacks'} {key}", key)

@@ -18,6 +18,8 @@ ts-duplicate-policy=last|sum; ts-retention-policy=300; ts-encoding=uncompressed;
 json-auto-create-deep-paths=yes; search-default-dialect=2; search-default-scorer=tfidf; search-cursor-read-size=2
 search-min-stem-len=2; search-min-prefix=1; acl-pubsub-default=allchannels; proto-max-bulk-len=1mb
 """)
+#: The operator changes these too.  The others of them would change rights, or make indexes differ by their age.
+CHANGING_REPLIES = [name for name in SHARED if not name.startswith(("acl-", "proto-", "search-min-stem"))]
 #: These are chosen at the start.
 FIXED = table("""
 rdbchecksum=no; dbfilename=data.rdb; appendfilename=log; appenddirname=logs; backupdirname=copies
@@ -41,8 +43,8 @@ cluster-slot-migration-log-max-len=2|1000; slowlog-log-slower-than=0|10000; slow
 commandlog-request-larger-than=64|1048576; commandlog-reply-larger-than=64|1048576; latency-tracking=yes|no
 latency-monitor-threshold=0|1; search-timeout=0|500; search-on-timeout=return|fail; timeout=0|600
 """)
-POLICIES = """allkeys-lru allkeys-lru allkeys-lfu allkeys-lrm allkeys-random volatile-lru volatile-ttl volatile-random
-noeviction""".split()
+POLICIES = """allkeys-lru allkeys-lru allkeys-lfu allkeys-lrm allkeys-random volatile-lru volatile-lfu volatile-lrm
+volatile-ttl volatile-random noeviction""".split()
 #: Short times, so that a run is short.
 BASE = {
     "repl-diskless-sync-delay": "0",
@@ -93,7 +95,8 @@ EXCUSED = {
         bf.max-filter-bytes""",
 }
 
-#: Sizes of slices, buffers and segments that no directive sets, with tiny values.  Compiled modules keep their own.
+#: Sizes of slices, buffers and segments that no directive sets, with tiny values.  Compiled code must look them up,
+#: so they are not `Final` there.
 CONSTANTS = table("""
 keyspace.segments.output.MIN_SEGMENT_BYTES=2048; keyspace.segments.merging.MIN_WASTE_BYTES=512
 keyspace.segments.text.BLOCK_RECORDS=4; keyspace.segments.backing.STEP_ENTRIES=4
@@ -108,5 +111,6 @@ replication.primary_link.COMMANDS_AT_ONCE=3
 replication.incoming.KEYS_A_STEP=3; replication.primary.PIECE_BYTES=4096; modules.search.ft.searching.MATCHES_AT_ONCE=8
 modules.search.ft.searching.KEYS_AT_ONCE=2; modules.search.ft.searching.SHOWN_AT_ONCE=2
 server.protocol.COMMANDS_A_TURN=3; cluster.migration.long_queues.LONG_BYTES=0
-cluster.migration.long_queues.REQUEST_COMMANDS=3
+cluster.migration.long_queues.REQUEST_COMMANDS=3; cluster.migration.slot_senders.REQUEST_COMMANDS=3
+cluster.migration.slot_stream.MAX_CREDIT_BYTES=200; cluster.migration.slot_stream.MIN_CREDIT_BYTES=200
 """)

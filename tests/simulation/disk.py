@@ -7,6 +7,7 @@ the synced one on, and the names as they were at some moment, but in no folder o
 import os
 import shutil
 import stat
+from pathlib import Path
 
 from miniredis.real_time import untouched
 
@@ -14,6 +15,8 @@ from miniredis.real_time import untouched
 posix = untouched("os")
 BLOCK_BYTES = 512
 ROOMY_BYTES = 1 << 36
+#: Producers must stop after about 300 KB of data on such a disk.
+SMALL_BYTES = 2_200_000
 
 
 def os_error(number: int) -> OSError:
@@ -34,8 +37,15 @@ class Disk:
         self.spared_calls = 0
         #: If set, calls fail only while this function returns True.
         self.fails_while = None
-        self.capacity = ROOMY_BYTES
+        self.usual_capacity = self.capacity = ROOMY_BYTES
         self.written = self.failures = 0
+        #: When a call has last failed, also for lack of room.
+        self.refused_s = -1.0
+        #: The number of manifests that were put in place.  `written` leaves them out.
+        self.manifests = 0
+        #: Whether the files of the configuration are mounted one by one, as in a container.  They cannot be replaced,
+        #: and the faults of this disk spare their bytes.
+        self.has_mounts = False
         #: By inode: a descriptor that keeps a deleted file readable, and the synced size.
         self._held: dict[int, int] = {}
         self._synced: dict[int, int] = {}
@@ -52,8 +62,12 @@ class Disk:
         return self.spared_calls < 0 and self.chance.random() < self.failing[kind]
 
     def heal(self) -> None:
-        self.failing, self.capacity, self.delay_s = {}, ROOMY_BYTES, self.usual_delay_s
+        self.failing, self.capacity, self.delay_s = {}, self.usual_capacity, self.usual_delay_s
         self.fails_while = None
+
+    def is_mounted(self, file: int | str) -> bool:
+        paths = Path(self.folder).glob("*.conf") if self.has_mounts else ()
+        return any(os.path.exists(file) and os.path.samestat(os.stat(file), path.stat()) for path in paths)
 
     def _files(self) -> dict[int, str]:
         paths = [os.path.join(folder, name) for folder, _, names in os.walk(self.folder) for name in names]

@@ -1,90 +1,247 @@
-"""Which errors a limit or a mishap explains.  Any other error must be the plain engine's too."""
+"""Proofs of the errors that the plain engine does not give.  An error without a proof fails the run.
 
+A proof shows that the server was in the state that the error names while the request was on its way (conditions.py).
+Where only a fault leads to that state, it also shows a mishap or an operation on the machines that the state depends on.
+No error is excused by the name of its command.  refusals.py has the proofs for the commands of the operator.
+"""
+
+import re
+
+from miniredis.dispatch.gates import GATE_LOADING, GATE_STALE, GATE_WRITES_REFUSED
+from miniredis.keyspace.slots import COMING, LEAVING, OURS, UNSERVED
 from simulation.wire import Error
-from simulation.world import Cause
+from simulation.world import OUTAGES, Cause
 
-#: What can change or take away a primary.
-OUTAGES = {Cause.RESTART, Cause.NETWORK, Cause.STALL, Cause.DISK, Cause.FAILOVER, Cause.PASSWORD}
-#: Errors after which it is unknown whether the command has run.
-UNKNOWN_OUTCOMES = {
-    "LOST": OUTAGES | {Cause.RESHARD},
-    "UNCONFIRMED": OUTAGES,
-    "UNBLOCKED": OUTAGES,
-}
-#: Errors of commands that have not run, or have only waited.
-REFUSALS = {
-    "LOADING": OUTAGES,
-    "MASTERDOWN": OUTAGES,
-    "NOREPLICAS": OUTAGES,
-    "NOQUORUM": OUTAGES,
-    "READONLY": OUTAGES,
-    "CLUSTERDOWN": OUTAGES | {Cause.RESHARD},
-    "MOVED": OUTAGES | {Cause.RESHARD},
-    "ASK": {Cause.RESHARD, Cause.RESTART},
-    "TRYAGAIN": OUTAGES | {Cause.RESHARD},
-    "MISCONF": {Cause.DISK},
-    "NOAUTH": {Cause.PASSWORD},
-    "WRONGPASS": {Cause.PASSWORD},
-}
-#: Parts of errors that have no code of their own.
-TEXTS = {
-    b"non local key": OUTAGES | {Cause.RESHARD},
-    b"cluster is down": OUTAGES | {Cause.RESHARD},
-    b"replica instances": OUTAGES,
-    b"appendonly is disabled": {Cause.STORAGE},
-}
 DISK_TEXTS = (b"Input/output error", b"Too many open files", b"No space left")
 REFUSED_TRANSACTION = b"EXECABORT Transaction discarded because of: "
+#: After these errors it is unknown whether the command has run.  All others claim that it has changed nothing.
+UNKNOWN_OUTCOMES = ("LOST", "UNCONFIRMED", "UNBLOCKED")
+#: Each pattern of errors with its proof.  The first one that matches decides.
+PROOFS: list = []
 
 
 def is_of_disk(message: bytes) -> bool:
     return any(text in message for text in DISK_TEXTS)
 
 
-def _is_slowed_replica(machine) -> bool:
-    """Whether its stream waits for a checkpoint.  In tiny slices that can outlast the time limit of a read."""
-    primary = machine.site.followed_by(machine)
-    is_behind = primary is not None and primary.is_ready and machine.offset() < primary.offset()
-    return is_behind and {"hot-memory", "tiny"} <= machine.site.plan.features
+class Case:
+    """One error, and what has happened between its request and its arrival."""
+
+    def __init__(self, error: Error, request, connection, machine) -> None:
+        self.error, self.request, self.connection = error, request, connection
+        self.site, self.machine, self.witness = connection.site, machine, machine.witness
+        if machine is connection.machine:
+            self.witness = connection.witness
+        self.since_s = request.sent_s
+        self.conditions = self.machine.conditions.since(self.since_s)
+        queued = connection.transaction_of(request) if request.argv[0] == b"EXEC" else []
+        self.words = [word for each in [request, *queued] for word in each.argv]
+
+    def was(self, holds) -> bool:
+        return any(map(holds, self.conditions))
+
+    def has_changed(self, part: str) -> bool:
+        return len({getattr(each, part) for each in self.conditions}) > 1
+
+    def had_slot(self, holds) -> bool:
+        """Whether the slot of the request's keys was in such a state."""
+        slots = {self.site.area_of((0, word)) for word in self.words} - {None}
+        return any(holds(each.slots[slot]) for each in self.conditions if each.slots for slot in slots)
+
+    def on_machine(self, *causes: Cause) -> bool:
+        return self.machine.had(causes, self.since_s)
+
+    def in_shard(self, *causes: Cause) -> bool:
+        return any(each.had(causes, self.since_s) for each in self.site.mates_of(self.machine))
+
+    def anywhere(self, *causes: Cause) -> bool:
+        return self.site.had(causes, self.since_s)
+
+    def asks_shards(self) -> bool:
+        """Whether the command has begun, and has asked other nodes."""
+        return self.site.is_cluster and self.request.is_spread
+
+    def waited_s(self) -> float:
+        return self.site.world.now - self.since_s
 
 
-def _is_about_definitions(error: Error, request, site) -> bool:
-    """In a cluster the plain engine does not follow the definitions of indexes, so it cannot judge their changes."""
-    if not request.argv[0].startswith(b"FT.") or request.expected is not None:
-        return False
-    return error.code == "NODEFINITIONS" or not site.is_read(request.argv)
+def proves(pattern: bytes, is_first: bool = False):
+    def register(proof):
+        PROOFS.insert(0 if is_first else len(PROOFS), (re.compile(pattern), proof))
+        return proof
+
+    return register
 
 
-def is_explained(error: Error, request, connection) -> bool:
-    causes = request.causes | connection.world.causes
+def excuse_for(error: Error, request, connection, machine) -> str:
+    """The name of the proof that this machine may give the error; empty if there is none."""
     error = Error(error.removeprefix(REFUSED_TRANSACTION))
-    if error.code == "UNCONFIRMED" and _is_slowed_replica(connection.machine):
+    if request.expected and not request.is_refusable and error.code not in UNKNOWN_OUTCOMES:
+        return ""
+    if error == request.plain_error:
+        return "plain_engine_has_that_error"
+    proof = next((proof for pattern, proof in PROOFS if pattern.search(error)), None)
+    return proof.__name__.strip("_") if proof and proof(Case(error, request, connection, machine)) else ""
+
+
+# -- connections
+
+
+@proves(rb"^LOST")
+def _connection_was_ended(case: Case) -> bool:
+    connection, machine = case.connection, case.machine
+    if connection.process is None:  # it was never made
+        return case.was(lambda each: not each.is_running) or machine.process.is_stopping
+    if not connection.process.is_alive or connection.process.is_stopping or connection.transport.was_broken:
         return True
-    if error.code in UNKNOWN_OUTCOMES:
-        return bool(causes & UNKNOWN_OUTCOMES[error.code])
-    if request.expected and not request.is_refusable:
+    if connection.has_timed_out:
+        return case.in_shard(*OUTAGES)
+    if machine.is_sentinel:
         return False
-    if error.code == "EXECABORT":
-        return any(isinstance(each.reply, Error) for each in connection.transaction_of(request))
-    if error.code == "SEARCH_INDEX_NOT_FOUND" and request.has_run and request.expected is None:
-        return True  # searches are not compared while an index is new
-    if error.code == "READONLY" and Cause.RESHARD in causes and connection.witness.engine.role.is_replica:
-        return True  # clients ask any node while a slot has no owner, and a script without flags begins on a replica
-    if error.code == "NOSCRIPT":
-        return True  # the cache of scripts promises nothing
-    if connection.site.is_cluster and request.has_run and _is_about_definitions(error, request, connection.site):
+    if case.witness.killed_clients_s >= connection.made_s:
         return True
-    if error.code == "SEARCH_TIMEOUT" and connection.witness.lacked_shard_s >= 0:
-        return bool(causes & OUTAGES)  # a shard was silent
-    if error.code == "OOM" and connection.site.is_cluster and request.argv[0].startswith(b"FT."):
-        witnesses = [connection.witness, *[each.witness for each in connection.site.machines if each.witness]]
-        return Cause.DISK in causes or any(each.room.may_refuse() for each in witnesses)  # it asks other shards
-    if error.code == "OOM":
-        return Cause.DISK in causes or connection.witness.room.may_refuse()
-    if error.code == "NOPERM" or b"ACL failure" in error:
-        return connection.witness.forbids(connection, request)
-    if is_of_disk(error):
-        return Cause.DISK in causes
-    return bool(causes & REFUSALS.get(error.code, set())) or any(
-        text in error and causes & TEXTS[text] for text in TEXTS
+    if machine.disk.refused_s >= case.since_s and case.on_machine(Cause.DISK):  # the log lacks a write that has run
+        return True
+    # An error cannot take the place of a pushed message, or of a part of a long reply.
+    return case.site.is_synchronous and connection.is_irreplaceable() and _replicas_did_not_confirm(case)
+
+
+@proves(rb"^(NOAUTH|WRONGPASS)")
+def _password_differed(case: Case) -> bool:
+    if case.asks_shards():
+        return case.anywhere(Cause.PASSWORD)
+    greeting = case.connection.requests[0]
+    given = greeting.argv[-1] if b"AUTH" in greeting.argv else b""
+    return any(each.password != given for each in case.machine.conditions.since(greeting.sent_s) if each.is_running)
+
+
+@proves(rb"^NOPERM TSDB")
+def _series_was_forbidden(case: Case) -> bool:
+    """Another shard has a series that the guest may not read."""
+    keys = [key for _, key in case.site.ledger.places() if key.startswith((b"{c}ts:", b"{d}ts:"))]
+    return b"guest" in case.connection.requests[0].argv and bool(keys)
+
+
+@proves(rb"^NOPERM|ACL failure")
+def _user_lacks_right(case: Case) -> bool:
+    queued = case.connection.transaction_of(case.request) if case.request.argv[0] == b"EXEC" else []
+    return any(case.witness.forbids(case.connection, each) for each in [case.request, *queued])
+
+
+@proves(rb"^EXECABORT")
+def _queued_command_was_refused(case: Case) -> bool:
+    return any(isinstance(each.reply, Error) for each in case.connection.transaction_of(case.request))
+
+
+# -- roles
+
+
+@proves(rb"^LOADING")
+def _server_was_loading(case: Case) -> bool:
+    machines = case.site.machines if case.asks_shards() else [case.machine]
+    return any(
+        any(each.gates & GATE_LOADING for each in machine.conditions.since(case.since_s))
+        and any(mate.had(OUTAGES, case.since_s) for mate in case.site.mates_of(machine))
+        for machine in machines
     )
+
+
+@proves(rb"^READONLY|replica instances")
+def _server_was_replica(case: Case) -> bool:
+    """mirror.py demands a cause for each change of a role, and for each slot that is lost."""
+    return case.was(lambda each: each.is_replica)
+
+
+@proves(rb"^UNBLOCKED")
+def _role_has_changed(case: Case) -> bool:
+    return case.was(lambda each: each.is_replica) and case.in_shard(*OUTAGES)
+
+
+@proves(rb"^MASTERDOWN")
+def _replica_had_no_primary(case: Case) -> bool:
+    return case.was(lambda each: each.gates & GATE_STALE or each.is_unconfirmed) and case.in_shard(*OUTAGES)
+
+
+@proves(rb"^(NOREPLICAS|NOQUORUM)")
+def _primary_lacked_replicas(case: Case) -> bool:
+    return case.was(lambda each: each.is_unconfirmed or each.gates & GATE_WRITES_REFUSED) and case.in_shard(*OUTAGES)
+
+
+@proves(rb"^UNCONFIRMED")
+def _replicas_did_not_confirm(case: Case) -> bool:
+    has_ended = (
+        case.has_changed("history") or case.has_changed("is_replica") or case.was(lambda each: each.is_unconfirmed)
+    )
+    is_late = case.waited_s() * 1000 >= int(case.site.settings["sync-replication-timeout"])
+    return (has_ended or is_late) and case.in_shard(*OUTAGES)
+
+
+# -- slots
+
+
+@proves(rb"^MOVED|non local key")
+def _slot_was_elsewhere(case: Case) -> bool:
+    return case.had_slot(lambda state: state != OURS)
+
+
+@proves(rb"^ASK ")
+def _slot_was_leaving(case: Case) -> bool:
+    return case.had_slot(lambda state: state == LEAVING)
+
+
+@proves(rb"^TRYAGAIN Multiple keys")
+def _slot_was_open(case: Case) -> bool:
+    return case.had_slot(lambda state: state in (LEAVING, COMING))
+
+
+@proves(rb"^TRYAGAIN The index was created anew|^NODEFINITIONS|^SEARCH_|^Alias|^Unknown (Index|alias)")
+def _definitions_differed(case: Case) -> bool:
+    if case.error.code == "SEARCH_TIMEOUT":
+        return _shard_did_not_answer(case) and case.witness.lacked_shard_s >= case.since_s
+    return case.asks_shards() and case.site.disagreed_since(case.since_s)
+
+
+@proves(rb"^CLUSTERDOWN Hash slot not served")
+def _slot_had_no_owner(case: Case) -> bool:
+    return case.had_slot(lambda state: state == UNSERVED) and case.anywhere(*OUTAGES, Cause.RESHARD)
+
+
+@proves(rb"^CLUSTERDOWN The cluster is down|cluster is down")
+def _cluster_was_down(case: Case) -> bool:
+    return case.was(lambda each: each.is_cluster_down) and case.anywhere(*OUTAGES)
+
+
+@proves(rb"^CLUSTERDOWN .*(does not answer|No node has answered)|^TRYAGAIN No node has answered")
+def _shard_did_not_answer(case: Case) -> bool:
+    """An outage has struck this node, or the shard that the error names."""
+    named = [each for each in case.site.machines if b"%b:" % each.host.encode() in case.error] or case.site.machines
+    mates = [case.machine, *[mate for each in named for mate in case.site.mates_of(each)]]
+    return case.request.has_run and any(each.had(OUTAGES, case.since_s) for each in mates)
+
+
+@proves(rb"^TRYAGAIN")
+def _owner_was_undecided(case: Case) -> bool:
+    machines = case.site.machines if case.asks_shards() else [case.machine]
+    is_undecided = any(each.undecided for machine in machines for each in machine.conditions.since(case.since_s))
+    return is_undecided and case.anywhere(*OUTAGES, Cause.RESHARD)
+
+
+# -- room and disks
+
+
+@proves(rb"^OOM")
+def _room_was_short(case: Case) -> bool:
+    machines = [each for each in case.site.machines if each.witness] if case.asks_shards() else []
+    rooms = [case.witness.room, *[each.witness.room for each in machines]]
+    return any(room.may_refuse(case.error, case.words, case.since_s) for room in rooms)
+
+
+@proves(b"|".join([b"^MISCONF", *DISK_TEXTS]))
+def _disk_has_failed(case: Case) -> bool:
+    machines = case.site.machines if case.asks_shards() else [case.machine]
+    return any(each.had([Cause.DISK], case.since_s) and each.disk.refused_s >= case.site.audited_s for each in machines)
+
+
+@proves(rb"appendonly is disabled")
+def _log_was_off(case: Case) -> bool:
+    return case.request.has_run and not case.request.had_log

@@ -8,14 +8,14 @@ from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.keyspace.slots import LEAVING, OURS, SLOTS, key_slot
 from miniredis.persistence.checkpoints import checkpoints
 from simulation import directives, resharding, templates
-from simulation.contents import DEFINITIONS
+from simulation.contents import DEFINITIONS, state_at
 from simulation.excuses import is_of_disk
 from simulation.ledger import Ledger, Loss
 from simulation.machine import PORT, Machine
 from simulation.network import Network
 from simulation.story import shown
 from simulation.wire import Error
-from simulation.world import Cause
+from simulation.world import STILL, Cause
 
 #: All clients together send about one pipeline in this time after an event, and ever fewer while nothing happens.
 BUSY_PAUSE_S = 0.005
@@ -29,15 +29,17 @@ class Site:
     """One server, or a primary whose replicas the operator or sentinels direct."""
 
     is_cluster = False
-    tags = "ab"
+    #: The hash tags of all clients, and those whose slots are often empty.
+    tags, sparse_tags = "ab", ""
 
     def __init__(self, world, plan) -> None:
         self.world, self.plan, self.chance = world, plan, world.chance("site")
         self.network = Network(world, max(self.chance.choice([1 << 12, 1 << 16, 1 << 20]), 4 * plan.large_bytes))
-        self.ledger = Ledger(world)
+        self.ledger = Ledger(world, self.area_of)
         self.is_synchronous = plan.installation in ("group", "sync-cluster")
         self.settings = directives.BASE | plan.settings | {"min-sync-replicas": str(int(self.is_synchronous))}
-        self._areas = {b"{%c}" % tag: key_slot(bytes([tag])) * self.is_cluster for tag in self.tags.encode()}
+        tags = (self.tags + self.sparse_tags).encode()
+        self._areas = {b"{%c}" % tag: key_slot(bytes([tag])) * self.is_cluster for tag in tags}
         self.areas = sorted(set(self._areas.values()))
         self.machines: list[Machine] = []
         self.sentinels: list[Machine] = []
@@ -46,8 +48,14 @@ class Site:
         self.connections: dict = {}
         self.is_quiet = True
         self.last_event = 0.0
-        #: The replica to which the operator is handing over.
-        self.successor = None
+        #: The replica to which the operator is handing over, and the one that it is resetting.
+        self.successor = self.resetting = None
+        #: For each area, the machines that have been its primary since the last audit.
+        self.holders: dict[int, set] = {area: set() for area in self.areas}
+        #: The usual indexes that were there at the beginning of the round.
+        self.indexes: list[bytes] = []
+        #: The last audit, flush, change of directives and change of an index; and when nodes had different indexes.
+        self.audited_s = self.flushed_s = self.configured_s = self.defined_s = self.differed_s = -1.0
         #: The bytes that changes justify on each disk, and the number of times that all data may be written.
         self.changed_bytes = self.full_copies = self.peak_bytes = 0
         self.has_mishaps = self.is_moving = False
@@ -57,6 +65,10 @@ class Site:
         self.old_folders = None
         self.commands = self._victim = None
         self._machine_count = 0
+        self._healthy_times: list[float] = []
+        #: When a primary has last got an area.
+        self.changed_owner_s = -1.0
+        self.node_timeout_s = int(self.settings["cluster-node-timeout"]) / 1000
         self._primary = None
 
     def new_machine(self, is_sentinel: bool = False) -> Machine:
@@ -72,6 +84,13 @@ class Site:
         if self.busy_tag:
             return self.network.delay_s * len(self.clients) / 2
         return min(BUSY_PAUSE_S * (1 + 60 * (self.world.now - self.last_event) ** 2) * len(self.clients), 0.6)
+
+    async def keep_busy(self, seconds: float) -> None:
+        """Let the clients work at full speed."""
+        end_s = self.world.now + seconds
+        while self.world.now < end_s:
+            self.last_event = self.world.now
+            await self.world.sleep(0.05)
 
     def is_read(self, argv: list[bytes]) -> bool:
         return bool(self.commands.find(argv).flags & READONLY)
@@ -91,18 +110,61 @@ class Site:
         """A machine that may go down now."""
         return chance.choice(self.machines + self.primaries()) if self.survives_any_crash() else self._victim
 
+    # -- causes
+
+    def strike(self, cause: Cause, *machines: Machine) -> None:
+        for machine in machines:
+            machine.causes[cause] = STILL
+
+    def end_causes(self) -> None:
+        self._healthy_times.append(self.world.now)
+        for machine in self.machines + self.sentinels:
+            machine.causes = {cause: min(end_s, self.world.now) for cause, end_s in machine.causes.items()}
+
+    def mates_of(self, machine: Machine) -> list[Machine]:
+        """The machines on which the role of this one depends."""
+        return [each for each in self.machines + self.sentinels if each.shard == machine.shard]
+
+    def shard_had(self, machine: Machine, causes, since_s: float = STILL) -> bool:
+        return any(each.had(causes, since_s) for each in self.mates_of(machine))
+
+    def had(self, causes, since_s: float = STILL) -> bool:
+        return any(each.had(causes, since_s) for each in self.machines + self.sentinels)
+
+    def changed_roles(self, machine: Machine, since_s: float) -> bool:
+        """Whether its shard had not recovered from an earlier failover at that time."""
+        healthy_s = max([0, *[end_s for end_s in self._healthy_times if end_s < since_s]])
+        return any(each.changed_role_s >= healthy_s for each in self.mates_of(machine))
+
+    # -- indexes
+
+    def has_new_index(self) -> bool:
+        """Whether a server is still indexing the keys that were there before one of the usual indexes."""
+        return any({b"docs", b"trees"} & {*each.witness.new_indexes()} for each in self.machines if each.is_ready)
+
+    def definitions_differ(self) -> bool:
+        found = [state_at(each.engine, DEFINITIONS) for each in self.machines if each.is_ready]
+        return len({frozenset(fact for fact in state if fact[2][0][0] != b"FUNCTION") for state in found}) > 1
+
+    def disagreed_since(self, since_s: float) -> bool:
+        """Whether the nodes had different indexes then, or may have got them by a change or a flush."""
+        return max(self.differed_s, self.defined_s, self.flushed_s) >= since_s or self.definitions_differ()
+
     # -- what witnesses report
 
-    def allow_loss(self, loss: Loss) -> None:
-        if not self.is_synchronous:
-            self.ledger.allowed_loss = max(self.ledger.allowed_loss, loss)
+    def allow_loss(self, loss: Loss, *machines: Machine) -> None:
+        """For the areas that the shards of these machines have served since the last audit."""
+        shards = {machine.shard for machine in machines}
+        areas = [area for area in self.areas if any(each.shard in shards for each in self.holders[area])]
+        self.ledger.allow_loss(loss, [] if self.is_synchronous else areas)
 
     def note_promotion(self, machine: Machine) -> None:
         self.world.tell("operator", f"{machine} has become a primary")
         self.world.counts["promotions"] += 1
-        if machine is not self.successor or self.world.causes & {Cause.NETWORK, Cause.STALL, Cause.RESTART}:
-            self.allow_loss(Loss.SINCE_AUDIT)
-            self.ledger.missed_tags |= machine.arrived_tags
+        machine.promoted_s = self.world.now
+        if machine is not self.successor or self.shard_had(machine, [Cause.NETWORK, Cause.STALL, Cause.RESTART]):
+            self.allow_loss(Loss.SINCE_AUDIT, machine)
+            self.ledger.missed_areas |= machine.arrived_areas
 
     def note_change(self, engine, place) -> None:
         """A checkpoint writes the whole value after any change of it, but only some blocks of a queue in pages."""
@@ -115,8 +177,8 @@ class Site:
                 size = min(size, block + checkpoints.PAGED_BYTES)
             self.changed_bytes += size
 
-    def report_defect(self, text: str, defect: BaseException) -> None:
-        if not (Cause.DISK in self.world.causes and is_of_disk(f"{defect} {defect!r}".encode())):
+    def report_defect(self, text: str, defect: BaseException, machine: Machine | None) -> None:
+        if not (machine and machine.had([Cause.DISK]) and is_of_disk(f"{defect} {defect!r}".encode())):
             self.world.fail(f"{text}\n{''.join(traceback.format_exception(defect))}")
 
     # -- set-up
@@ -135,22 +197,26 @@ class Site:
         for sentinel in self.sentinels:
             sentinel.write_configuration([f"sentinel {line}" for line in watching])
             sentinel.start()
+        self.strike(Cause.RESTART, *self.sentinels)
         for machine in self.machines if self.sentinels else ():
             machine.settings.clear()
 
     async def start_all(self, machines: list[Machine]) -> None:
+        self.strike(Cause.RESTART, *machines)
         for machine in machines:
             machine.start()
         await self.demand(lambda: "" if all(each.is_ready for each in machines) else "a server does not start")
         self.commands = machines[0].witness.plain.engine.commands
 
     async def define(self) -> None:
+        """Before each round, since a flush or a loss of data may have taken the library and the indexes."""
         for machine in self.primaries():
             if "scripts" in self.plan.features:
-                await machine.call("FUNCTION", "LOAD", templates.LIBRARY)
+                await machine.call("FUNCTION", "LOAD", "REPLACE", templates.LIBRARY)
         for kind, index in zip(("doc", "json"), templates.INDEXES, strict=True):
-            if kind in self.plan.kinds:
+            if kind in self.plan.kinds and not self.primaries()[0].has_index(index.split()[1].encode()):
                 await self.primaries()[0].call(*index.split())
+        self.indexes = [name for name in (b"docs", b"trees") if self.primaries()[0].has_index(name)]
 
     async def demand(self, problem, seconds: float = PATIENCE_S) -> None:
         text = await self.world.until(problem, seconds)
@@ -167,17 +233,22 @@ class Site:
     async def configure(self, settings: dict[str, str]) -> None:
         """Change directives on one server after the other, and for their next starts."""
         self.world.tell("operator", f"sets {settings}")
-        self.settings |= settings
+        self.settings |= {name: value for name, value in settings.items() if name not in directives.SHARED}
+        self.plan.shared |= {name: value for name, value in settings.items() if name in directives.SHARED}
         for machine in self.chance.sample(self.machines, len(self.machines)) if settings else ():
             await self.insist(machine, "CONFIG", "SET", *[word for pair in settings.items() for word in pair])
+            self.configured_s = self.world.now
 
     # -- roles
 
     def primaries(self) -> list[Machine]:
         return [machine for machine in self.machines if machine.is_primary]
 
+    def owners_of(self, slot: int) -> list[Machine]:
+        return [each for each in self.primaries() if each.witness.mirror.slot_state(slot) in (OURS, LEAVING)]
+
     def primary_of(self, slot: int = 0) -> Machine:
-        return self.chance.choice(self.primaries() or self.machines)
+        return self.chance.choice(self.owners_of(slot) or self.machines)
 
     def followed_by(self, machine: Machine) -> Machine | None:
         """The machine that this one replicates."""
@@ -261,7 +332,8 @@ class Site:
 
 class ClusterSite(Site):
     is_cluster = True
-    tags = "abcd"
+    #: The sparse slots are near that of `a`, one on each side.
+    tags, sparse_tags = "abcd", "em"
 
     async def set_up(self) -> None:
         self.settings |= {"cluster-enabled": "yes", "cluster-databases": str(self.plan.databases)}
@@ -271,6 +343,7 @@ class ClusterSite(Site):
         await self.start_all(self.machines)
         primaries, replicas = self.machines[: len(shape)], self.machines[len(shape) :]
         for number, machine in enumerate(primaries):
+            machine.shard = number
             first, end = (SLOTS * part // len(shape) for part in (number, number + 1))
             await self.insist(machine, "CLUSTER", "SET-CONFIG-EPOCH", number + 1)
             await self.insist(machine, "CLUSTER", "ADDSLOTSRANGE", first, end - 1)
@@ -278,6 +351,7 @@ class ClusterSite(Site):
             await self.introduce(machine)
         for primary, count in zip(primaries, shape, strict=True):
             for _ in range(count):
+                replicas[-1].shard = primary.shard
                 await self.insist(replicas.pop(), "CLUSTER", "REPLICATE", self.id_of(primary))
 
     async def introduce(self, machine: Machine) -> None:
@@ -289,12 +363,6 @@ class ClusterSite(Site):
 
     def id_of(self, machine: Machine) -> str:
         return machine.peek("CLUSTER MYID").split()[1].decode()
-
-    def owners_of(self, slot: int) -> list[Machine]:
-        return [each for each in self.primaries() if each.witness.mirror.slot_state(slot) in (OURS, LEAVING)]
-
-    def primary_of(self, slot: int = 0) -> Machine:
-        return self.chance.choice(self.owners_of(slot) or self.machines)
 
     async def repair(self) -> None:
         await resharding.close_open_slots(self)

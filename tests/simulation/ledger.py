@@ -8,6 +8,7 @@ An *area* is the data that changes atomically: everything, or in a cluster one s
    allow that loss.
 """
 
+from bisect import bisect_right
 from collections import defaultdict
 from dataclasses import dataclass, field
 from enum import IntEnum
@@ -33,14 +34,14 @@ class Moment:
 
 
 class Ledger:
-    def __init__(self, world) -> None:
-        self.world = world
+    def __init__(self, world, area_of) -> None:
+        self.world, self._area_of = world, area_of
         #: Orders all moments and all changes of keys.
         self.number = 0
         self.moments: dict[int, list[Moment]] = defaultdict(lambda: [Moment(0, {})])
-        self.allowed_loss = Loss.NONE
-        #: The hash tags of slots whose arrival a promoted replica may have missed.  Their keys may be absent.
-        self.missed_tags: set[bytes] = set()
+        self.allowed_losses: dict[int, Loss] = defaultdict(lambda: Loss.NONE)
+        #: The slots whose arrival a promoted replica may have missed.  Their keys may be absent.
+        self.missed_areas: set[int] = set()
         #: By place: its states since the last audit with their numbers, and the number of the acknowledged one.
         self._histories: dict = defaultdict(lambda: [(0, ABSENT)])
         self._acknowledged: dict = {}
@@ -91,7 +92,7 @@ class Ledger:
         return self.number
 
     def _allowed(self, place):
-        floor = 0 if self.allowed_loss else self._acknowledged.get(place, 0)
+        floor = 0 if self.allowed_losses[self._area_of(place)] else self._acknowledged.get(place, 0)
         for number, state in reversed(self._histories[place]):
             yield number, state
             if number <= floor:
@@ -99,15 +100,27 @@ class Ledger:
 
     def number_of(self, place, state: frozenset) -> int | None:
         """The number of a state that a primary may have now; None if it has lost an acknowledged write."""
-        if self.allowed_loss is Loss.ANY:
+        if self.allowed_losses[self._area_of(place)] is Loss.ANY:
             return 0
-        found = 0 if not state and place[1][:3] in self.missed_tags else None
+        found = 0 if not state and self._area_of(place) in self.missed_areas else None
         for number, known in self._allowed(place):
             if known is state and state:
                 return number
             if agree(known, state, self.world.latest_ms):
                 found = number
         return found
+
+    def allow_loss(self, loss: Loss, areas) -> None:
+        for area in areas:
+            self.allowed_losses[area] = max(self.allowed_losses[area], loss)
+
+    def places(self) -> list:
+        return list(self._histories)
+
+    def states_since(self, place, first: int) -> list[frozenset]:
+        """The state that a key had at this number, and all later ones."""
+        history = self._histories[place]
+        return [state for _, state in history[bisect_right(history, first, key=lambda each: each[0]) - 1 :]]
 
     def is_steady(self, place, state: frozenset) -> bool:
         """Whether a key has had this state ever since the last audit."""
@@ -139,5 +152,5 @@ class Ledger:
         self._histories.clear()
         self._histories.update({place: [(0, state)] for place, state in states.items()})
         self._acknowledged.clear()
-        self.missed_tags.clear()
-        self.allowed_loss = Loss.NONE
+        self.missed_areas.clear()
+        self.allowed_losses.clear()

@@ -12,15 +12,17 @@ from miniredis.app.programs.options import start_or_exit
 from miniredis.app.service import ListenFailed
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.engine_commands.info import render_info
+from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.resp.encoder import encode_reply
+from simulation.conditions import Conditions
 from simulation.connection import OPERATOR, Connection
-from simulation.disk import Disk
+from simulation.disk import SMALL_BYTES, Disk
 from simulation.ledger import Loss
 from simulation.process import End, Process
 from simulation.story import shown
 from simulation.wire import Error, words_of
 from simulation.witness import Witness
-from simulation.world import Cause
+from simulation.world import STILL, Cause
 
 PORT = 6379
 CALL_TIMEOUT_S = 20
@@ -36,6 +38,16 @@ class Machine:
         self.site, self.world, self.network = site, site.world, site.network
         self.name, self.host, self.is_sentinel = f"m{number}", f"10.0.0.{number}", is_sentinel
         self.disk = Disk(self.world, os.path.join(self.world.folder, self.name))
+        self.disk.has_mounts = "mounts" in site.plan.features
+        if "small-disk" in site.plan.features:
+            self.disk.usual_capacity = self.disk.capacity = SMALL_BYTES
+        #: The machines that serve the same slots have the same number.
+        self.shard = 0
+        #: For each cause that has struck it: when the installation was healthy again.
+        self.causes: dict[Cause, float] = {}
+        self.conditions = Conditions(self)
+        #: When it has last become a primary, and when it has last changed its role.
+        self.promoted_s = self.changed_role_s = -1.0
         #: The time that a step of work takes.
         self.step_s = self.disk.chance.choice([2e-6, 2e-5, 1e-4, 3e-4])
         self.clock_error_s = 0.0
@@ -45,8 +57,8 @@ class Machine:
         self.promises = None
         #: Whether it may lack what the installation had at the last audit.
         self.is_behind = False
-        #: The hash tags of the slots that have moved to its asynchronous shard since the last audit.
-        self.arrived_tags: set[bytes] = set()
+        #: The slots that have moved to its asynchronous shard since the last audit.
+        self.arrived_areas: set[int] = set()
         #: The operator keeps it stopped.
         self.is_held = False
         #: Directives that override those of the installation.
@@ -63,6 +75,10 @@ class Machine:
 
     def new_pid(self) -> int:
         return next(self._pids)
+
+    def had(self, causes, since_s: float = STILL) -> bool:
+        """Whether one of these causes has lasted until that time or longer."""
+        return any(self.causes.get(cause, -1) >= since_s for cause in causes)
 
     @property
     def is_up(self) -> bool:
@@ -96,7 +112,7 @@ class Machine:
         )
         settings = self.site.settings | self.settings
         lines = [f"{name} {value or repr('')}" for name, value in settings.items()]
-        self.write_configuration([*lines, *self.site.plan.lines, *re.findall("(?m)^replicaof .*", old)])
+        self.write_configuration([*lines, *self.site.plan.lines(), *re.findall("(?m)^replicaof .*", old)])
 
     def write_configuration(self, lines: list[str]) -> None:
         self.config_file.write_text("".join(f"{line}\n" for line in lines))
@@ -137,9 +153,10 @@ class Machine:
             is_false_alarm = "cannot be read from" in text and not self.disk.failures
             self.world.require(not is_false_alarm, f"{self} cannot read from a healthy disk: {text}")
             if defect is not None:
-                self.site.report_defect(f"{self}: {text}", defect)
+                self.site.report_defect(f"{self}: {text}", defect, self)
 
     def after_turn(self) -> None:
+        self.conditions.look()
         if not self.is_ready or self.witness is None:
             return
         if not self.is_up:
@@ -155,9 +172,9 @@ class Machine:
     def ended(self, how: End) -> None:
         world = self.world
         world.tell("operator", f"{self} {how.value}")
-        world.require(how is not End.EXIT or Cause.DISK in world.causes, f"{self} exits without a fault of its disk")
-        if not self.is_spare:
-            world.causes.add(Cause.RESTART)
+        world.require(how is not End.EXIT or self.had([Cause.DISK]), f"{self} exits without a fault of its disk")
+        self.site.strike(Cause.RESTART, self)
+        self.conditions.look()
         if self.is_ready and self.witness is not None:
             self.count_figures()
             self.promises = self.witness.promises
@@ -165,7 +182,7 @@ class Machine:
         if self.promises is not None and not self.promises.survive(how):
             self.is_behind = True
             if self.is_primary:
-                self.site.allow_loss(Loss.ANY)
+                self.site.allow_loss(Loss.ANY, self)
         self.is_ready = False
         if how is End.POWER:
             self.boots += 1
@@ -183,6 +200,10 @@ class Machine:
             text = render_info(self.engine, [section.encode() for section in sections]).decode()
         return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
 
+    def has_index(self, name: bytes) -> bool:
+        catalog = self.engine.parts.find(Catalog)
+        return catalog is not None and name in catalog.entries
+
     def offset(self) -> int:
         return self.service.replication.replication.offset()
 
@@ -196,13 +217,19 @@ class Machine:
             argv, session = words_of(command), self.engine.own_session(ClientConnection())
             return encode_reply(self.engine.commands.find(argv).code(session.context, argv), 2)
 
+    def reports(self) -> bytes:
+        """What an operator can see of its jobs, its role and its cluster."""
+        questions = ["INFO persistence replication", "BACKUP STATUS"]
+        questions += ["CLUSTER NODES", "CLUSTER GETSLOTMIGRATIONS"] * self.site.is_cluster
+        return b"".join(map(self.peek, questions))
+
     async def call(self, *words, database: int = 0):
         return (await self.call_all([*[f"SELECT {database}"] * (database > 0), words]))[-1]
 
     async def call_all(self, commands: list) -> list:
         """The replies to commands of the operator, on a connection of their own; an `Error` where there is none."""
-        connection = Connection(self.site, self, "admin", is_checked=False)
-        self.world.at(self.world.now + CALL_TIMEOUT_S, connection.close)
+        connection = Connection(self.site, self, "admin")
+        self.world.at(self.world.now + CALL_TIMEOUT_S, connection.time_out)
         replies = await connection.ask([OPERATOR] * (not self.is_sentinel) + commands)
         connection.close()
         if isinstance(replies[-1], Error):

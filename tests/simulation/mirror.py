@@ -8,7 +8,8 @@ from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.keyspace.slots import COMING, LEAVING, OURS
 from simulation.contents import ABSENT, DEFINITIONS, agree, places_of, state_at, states_of
 from simulation.ledger import Loss
-from simulation.world import Cause
+from simulation.wire import commands_in
+from simulation.world import OUTAGES, Cause
 
 
 def stored_in(machine, area: int) -> dict:
@@ -27,6 +28,9 @@ class Mirror:
         #: Counts the times that the plain engine got data without a command.
         self.copies = 0
         self._errors = 0
+        #: The stream of its primary, as of the last look.
+        self._stream = None
+        self._cold_states: dict = {}
         self._removals = self._removal_counts()
         self._was_replica = self.engine.role.is_replica
 
@@ -48,28 +52,44 @@ class Mirror:
         self.machine.is_behind |= not self.machine.service.replication.replication.history.is_whole
         if self._was_replica != self.engine.role.is_replica:
             self._was_replica = self.engine.role.is_replica
+            self.machine.changed_role_s = self.world.now
+            has_cause = self.site.shard_had(self.machine, OUTAGES)
+            self.world.require(has_cause, f"{self.machine} changes its role without a cause")
             if not self._was_replica:
+                self._check_received()
                 self.site.note_promotion(self.machine)
+        self._stream = self.machine.service.replication.replication.primary_link.stream
         for area in self.site.areas:
             if not self.leads(area):
-                self.promises.trails.pop(area, None)
+                if self.promises.trails.pop(area, None):
+                    has_cause = self.site.shard_had(self.machine, [*OUTAGES, Cause.RESHARD])
+                    self.world.require(has_cause, f"{self.machine} gives up the slot {area} without a cause")
             elif area not in self.promises.trails:
                 self.adopt(area)
         self.follow_removals()
         self._follow_stopped_stream()
 
+    def _check_received(self) -> None:
+        """A replica that is promoted must first apply each whole command or transaction that it has received."""
+        stream = self._stream
+        if stream is None or stream.failure or stream.is_stopped or self.machine is self.site.resetting:
+            return
+        verbs = [argv[0].upper() for argv in commands_in(b"".join(stream._pending))]
+        if verbs and (verbs[0] != b"MULTI" or b"EXEC" in verbs):
+            self.world.fail(f"{self.machine} is promoted without {len(verbs)} commands that it has received")
+
     def _follow_stopped_stream(self) -> None:
         """A replica stops at a command whose value it cannot read.  What it serves then must still be of one moment."""
         before, self._errors = self._errors, self.engine.stats.counters.unexpected_errors
         if before != self._errors:
-            self.world.require(Cause.DISK in self.world.causes, f"{self.machine} has counted an unexpected error")
+            self.world.require(self.machine.had([Cause.DISK]), f"{self.machine} has counted an unexpected error")
             self.world.counts["torn transactions"] += self.engine.storage.is_torn
 
     def adopt(self, area: int, used=()) -> None:
         """`used`: the places that are copied in any case, with what their states leave out."""
         self.set_time()
-        stored, known, leads = stored_in(self.machine, area), self.states[area], self.leads(area)
-        if not (self._may_have_part_of_move() and self.ledger.knows_each_key(area, stored)):
+        stored, known, leads = self._stored(area), self.states[area], self.leads(area)
+        if not (self._may_have_part_of_move(area) and self.ledger.knows_each_key(area, stored)):
             self.ledger.require_moment(stored, self.ledger.moments[area], f"{self.machine} has data that never was")
         for place in stored | known:
             if leads or place in used or stored.get(place) != known.get(place):
@@ -79,13 +99,27 @@ class Mirror:
         self.world.counts["checked copies"] += 1
         if leads:
             self.promises.trails[area] = [self.ledger.add_moment(area, stored)]
+            self.site.holders[area].add(self.machine)
+            self.site.changed_owner_s = self.world.now
             if self.machine.is_behind:
-                self.site.allow_loss(Loss.ANY)
+                self.site.allow_loss(Loss.ANY, self.machine)
 
-    def _may_have_part_of_move(self) -> bool:
+    def _stored(self, area: int) -> dict:
+        """As `stored_in`, but it reads a record on disk only once, since each read of a replica comes here."""
+        found, known = {}, self._cold_states
+        for place in [place for place in places_of(self.engine) if self.site.area_of(place) == area]:
+            database, key = self.engine.keyspace.databases[place[0]], place[1]
+            address = place != DEFINITIONS and database.table.address(key)
+            record = address and (database.table.backing, address, database.expiry(key), database.kept.contains(key))
+            if not record or known.get(place, [None])[0] != record:
+                known[place] = record, state_at(self.engine, place)
+            found[place] = known[place][1]
+        return {place: state for place, state in found.items() if state}
+
+    def _may_have_part_of_move(self, area: int) -> bool:
         """A shard that may lose its last writes can be left with some of the keys of a slot that has just arrived."""
-        may_have_lost = not self.site.is_synchronous and (self.machine.is_behind or self.ledger.allowed_loss)
-        return bool(may_have_lost) and Cause.RESHARD in self.world.causes
+        may_have_lost = not self.site.is_synchronous and (self.machine.is_behind or self.ledger.allowed_losses[area])
+        return bool(may_have_lost) and self.site.shard_had(self.machine, [Cause.RESHARD])
 
     def _removal_counts(self) -> tuple[int, ...]:
         statistics = self.engine.keyspace.statistics
@@ -150,6 +184,8 @@ class Mirror:
             else:
                 del self.states[area][place]
             self.site.note_change(self.plain.engine, place)
+            if old and new and not is_transfer:
+                self.room.check_value(place, old, new)
             if is_transfer:
                 if new:
                     self.ledger.note_migrated(place, new)

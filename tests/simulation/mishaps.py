@@ -1,5 +1,7 @@
 """What goes wrong.  Each mishap is a coroutine that ends when its fault has passed."""
 
+from contextlib import contextmanager
+
 from simulation.network import RESET
 from simulation.process import End
 from simulation.world import Cause
@@ -29,7 +31,7 @@ def _duration_s(chance) -> float:
 
 
 async def _take_down(site, chance, machines: list, how: End) -> None:
-    site.world.causes.add(Cause.RESTART)
+    site.strike(Cause.RESTART, *machines)
     for machine in machines:
         machine.is_held = True
         machine.process.doom = how, chance.choice([0, 3, 10, 30])
@@ -50,21 +52,27 @@ async def cut_power(site, chance) -> None:
     await _take_down(site, chance, site.machines + site.sentinels if is_blackout else [site.victim(chance)], End.POWER)
 
 
-async def partition(site, chance) -> None:
-    site.world.causes.add(Cause.NETWORK)
-    hosts = [machine.host for machine in site.machines + site.sentinels]
-    side = chance.sample(hosts, chance.choice([1, len(hosts) // 2]))
-    cuts = {(one, other) for one in side for other in hosts if other not in side}
-    cuts |= {(other, one) for one, other in cuts} if chance.random() < 0.7 else set()
-    site.world.tell("operator", f"{side} are cut off")
+@contextmanager
+def cut_off(site, side: list, is_both_ways: bool):
+    """No packet of these machines reaches another server.  Clients still reach all."""
+    site.strike(Cause.NETWORK, *side)
+    cuts = {(one.host, other.host) for one in side for other in site.machines + site.sentinels if other not in side}
+    cuts |= {(other, one) for one, other in cuts if is_both_ways}
+    site.world.tell("operator", f"{', '.join(map(str, side))} are cut off")
     site.network.cuts |= cuts
-    await site.world.sleep(_duration_s(chance))
+    yield
     site.network.cuts -= cuts
+
+
+async def partition(site, chance) -> None:
+    machines = site.machines + site.sentinels
+    with cut_off(site, chance.sample(machines, chance.choice([1, len(machines) // 2])), chance.random() < 0.7):
+        await site.world.sleep(_duration_s(chance))
 
 
 async def fail_over_late(site, chance) -> None:
     """The replicas fall behind, but not for long enough to be noticed.  Then the primary of the busiest slot dies."""
-    site.world.causes.add(Cause.NETWORK)
+    site.strike(Cause.NETWORK, *[each for each in site.machines if site.followed_by(each)])
     cuts = {(primary.host, each.host) for each in site.machines if (primary := site.followed_by(each))}
     site.network.cuts |= cuts
     await site.world.sleep(0.8)
@@ -77,9 +85,11 @@ async def fail_over_late(site, chance) -> None:
 
 
 async def break_connections(site, chance) -> None:
-    site.world.causes.add(Cause.NETWORK)
+    machine = chance.choice(site.machines + site.sentinels)
+    site.strike(Cause.NETWORK, machine)
     for transport in list(site.network.transports):
-        if chance.random() < 0.3:
+        if machine.process in (transport.owner, transport.other.owner) and chance.random() < 0.5:
+            transport.was_broken = transport.other.was_broken = True
             transport.close(RESET)
 
 
@@ -95,7 +105,7 @@ async def stall_at_work(site, chance) -> None:
 
 
 async def _stall(site, machine, seconds: float) -> None:
-    site.world.causes.add(Cause.STALL)
+    site.strike(Cause.STALL, machine)
     site.world.tell("operator", f"{machine} stalls for {seconds} s")
     machine.process.busy_until = max(machine.process.busy_until, site.world.now + seconds)
     await site.world.sleep(seconds)
@@ -110,8 +120,9 @@ async def set_clock(site, chance) -> None:
 
 
 async def slow_disk(site, chance) -> None:
-    site.world.causes.add(Cause.STALL)
-    disk = chance.choice(site.machines).disk
+    machine = chance.choice(site.machines)
+    site.strike(Cause.STALL, machine)
+    disk = machine.disk
     disk.delay_s = 0.2
     await site.world.sleep(_duration_s(chance))
     disk.delay_s = disk.usual_delay_s
@@ -123,7 +134,7 @@ async def _break_disk(site, chance, failing: dict[str, float]) -> None:
         await _take_down(site, chance, [machine], End.KILL)
         if chance.random() < 0.5:
             await machine.next_start()
-    site.world.causes.add(Cause.DISK)
+    site.strike(Cause.DISK, machine)
     site.world.tell("operator", f"the disk of {machine} {f'fails {failing}' if failing else 'fills up'}")
     machine.disk.failing, machine.disk.spared_calls = failing, 0 if machine.is_up else chance.randrange(40)
     if not failing:
@@ -146,6 +157,15 @@ async def fail_reads(site, chance) -> None:
     await _break_disk(site, chance, {"read": chance.choice([0.03, 0.2, 1])})
 
 
+async def fail_reads_of_replica(site, chance) -> None:
+    """Its stream stops at the first value that it cannot read, which may be in the middle of a transaction."""
+    for machine in [each for each in [site.victim(chance), site.victim(chance)] if site.followed_by(each)][:1]:
+        site.strike(Cause.DISK, machine)
+        machine.disk.failing = {"read": 0.5}
+        await site.world.sleep(0.2)
+        machine.disk.heal()
+
+
 async def fail_late_in_start(site, chance) -> None:
     """Reads fail while a start replays its log or builds its indexes.  An earlier failure would only end the start."""
     machine, spares_log = site.victim(chance), chance.random() < 0.7
@@ -155,7 +175,7 @@ async def fail_late_in_start(site, chance) -> None:
         return bool(loading) and (loading.has_read_all() if spares_log else loading.taken() > loading.keys)
 
     await _take_down(site, chance, [machine], End.KILL)
-    site.world.causes.add(Cause.DISK)
+    site.strike(Cause.DISK, machine)
     machine.disk.failing, machine.disk.fails_while = {"read": chance.choice([0.2, 1])}, is_late
     await site.world.sleep(1)
     machine.disk.heal()
@@ -169,5 +189,6 @@ def mishaps_of(site) -> list:
     found = [kill, kill, cut_power, cut_power, break_connections, stall, stall_at_work, set_clock]
     found += [slow_disk, fill_disk, fail_disk, fail_disk, take_descriptors]
     found += [fail_reads, fail_reads, fail_late_in_start] * bool(site.plan.features & {"checkpoints", "hot-memory"})
+    found += [fail_reads_of_replica] * ("hot-memory" in site.plan.features and len(site.machines) > 1)
     found += [fail_over_late] * (bool(site.sentinels) + 2 * site.is_cluster) * site.survives_any_crash()
     return found + [partition] * 3 * (len(site.machines) > 1)

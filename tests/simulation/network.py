@@ -121,6 +121,8 @@ class Transport:
         self.protocol = self.producer = None
         self.connected = True
         self.disconnecting = False
+        #: Whether a mishap has reset this connection.
+        self.was_broken = False
         #: What does not fit into the window.  The server finds it by the name that Twisted has for it.
         self.dataBuffer = bytearray()
         self._in_window = 0

@@ -3,12 +3,21 @@
 import signal
 from functools import partial
 
+from miniredis.dispatch.gates import GATE_STREAM_WAITS
 from simulation import backups, directives
+from simulation.audit import unfinished_work
 from simulation.machine import PORT
+from simulation.mishaps import cut_off, machine_at
 from simulation.process import End
-from simulation.resharding import reshard
+from simulation.resharding import drain, reshard
 from simulation.restores import restore_all, restore_one
-from simulation.world import Cause
+from simulation.world import OUTAGES, Cause
+
+#: Whether a replica has received commands that wait, or is getting a snapshot.
+BAD_MOMENTS = [
+    lambda machine: machine.engine.admission.gates & GATE_STREAM_WAITS,
+    lambda machine: machine.service.replication.replication.primary_link.incoming is not None,
+]
 
 
 async def configure(site, chance) -> None:
@@ -23,9 +32,52 @@ async def change_limit(site, chance) -> None:
     await site.configure({"maxmemory-policy": chance.choice(directives.POLICIES)})
 
 
+async def try_policies(site, chance) -> None:
+    policies = list(dict.fromkeys(directives.POLICIES))
+    for policy in chance.sample(policies, len(policies)):
+        await site.configure({"maxmemory-policy": policy})
+        await site.keep_busy(0.05)
+
+
+async def work_off(site, chance) -> None:
+    """However full a server is, its queues can be emptied."""
+    calls = ["LTRIM {a}queue:0 1 0", "LTRIM {a}queue:1 1 0", "XTRIM {a}stream:0 MAXLEN 0", "DEL {a}jobs"]
+    await site.primary_of(site.area_of((0, b"{a}"))).call_all(chance.sample(calls, 3))
+
+
+async def change_replies(site, chance) -> None:
+    """Change directives that decide what a command does, at once, and on a single server also with a restart.
+
+    As in Redis, a log or a replica repeats a command under the settings that it has then.  So the operator first lets
+    the replicas catch up, and has the logs rewritten.
+    """
+    await site.demand(lambda: "the mishaps do not end" * site.has_mishaps)
+    if await site.world.until(site.problem, 3):
+        return
+    await site.pause_clients()
+    await site.demand(lambda: unfinished_work(site), 30)
+    for machine in site.machines if site.settings["appendonly"] == "yes" else ():
+        await site.insist(machine, "BGREWRITEAOF")
+    await site.demand(lambda: unfinished_work(site), 30)
+    config, site.old_folders = site.machines[0].witness.plain.engine.config, None
+    config.complete()
+    names = chance.sample(directives.CHANGING_REPLIES, 3) + list(directives.table(site.plan.aim.shared))
+    settings = {}
+    for name in names:
+        values = {b" ".join(config.find(name).default_words).decode(), *directives.SHARED[name]}
+        settings[name] = chance.choice(sorted(values - {site.plan.shared.get(name)}))
+    await site.configure({name: value for name, value in settings.items() if not config.find(name).fixed})
+    if len(site.machines) == 1:  # only a start can change the others
+        site.machines[0].is_held = True
+        await restart(site, chance)
+        site.plan.shared |= settings
+        site.machines[0].is_held = False
+    site.is_quiet, site.last_event = False, site.world.now
+
+
 async def switch_log(site, chance) -> None:
     """Turn the log off and on again, perhaps while it is being rewritten."""
-    site.world.causes.add(Cause.STORAGE)
+    site.strike(Cause.STORAGE, *site.machines)
     for machine in site.machines:
         if not machine.is_ready:
             machine.promises, machine.is_behind = None, True
@@ -38,7 +90,7 @@ async def switch_log(site, chance) -> None:
 
 
 async def change_password(site, chance) -> None:
-    site.world.causes.add(Cause.PASSWORD)
+    site.strike(Cause.PASSWORD, *site.machines)
     names = ["requirepass"] + ["masterauth"] * ("masteruser" not in site.settings)
     await site.configure(dict.fromkeys(names, f"word{chance.randrange(100)}"))
 
@@ -55,20 +107,24 @@ async def save(site, chance) -> None:
 
 
 async def kill_clients(site, chance) -> None:
-    site.world.causes.add(Cause.NETWORK)
+    machine = chance.choice(site.machines)
+    site.strike(Cause.NETWORK, machine)
     which = chance.choice(["TYPE normal", "TYPE replica", "TYPE master", "USER default"])
-    await chance.choice(site.machines).call("CLIENT", "KILL", *which.split())
+    await machine.call("CLIENT", "KILL", *which.split())
 
 
 async def restart(site, chance) -> None:
     machine = site.victim(chance)
-    site.world.causes.add(Cause.RESTART)
+    stopped = machine.process if machine.is_ready else None
+    site.strike(Cause.RESTART, machine)
     if machine.is_ready and chance.random() < 0.5:
         machine.process.post(partial(machine.server.handle_signal, signal.SIGTERM))
     else:
         await machine.call("SHUTDOWN")
     process = machine.process
-    await site.world.until(lambda: "running" * process.is_alive, 11)
+    if await site.world.until(lambda: "running" * process.is_alive, 11):
+        is_hindered = site.shard_had(machine, [Cause.DISK, Cause.NETWORK, Cause.STALL])
+        site.world.require(is_hindered or process is not stopped, f"No progress: {machine} does not stop")
 
 
 async def hand_over(site, chance) -> None:
@@ -76,13 +132,17 @@ async def hand_over(site, chance) -> None:
     replicas = [each for each in site.machines if site.followed_by(each) in site.primaries()]
     if not replicas:
         return
-    site.world.causes.add(Cause.FAILOVER)
     replica = site.successor = chance.choice(replicas)
+    was_calm = not site.shard_had(replica, [Cause.FAILOVER, Cause.RESHARD])
+    site.strike(Cause.FAILOVER, replica)
     if site.is_cluster:
         await replica.call("CLUSTER", "FAILOVER")
     else:
         await site.followed_by(replica).call("FAILOVER", "TO", replica.host, PORT, "TIMEOUT", 2000)
-    if not await site.world.until(lambda: "" if replica.is_primary else "waiting", 6) and not site.is_cluster:
+    if await site.world.until(lambda: "" if replica.is_primary else "waiting", 6):
+        is_hindered = site.had({*OUTAGES} - {Cause.FAILOVER}) or not was_calm
+        site.world.require(is_hindered, f"No progress: an undisturbed failover to {replica} fails")
+    elif not site.is_cluster:
         site.direct_to(replica)
         await site.repair()
     site.successor = None
@@ -90,30 +150,58 @@ async def hand_over(site, chance) -> None:
 
 async def promote(site, chance) -> None:
     """A failover without the old primary."""
-    site.world.causes.add(Cause.FAILOVER)
-    machine = chance.choice(site.machines)
+    await _promote(site, chance, await machine_at(site, BAD_MOMENTS) or chance.choice(site.machines), "FORCE")
+
+
+async def usurp(site, chance) -> None:
+    """A replica takes over without an election: while it loads a snapshot, is behind, or its primary moves a slot."""
+    if not site.survives_any_crash() or chance.random() < 0.5:
+        machine = await machine_at(site, BAD_MOMENTS) or chance.choice(site.machines)
+        await _promote(site, chance, machine, "TAKEOVER")
+        return
+    moving = site.world.spawn(reshard(site, chance))
+    await site.world.sleep(site.network.delay_s * chance.uniform(5, 40))
+    await _promote(site, chance, chance.choice(site.machines), "TAKEOVER")
+    await moving
+
+
+async def depose(site, chance) -> None:
+    """A primary is cut off and replaced, but its clients still reach it."""
+    old = site.primary_of(chance.choice(site.areas))
+    if replicas := site.shard_of(old)[1:]:
+        with cut_off(site, [old], is_both_ways=True):
+            await _promote(site, chance, chance.choice(replicas), chance.choice(["FORCE", "TAKEOVER"]), repairs=False)
+            await site.world.until(lambda: "" if any(each.is_primary for each in replicas) else "waiting", 3)
+            await site.world.sleep(0.6)
+
+
+async def _promote(site, chance, machine, way: str, repairs: bool = True) -> None:
+    site.strike(Cause.FAILOVER, machine)
     if site.sentinels:
         await chance.choice(site.sentinels).call("SENTINEL", "FAILOVER", "main")
     elif site.is_cluster:
-        await machine.call("CLUSTER", "FAILOVER", "FORCE")
-        await site.world.until(lambda: "" if machine.is_primary else "waiting", 6)
+        if await machine.call("CLUSTER", "FAILOVER", way) == b"OK":
+            await site.world.until(lambda: "" if machine.is_primary else "waiting", 6)
     elif await machine.call("REPLICAOF", "NO", "ONE") == b"OK":
         site.direct_to(machine)
         await site.world.sleep(chance.choice([0, 0.2]))
-        await site.repair()
+        if repairs:
+            await site.repair()
 
 
 async def replace_replica(site, chance) -> None:
     """A replica comes back without its data and its identity: on a new disk, or after CLUSTER RESET."""
     machine = site.victim(chance)
     primary = site.followed_by(machine)
-    if primary is None or site.world.causes or site.has_mishaps:
+    if primary is None or site.had(Cause) or site.has_mishaps:
         return
-    site.world.causes.add(Cause.RESTART)
+    site.strike(Cause.RESTART, machine)
     old_id = site.id_of(machine) if site.is_cluster else ""
     site.old_folders = None  # they may name the node that is now forgotten
     if site.is_cluster and chance.random() < 0.5:
+        site.resetting = machine
         await site.insist(machine, "CLUSTER", "RESET", "HARD")
+        site.resetting = None
     else:
         machine.process.end(End.KILL)
         machine.replace_folder(None)
@@ -125,9 +213,9 @@ async def replace_replica(site, chance) -> None:
             await other.call("CLUSTER", "FORGET", old_id)
         await site.introduce(machine)
         await site.insist(machine, "CLUSTER", "REPLICATE", site.id_of(primary))
-        if site.is_synchronous and chance.random() < 0.5:
-            site.world.causes.add(Cause.FAILOVER)  # refused, unless the snapshot has come already
-            await machine.call("CLUSTER", "FAILOVER", chance.choice(["TAKEOVER", "FORCE"]))
+        if site.is_synchronous and chance.random() < 0.8:
+            site.strike(Cause.FAILOVER, machine)  # refused, unless the snapshot has come already
+            await machine.call("CLUSTER", "FAILOVER", chance.choice(["TAKEOVER", "TAKEOVER", "FORCE"]))
         await machine.call("CLUSTER", "SAVECONFIG")
     await site.demand(site.problem)
 
@@ -136,7 +224,9 @@ def operations_of(site) -> list:
     """Each as often as it is to be chosen."""
     has_replicas = len(site.machines) > len(site.primaries())
     found = [configure, change_limit, change_password, pause, save, save, kill_clients, restart, backups.back_up]
-    found += [promote, replace_replica] * has_replicas + [hand_over] * 2 * (has_replicas and not site.sentinels)
+    found += [try_policies] * ("maxmemory" in site.plan.features) + [work_off] * ("queue" in site.plan.kinds)
+    found += [change_replies] + [usurp] * (has_replicas and site.is_cluster)
+    found += [promote, depose, replace_replica] * has_replicas + [hand_over] * 2 * (has_replicas and not site.sentinels)
     if not site.is_synchronous:
         found += [restore_one, restore_all] * (1 + site.is_cluster) + [switch_log] * ("log" in site.plan.features)
-    return found + [reshard] * 12 * site.is_cluster
+    return found + ([reshard] * 12 + [drain] * (not site.is_synchronous)) * site.is_cluster

@@ -24,7 +24,6 @@ from simulation.clock import Timer
 from simulation.contents import DEFINITIONS, state_at, whole
 from simulation.excuses import is_of_disk
 from simulation.story import shown, shown_difference
-from simulation.templates import SCRIPT
 
 #: Commands that run others.
 RUNNERS = {b"exec", b"eval", b"evalsha", b"eval_ro", b"evalsha_ro", b"fcall", b"fcall_ro"}
@@ -62,10 +61,12 @@ class PlainEngine:
         self.world = site.world
         self._timers: deque = deque()
         config = Config()
-        config.load(read_lines("\n".join(site.plan.shared_lines).encode()))
+        config.load(read_lines("\n".join(site.plan.shared_lines()).encode()))
         time = TimeSource(lambda: process.wall_us, int, self._call_later, float)
         self.engine = build_engine(config, time, Random(0), lambda level, text: None)
-        self.engine.log.write_event = lambda level, text, client, defect: defect and site.report_defect(text, defect)
+        self.engine.log.write_event = lambda level, text, client, defect: (
+            defect and site.report_defect(text, defect, None)
+        )
         self.engine.commands.import_commands(b"")
         for command in self.engine.commands:
             command.run = partial(self._run, command, command.run)
@@ -78,8 +79,6 @@ class PlainEngine:
         self.was_hindered = False
         self._dirty = 0
         self._due: deque | None = None
-        if "scripts" in site.plan.features:
-            self.execute(self.session, [b"SCRIPT", b"LOAD", SCRIPT])
 
     def new_session(self):
         session = self.engine.connect(ClientConnection())
@@ -99,6 +98,16 @@ class PlainEngine:
             self._timers.popleft().fire()
             self.engine.keyspace.clock.now_ms = now_ms
         return self.engine.execute(session, argv)
+
+    def ask(self, argv: list[bytes], database: int = 0, user: bytes = b"operator"):
+        """The reply to a command of a client of its own."""
+        session = self.new_session()
+        session.context.may_block, session.context.db = False, self.engine.keyspace.databases[database]
+        self.execute(session, [b"AUTH", user, b"secret"])
+        try:
+            return self.execute(session, argv)
+        finally:
+            self.engine.disconnect(session)
 
     def repeat(self, session, call: Call):
         self.calls, self.was_hindered, self._due = [], False, deque([call])

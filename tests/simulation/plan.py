@@ -5,10 +5,10 @@ from importlib import import_module
 
 from miniredis.dispatch.stats.memory_usage import EMPTY_BYTES
 from simulation import directives
+from simulation.aims import AIMS, ORDER
 from simulation.calls import KINDS
 
-#: A seed has the one at its remainder.
-INSTALLATIONS = ("single", "replicas", "cluster", "sentinels", "single", "group", "cluster", "sync-cluster")
+INSTALLATIONS = tuple(dict.fromkeys(AIMS["anything"].installations.split()))
 #: The share of the runs that have each feature.  Leaving some out lets the others reach deeper states.
 FEATURES = {
     "log": 0.8,
@@ -16,7 +16,7 @@ FEATURES = {
     "hot-memory": 0.45,
     "maxdisk": 0.15,
     "maxmemory": 0.25,
-    "save points": 0.3,
+    "save-points": 0.3,
     "tiny": 0.7,
     "password": 0.3,
     "guest": 0.4,
@@ -30,6 +30,8 @@ FEATURES = {
     "caching": 0.3,
     "statistics": 0.3,
     "flood": 0.2,
+    "mounts": 0.2,
+    "small-disk": 0,
 }
 #: The memory of clients, scripts and empty indexes.
 IDLE_BYTES = 60_000
@@ -37,33 +39,53 @@ USERS = ["user operator on >secret ~* &* +@all", "user guest on >secret ~{a}* %R
 
 
 class Plan:
-    def __init__(self, world, installation: str | None) -> None:
+    def __init__(self, world, installation: str | None = None, aims=()) -> None:
+        """`aims`: the names of those that take the place of `ORDER`."""
         chance = world.chance("plan")
-        self.installation = installation or INSTALLATIONS[world.seed % len(INSTALLATIONS)]
+        order = aims or [name for name in ORDER if installation in (None, *AIMS[name].installations.split())]
+        turn, at = divmod(world.seed, len(order))
+        self.aim_name, self.aim = order[at], AIMS[order[at]]
+        turn = turn * order.count(self.aim_name) + order[:at].count(self.aim_name)
+        aim, installations = self.aim, self.aim.installations.split()
+        self.installation = installation or installations[turn % len(installations)]
         self.features = {name for name, share in FEATURES.items() if chance.random() < share}
-        if "log" not in self.features:
-            self.features -= {"checkpoints", "hot-memory", "maxdisk"}
         if self.features & {"hot-memory", "maxdisk", "maxmemory"} and chance.random() < 0.4:
             self.features.add("hoard")
-        self.kinds = chance.sample(KINDS, chance.choice([2, 4, 8, len(KINDS)]))
-        self.kinds += [kind for kind in ("doc", "doc", "stream", "queue") if chance.random() < 0.3]
+        self.features = (self.features - {*aim.without.split()}) | {*aim.features.split()}
+        if "log" not in self.features:
+            self.features -= {"checkpoints", "hot-memory", "maxdisk"}
+        self.kinds = chance.sample(KINDS, chance.choice([1, 2] if aim.kinds else [2, 4, 8, len(KINDS)]))
+        self.kinds += aim.kinds.split() or [each for each in ("doc", "doc", "stream", "queue") if chance.random() < 0.3]
         self.databases = chance.choice([1, 1, 2])
         #: The size of a large string or item, and that which a value may reach.
-        self.large_bytes = chance.choice([100, 3000, 3000, 3000, 60_000])
+        self.large_bytes = chance.choice([100, 3000] if aim.settings else [100, 3000, 3000, 3000, 60_000])
         self.largest_bytes = 20 * self.large_bytes + 20_000
-        shared = _some(chance, directives.SHARED, 0.3) | {"databases": str(self.databases)}
-        self.shared_lines = [f"{name} {value}" for name, value in shared.items()] + USERS
-        self.lines = self.shared_lines + ["rename-command RESTORE ''"] * ("renamed" in self.features)
+        self.shared = _some(chance, directives.SHARED, 0.3) | _some(chance, directives.table(aim.shared), 1)
         self.settings = _some(chance, directives.FIXED, 0.2) | _some(chance, directives.CHANGING, 0.5)
         self.settings |= self._of_features(chance)
-        self.constants = _some(chance, directives.CONSTANTS, 0.8) if "tiny" in self.features else {}
+        aimed = _some(chance, directives.table(aim.settings), 1)
+        self.settings |= {name: value for name, value in aimed.items() if name in self.features or name not in FEATURES}
+        self.constants = {}
+        if "tiny" in self.features:
+            aimed = _some(chance, directives.table(aim.constants), 1)
+            self.constants = _some(chance, directives.CONSTANTS, 0.8)
+            self.constants |= {
+                path: aimed[name] for path in directives.CONSTANTS if (name := path.split(".")[-1]) in aimed
+            }
+
+    def shared_lines(self) -> list[str]:
+        """The configuration of the plain engine."""
+        return [f"{name} {value}" for name, value in self.shared.items()] + [f"databases {self.databases}", *USERS]
+
+    def lines(self) -> list[str]:
+        return self.shared_lines() + ["rename-command RESTORE ''"] * ("renamed" in self.features)
 
     def _of_features(self, chance) -> dict[str, str]:
         features = self.features
         settings = {
             "appendonly": "yes" if "log" in features else "no",
             "appendfsync": chance.choice(["always", "always", "everysec", "everysec", "no"]),
-            "save": chance.choice(["1 1", "3600 1"]) if "save points" in features else "",
+            "save": chance.choice(["1 1", "3600 1"]) if "save-points" in features else "",
             "aof-checkpoints": "yes" if "checkpoints" in features else "no",
             "maxmemory-policy": chance.choice(directives.POLICIES),
         }
@@ -90,14 +112,13 @@ class Plan:
 
     def set_constants(self) -> None:
         for path, value in self.constants.items():
-            module_name, _, name = path.rpartition(".")
-            module = import_module(f"miniredis.{module_name}")
-            if module.__file__.endswith(".py"):
-                setattr(module, name, int(value))
+            module, _, name = path.rpartition(".")
+            setattr(import_module(f"miniredis.{module}"), name, int(value))
 
     def __str__(self) -> str:
-        settings = [f"{name} {value}" for name, value in self.settings.items()] + self.shared_lines[: -len(USERS)]
-        parts = [[self.installation], sorted(self.features), self.kinds, [f"{self.large_bytes} bytes"], settings]
+        settings = [f"{name} {value}" for name, value in (self.settings | self.shared).items()]
+        sizes = [f"{self.large_bytes} bytes", f"{self.databases} databases"]
+        parts = [[self.aim_name, self.installation], sorted(self.features), self.kinds, sizes, settings]
         return "; ".join(map(", ".join, parts))
 
 

@@ -1,8 +1,11 @@
 """Bugs that `--plant` puts into the interpreted server, to show that each check of the simulation can fail."""
 
+import argparse
 from dataclasses import replace
 from functools import partialmethod
 from pkgutil import resolve_name
+
+from simulation.source import Change
 
 
 def _nothing(self, method, *arguments) -> None:
@@ -103,8 +106,71 @@ BUGS = {
     },
 }
 
+#: Bugs as changes of the source.  Most are faults that the server once had.
+CHANGES = {
+    "returning-blocks": [Change("queues.py", "_rest(extent, blocks, first, index)", "_rest(extent, blocks, 0, index)")],
+    "evicted-after-persist": [
+        Change(
+            "eviction.py",
+            "if self._covers(database, best.key) and self._score_of",
+            "if database.table.contains(best.key) and self._score_of",
+        )
+    ],
+    "deposed-reads": [
+        Change(
+            "reply_barrier.py",
+            "                raise ReplyError(self.refusal)\n            session.connection.has_used_data = True",
+            "                raise ReplyError(self.refusal)\n            session.connection.has_used_data |= not command.flags & READONLY",
+        )
+    ],
+    "unsent-empty-slots": [Change("slot_stream.py", "self.begun[slot] = 1", "self.begun[slot] = 1 if batch else 0")],
+    "overwritten-documents": [Change("indexer.py", "index.remove(new)\n", "pass\n")],
+    "empty-takeover": [
+        Change(
+            "replication.py",
+            'return "" if self.group is None or self.group.has_had_data() else NEVER_SYNCHRONISED',
+            'return ""',
+        )
+    ],
+    "hasty-promotion": [
+        Change("primary_link.py", "return self.engine.admission.gates & GATE_STREAM_WAITS != 0", "return False")
+    ],
+    "half-transactions": [
+        Change("stream.py", "if read_values is None or not", "if True or not"),
+        Change("stream.py", "if self.failure and engine.effects.dirty != dirty:", "if False:"),
+    ],
+    "answers-without-copy": [
+        Change(
+            "shares.py",
+            "self.visible = covered = 0",
+            "self.visible = covered = wanted & mask_of(view.myself.head().ranges)",
+        ),
+        Change(
+            "gathering.py",
+            "myself.primary is primary and self._cluster.world.is_in_step() and",
+            "myself.primary is primary and",
+        ),
+    ],
+    "answers-for-moved-slots": [
+        Change("shares.py", "wanted & (world.whole | world.leaving | order.rest & world.coming)", "wanted")
+    ],
+    "twice-moved-keys": [Change("gathering.py", "self._skipped += keys", "pass")],
+    "unlimited-scripts": [
+        Change("largest.py", "self._backing, self.key = backing, key", "pass"),
+    ],
+}
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--plant", choices=[*BUGS, *CHANGES], help="put this bug into the interpreted server")
+    parser.add_argument("--change", nargs=3, metavar=("FILE", "OLD", "NEW"), help="replace a text in its source")
+
+
+def changes_of(options: argparse.Namespace) -> list[Change]:
+    return CHANGES.get(options.plant, []) + ([Change(*options.change)] if options.change else [])
+
 
 def plant(bug: str) -> None:
-    for path, substitute in BUGS[bug].items():
+    for path, substitute in BUGS.get(bug, {}).items():
         owner, _, name = f"miniredis.{path}".rpartition(".")
         setattr(resolve_name(owner), name, partialmethod(substitute, resolve_name(f"miniredis.{path}")))

@@ -44,7 +44,7 @@ class Process:
         self.doom: tuple[End, int] | None = None
         self.busy_until = self.spent_s = self.cpu_s = 0.0
         self.wall_us = 0
-        self.is_in_thread = False
+        self.is_in_thread = self.is_stopping = False
         self._ready: deque = deque()
 
     @property
@@ -144,7 +144,7 @@ class Process:
             how, calls = self.doom
             self.doom = how, calls - 1
             if calls == 0:
-                self.world.counts["crashes within a turn"] += 1
+                self.world.reach("a process ends within a turn")
                 self.end(how)
         if self.ending is not None:
             raise Ended
@@ -197,4 +197,5 @@ class Process:
         return succeed(host)
 
     def stop(self) -> None:
+        self.is_stopping = True
         self.callLater(0, lambda: self.machine.service.stopService().addCallback(lambda _: self.end(End.STOP)))

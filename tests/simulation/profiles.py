@@ -15,15 +15,15 @@ PROTOCOLS = {
     "takeovers": ("replication.synchronous.simulation", "run_seed"),
     "handovers": ("cluster.ownership.simulation", "run_seed"),
 }
-NAMES = ["whole", *dict.fromkeys(INSTALLATIONS), *PROTOCOLS]
+NAMES = ["whole", *INSTALLATIONS, *PROTOCOLS]
 
 
-def profile(name: str, acts=()):
+def profile(name: str, acts=(), aims=()):
     if name in PROTOCOLS:
         module, function = PROTOCOLS[name]
         return partial(_run_protocol, getattr(import_module(module), function))
     whole.import_all()
-    return partial(whole.simulate, installation=None if name == "whole" else name, acts=acts)
+    return partial(whole.simulate, installation=None if name == "whole" else name, acts=acts, aims=aims)
 
 
 def _run_protocol(run_seed, world) -> None:

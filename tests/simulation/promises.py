@@ -12,6 +12,7 @@ EVERYSEC_S = 2.0
 class Promises:
     def __init__(self, machine) -> None:
         self.world, self.engine, self.ledger = machine.world, machine.engine, machine.site.ledger
+        self._machine = machine
         #: For each area that it serves as a primary, the moments since it got the area.
         self.trails: dict[int, list] = {}
         #: The number of the ledger up to which writes are acknowledged, written, and synced.
@@ -20,9 +21,12 @@ class Promises:
         self._growth: list[tuple[float, int]] = []
         self._has_ended = False
 
+    def _had(self, *causes: Cause) -> bool:
+        return self._machine.had(causes)
+
     def _has_log(self) -> bool:
         log = self.engine.replying.log_buffer
-        return log is not None and log.has_base and Cause.STORAGE not in self.world.causes
+        return log is not None and log.has_base and not self._had(Cause.STORAGE)
 
     def of_write(self):
         """What the reply to the command that has just run will promise; call the result when it has arrived."""
@@ -31,11 +35,11 @@ class Promises:
 
         def promise() -> None:
             self.acknowledged = max(self.acknowledged, number)
-            if not has_log or Cause.STORAGE in self.world.causes:
+            if not has_log or self._had(Cause.STORAGE):
                 return
             if policy == "always":
                 self.note_synced(number)
-            elif Cause.DISK not in self.world.causes and not self._has_ended:
+            elif not self._had(Cause.DISK) and not self._has_ended:
                 self.written = max(self.written, number)
                 if policy == "everysec" and not config.flag("no-appendfsync-on-rewrite"):
                     self._growth.append((self.world.now, self.written))
@@ -52,21 +56,21 @@ class Promises:
 
     def survive(self, how: End) -> bool:
         """Note an end of the process or of a successor that has not loaded its data; whether it loses nothing."""
-        causes, config, has_ended = self.world.causes, self.engine.config, self._has_ended
+        config, has_ended = self.engine.config, self._has_ended
         self._has_ended = True
-        if Cause.STORAGE in causes:
+        if self._had(Cause.STORAGE):
             self.void()
             return False
         saves_at_stop = config.flag("appendonly") or config.save_points()
-        if how is End.STOP and saves_at_stop and not has_ended and Cause.DISK not in causes:
+        if how is End.STOP and saves_at_stop and not has_ended and not self._had(Cause.DISK):
             self.note_synced(self.ledger.number)
             return True
         is_always = config.string("appendfsync") == "always"
         if how is End.POWER:
-            if not has_ended and not causes & {Cause.DISK, Cause.STALL}:
+            if not has_ended and not self._had(Cause.DISK, Cause.STALL):
                 self.note_synced(max([0] + [number for at, number in self._growth if at < self.world.now - EVERYSEC_S]))
             self.written = self.synced
-        is_safe = is_always or (how is not End.POWER and Cause.DISK not in causes)
+        is_safe = is_always or (how is not End.POWER and not self._had(Cause.DISK))
         return is_safe and self._has_log() and self.written >= self.acknowledged
 
     def since(self, number: int) -> dict[int, list]:

@@ -1,69 +1,118 @@
-"""The ways in which an operator moves a slot."""
+"""The ways in which an operator moves slots."""
 
-from miniredis.keyspace.slots import COMING, LEAVING, key_slot
-from simulation.excuses import OUTAGES
+from itertools import groupby
+
+from miniredis.keyspace.slots import COMING, LEAVING, OURS, SLOTS, key_slot
 from simulation.ledger import Loss
 from simulation.machine import PORT
+from simulation.room import PROOF_S
 from simulation.wire import Error
-from simulation.world import Cause
+from simulation.world import OUTAGES, Cause
 
 #: An undisturbed move ends within this time, while clients write at full speed.
 MOVE_S = 3.0
 #: The same with hot-memory, where the target may wait for a checkpoint after every few keys.
 MOVE_ON_DISK_S = 9.0
+#: A range has so many slots on each side of its middle.  Around the slot of `a` that includes the sparse ones.
+NEIGHBOURS = 140
 
 
 async def reshard(site, chance) -> None:
-    """The same slot often moves again, and clients crowd on it as the move begins."""
-    world = site.world
-    slot = site.moved_slot = chance.choice([*site.areas, *[site.moved_slot] * 4])
-    site.busy_tag = next(tag for tag in site.tags if key_slot(tag.encode()) == slot)
-    world.at(world.now + 30 * site.network.delay_s + 0.01, setattr, site, "busy_tag", "")
+    """The same slot often moves again, alone or in a range, and clients crowd on it as the move begins."""
+    tags = {key_slot(tag.encode()): tag for tag in site.tags}
+    slot = site.moved_slot = chance.choice([*tags, key_slot(b"a"), *[site.moved_slot] * 4])
+    site.busy_tag = tags[slot]
+    site.world.at(site.world.now + 30 * site.network.delay_s + 0.01, setattr, site, "busy_tag", "")
+    way, slots = chance.choice([_by_keys, _by_source, _by_source, _by_target]), {slot}
+    if way is not _by_keys and chance.random() < 0.7:
+        for middle in (slot, chance.choice(site.areas)):
+            slots |= {*range(middle - NEIGHBOURS, middle + NEIGHBOURS)}
+    await _move(site, chance, site.primary_of(slot), slots, way)
+
+
+async def drain(site, chance) -> None:
+    """A primary gives away all its slots, and its shard joins that of the target."""
+    if len({machine.shard for machine in site.machines}) > 2 and not site.had(OUTAGES) and not site.has_mishaps:
+        await site.configure({"cluster-allow-replica-migration": "yes", "cluster-migration-barrier": "99"})
+        source = site.primary_of(chance.choice(site.areas))
+        await _move(site, chance, source, {*range(SLOTS)}, chance.choice([_by_source, _by_target]))
+        site.is_moving = True
+        await site.keep_busy(0.3)
+        site.is_moving = False
+
+
+async def _move(site, chance, source, slots: set[int], way) -> None:
+    world, began_s, is_drain = site.world, site.world.now, len(slots) == SLOTS
+    targets = [each for each in site.primaries() if each.shard != source.shard]
+    if not source.is_primary or not targets or any(_open_ends(site, area) for area in slots & {*site.areas}):
+        return
+    slots = sorted(slot for slot in slots if source.witness.mirror.slot_state(slot) == OURS)
+    target, areas = chance.choice(targets), [area for area in site.areas if area in slots]
+    if not areas:
+        return
     for client in site.clients:
         client.hurry()
-    source = site.primary_of(slot)
-    targets = [each for each in site.primaries() if each is not source]
-    if not source.is_primary or not targets or _open_ends(site, slot):
-        return
-    target, way = chance.choice(targets), chance.choice([_by_keys, _by_source, _by_source, _by_target])
-    for machine in [] if site.is_synchronous else site.shard_of(target):
-        machine.arrived_tags.add(b"{%b}" % site.busy_tag.encode())
-    world.causes.add(Cause.RESHARD)
-    world.tell("operator", f"moves the slot {slot} from {source} to {target}{way.__name__.replace('_', ' ')}")
-    if not await way(site, slot, source, target):
-        return
-    if chance.random() < 0.1:
+    for machine in [] if site.is_synchronous else site.mates_of(target):
+        machine.arrived_areas.update(areas)
+    site.strike(Cause.RESHARD, source, target)
+    for machine in site.mates_of(source) if is_drain else ():
+        site.strike(Cause.FAILOVER, machine)
+        machine.shard = target.shard
+    world.tell(
+        "operator", f"moves the slots {_bounds(slots)} from {source} to {target}{way.__name__.replace('_', ' ')}"
+    )
+    site.is_moving = True
+    has_begun = await way(site, slots, source, target)
+    if has_begun and chance.random() < 0.1:
         await source.call("CLUSTER", "CANCELSLOTMIGRATIONS")
         await target.call("CLUSTER", "MIGRATION", "CANCEL", "ALL")
-        return
+    elif has_begun:
+        await _see_through(site, areas, source, target, began_s)
+        if len(slots) > 1 and site.owners_of(areas[0]) == [target]:
+            world.reach("a range of slots moves")
+        if way is _by_target:  # it would try again for ever
+            await site.insist(target, "CLUSTER", "MIGRATION", "CANCEL", "ALL")
+    site.is_moving = False
+
+
+async def _see_through(site, areas: list[int], source, target, began_s: float) -> None:
+    """A move may only fail by an outage of one of its shards, by a flush, or because the target has refused a key."""
+    world, room = site.world, target.witness and target.witness.room
+
+    def is_hindered() -> bool:
+        causes = {*OUTAGES} - {Cause.FAILOVER} if source.shard == target.shard else OUTAGES
+        is_struck = site.shard_had(source, causes) or site.shard_had(target, causes)
+        return is_struck or site.flushed_s >= began_s or room.short_s >= began_s - PROOF_S
 
     def problem() -> str:
-        if site.owners_of(slot) == [target] or world.causes & OUTAGES:
+        if all(site.owners_of(area) == [target] for area in areas) or is_hindered():
             return ""
         site.last_event = max(site.last_event, world.now - 0.1)
-        return f"the slot {slot} does not move"
+        return f"the slots {areas} do not move"
 
-    site.is_moving = True
-    patience_s = MOVE_ON_DISK_S if "hot-memory" in site.plan.features else MOVE_S
-    is_stuck, site.is_moving = await world.until(problem, patience_s), False
-    if is_stuck and not site.plan.features & {"maxmemory", "maxdisk", "flushes"}:
-        world.fail(f"No progress: the slot {slot} does not move: {await source.call('CLUSTER', 'GETSLOTMIGRATIONS')}")
-    world.counts["moved slots"] += site.owners_of(slot) == [target]
-    if way is _by_target:  # it would try again for ever
-        await site.insist(target, "CLUSTER", "MIGRATION", "CANCEL", "ALL")
+    if text := await world.until(problem, MOVE_ON_DISK_S if "hot-memory" in site.plan.features else MOVE_S):
+        world.fail(f"No progress: {text}: {(await source.call('CLUSTER', 'GETSLOTMIGRATIONS'))[:1]}")
+    world.counts["moves"] += site.owners_of(areas[0]) == [target]
 
 
-async def _by_source(site, slot: int, source, target) -> bool:
-    return await source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", site.id_of(target)) == b"OK"
+def _bounds(slots: list[int]) -> list[int]:
+    """The first and the last slot of each range."""
+    runs = [[slot for _, slot in run] for _, run in groupby(enumerate(slots), lambda each: each[1] - each[0])]
+    return [slot for run in runs for slot in (run[0], run[-1])]
 
 
-async def _by_target(site, slot: int, source, target) -> bool:
-    return not isinstance(await target.call("CLUSTER", "MIGRATION", "IMPORT", slot, slot), Error)
+async def _by_source(site, slots: list[int], source, target) -> bool:
+    words = "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", *_bounds(slots), "NODE", site.id_of(target)
+    return await source.call(*words) == b"OK"
 
 
-async def _by_keys(site, slot: int, source, target) -> bool:
+async def _by_target(site, slots: list[int], source, target) -> bool:
+    return not isinstance(await target.call("CLUSTER", "MIGRATION", "IMPORT", *_bounds(slots)), Error)
+
+
+async def _by_keys(site, slots: list[int], source, target) -> bool:
     """The steps of `redis-cli --cluster reshard`, which stops at the first error."""
-    source_id, target_id = site.id_of(source), site.id_of(target)
+    [slot], source_id, target_id = slots, site.id_of(source), site.id_of(target)
     for machine, state, other in ((target, "IMPORTING", source_id), (source, "MIGRATING", target_id)):
         if await machine.call("CLUSTER", "SETSLOT", slot, state, other) != b"OK":
             return False
@@ -84,7 +133,7 @@ async def _move_keys(site, slot: int, source, target) -> bool:
             reply = await source.call("MIGRATE", target.host, PORT, *options, database=database)
             if isinstance(reply, Error):
                 # The target may have a copy, which counts if a client deletes the key.
-                site.ledger.allowed_loss = max(site.ledger.allowed_loss, Loss.SINCE_AUDIT)
+                site.ledger.allow_loss(Loss.SINCE_AUDIT, [slot])
                 if b"OOM" in reply or b"no such key" in reply:
                     await site.configure({"maxmemory": "0", "maxdisk": "0"})
                 return False
@@ -100,10 +149,10 @@ async def close_open_slots(site) -> None:
     for slot in site.areas:
         owners, ends = site.owners_of(slot), _open_ends(site, slot)
         if len(owners) == 1 and ends and all(machine.is_ready for machine in site.machines):
-            site.world.causes.add(Cause.RESHARD)
+            site.strike(Cause.RESHARD, *owners, *ends)
             site.world.tell("operator", f"closes the open slot {slot}")
             if targets := [each for each in ends if each is not owners[0]]:
-                await _by_keys(site, slot, owners[0], targets[0])
+                await _by_keys(site, [slot], owners[0], targets[0])
             else:
                 await owners[0].call("CLUSTER", "SETSLOT", slot, "STABLE")
         for machine in site.primaries() if len(owners) == 1 and not ends else ():

@@ -6,6 +6,7 @@ from pathlib import Path
 from simulation.contents import NEVER, places_of
 from simulation.ledger import Loss
 from simulation.process import End
+from simulation.world import Cause
 
 #: The time after a start in which the nodes of a cluster settle who owns the restored keys.
 SETTLING_S = 2.0
@@ -28,7 +29,8 @@ class OldFolders:
             for path in Path(machine.disk.folder).glob("*.conf") if keeps_configuration else ():
                 shutil.copy2(path, f"{machine.disk.folder}.old")
             machine.replace_folder(f"{machine.disk.folder}.old")
-        self.site.allow_loss(Loss.ANY)
+        self.site.allow_loss(Loss.ANY, *self.site.machines)
+        self.site.strike(Cause.RESHARD, *self.site.machines)  # an old folder may claim any slot
         self.site.old_folders = None
 
 
@@ -51,6 +53,6 @@ async def restore_all(site, chance) -> None:
     await site.start_all(site.machines)
     await world.sleep(SETTLING_S * site.is_cluster)
     lost = sorted(folders.lasting_places - {place for each in site.machines for place in places_of(each.engine)})
-    if lost and not site.plan.features & {"maxmemory", "maxdisk"}:
+    if len(lost) > sum(each.engine.keyspace.statistics.evicted for each in site.machines):
         world.fail(f"The only copies of {len(lost)} restored keys are deleted: {lost[:4]}", lost[0][1])
     site.is_quiet, site.last_event = False, world.now

@@ -1,7 +1,11 @@
 """Checks the limits of one server: they hold, and neither evict nor refuse more than they must."""
 
+from collections import Counter
+
 from miniredis.commands.declaration import DENYOOM, WRITE
 from miniredis.dispatch.postponing.producers import is_move
+from simulation.weights import bounds_of
+from simulation.world import Cause
 
 #: What a key may take beside its value, in the keyspace and in indexes; and the clients' buffers, which come and go.
 KEY_BYTES = 6000
@@ -11,14 +15,25 @@ ADDRESS_BYTES = 64
 NAME_BYTES = 128
 #: Changes may pass a limit by so much before a checkpoint shows their size.
 LATE_BYTES = 1 << 16
-#: The time after a shortage for which a refusal may be on its way.
-LINGER_S = 10.0
+#: A shortage that was proved is not looked at again for this time.
+PROOF_S = 0.05
+#: These lengthen a queue.  Only requests with one of them may be refused while the reserve for consumers is left.
+PRODUCERS = {b"LPUSH", b"RPUSH", b"LPUSHX", b"RPUSHX", b"LINSERT", b"XADD"}
+#: These work a queue off, and are never refused for lack of room.  With hot-memory neither are moves.
+CONSUMERS = set(b"LPOP RPOP BLPOP BRPOP LMPOP BLMPOP LREM LTRIM XREADGROUP XACK XDEL XTRIM HDEL DEL UNLINK".split())
+MOVES = {b"LMOVE", b"BLMOVE", b"RPOPLPUSH", b"BRPOPLPUSH"}
+#: A disk with more free space than this, beside three times its data, is not short.
+DISK_MARGIN_BYTES = 2 << 20
 
 
 class Room:
     def __init__(self, machine, plain) -> None:
         self.machine, self.world, self.engine, self.plain = machine, machine.world, machine.engine, plain
-        self._short_at = -LINGER_S
+        #: When it last refused a request without room for producers, and without room for anybody.
+        self.short_s = self._full_s = -1.0
+        #: The values that have grown although each was above maxmemory alone.
+        self._oversized: Counter = Counter()
+        self._is_adding = False
         self._refusals = 0
         self._client_bytes = 0
 
@@ -49,17 +64,36 @@ class Room:
     def watch(self) -> None:
         """Call this before each command and after each turn."""
         self._client_bytes = max(self._client_bytes, self.engine.clients.memory.total)
-        config = self.engine.config
-        if (config.int("maxmemory") or config.int("maxdisk")) and self.world.now > self._short_at + 1:
-            refusals = self.engine.stats.error_counts.get(b"OOM", 0) + self.engine.stats.error_counts.get(
-                b"EXECABORT", 0
-            )
-            if refusals != self._refusals and self._is_short(self.machine.site.plan.largest_bytes, for_producers=True):
-                self._short_at = self.world.now
-            self._refusals = refusals
+        self._is_adding = False
+        errors = self.engine.stats.error_counts
+        refusals = errors.get(b"OOM", 0) + errors.get(b"EXECABORT", 0)
+        if (
+            refusals != self._refusals
+            and self.world.now > self._full_s + PROOF_S
+            and self._is_short(0, for_producers=True)
+        ):
+            self.short_s = self.world.now
+            self._full_s = self.world.now if self._is_short(0) else self._full_s
+        self._refusals = refusals
 
-    def may_refuse(self) -> bool:
-        return self.world.now < self._short_at + LINGER_S or not self.machine.is_up
+    def may_refuse(self, error: bytes, words: list[bytes], since_s: float) -> bool:
+        """Whether a request with these words may have got this OOM since that time."""
+        disk, config, is_for_producers = self.machine.disk, self.engine.config, b"reserve for consumers" in error
+        if words[0] in CONSUMERS or (
+            words[0] in MOVES and "hot-memory" in self.machine.site.plan.features and b"disk" in error
+        ):
+            return False
+        if is_for_producers and not PRODUCERS & {*words}:
+            return False
+        if b"disk is full" in error:
+            is_short = is_for_producers and disk.free_bytes() < DISK_MARGIN_BYTES + 3 * disk.used_bytes()
+            return is_short or self.machine.had([Cause.DISK], since_s)
+        if b"its value >" in error:
+            limit = config.int("maxdisk" if b"maxdisk" in error else "maxmemory")
+            tables = [database.table for database in self.plain.engine.keyspace.databases]
+            stored = max(table.memory_of(words[1]) if table.contains(words[1]) else 0 for table in tables)
+            return 2 * stored + sum(map(len, words)) > limit or self.machine.site.configured_s >= since_s
+        return (self.short_s if is_for_producers else self._full_s) >= since_s - PROOF_S or not self.machine.is_up
 
     def check_evicted(self, places: list) -> None:
         """The plain engine still has these keys."""
@@ -69,6 +103,7 @@ class Room:
             is_spared = policy.startswith("volatile") and database.expiry(key) < 0
             if policy == "noeviction" or is_spared or database.kept.contains(key):
                 self.world.fail(f"{self.machine} evicts {key} against the policy {policy}", key)
+            self.world.reach(f"{policy} evicts a key")
             largest = max(largest, database.table.memory_of(key))
         if not self._is_short(3 * largest):
             self.world.fail(f"{self.machine} evicts more than it must: {len(places)} keys, {places[:3]}", places[0][1])
@@ -81,7 +116,10 @@ class Room:
     def check_growth(self, commands: list) -> None:
         """These commands are about to run."""
         config = self.engine.config
-        if not any(each.flags & DENYOOM and not (config.int("hot-memory") and is_move(each)) for each in commands):
+        self._is_adding = any(
+            each.flags & DENYOOM and not (config.int("hot-memory") and is_move(each)) for each in commands
+        )
+        if not self._is_adding:
             return
         if config.int("maxmemory") and config.string("maxmemory-policy") == "noeviction":
             figures = self.machine.info("persistence")
@@ -89,6 +127,23 @@ class Room:
             slack -= self._store().largest.weight(even_if_cold=False) if config.int("hot-memory") else 0
             is_within = self.engine.memory.counted() <= config.int("maxmemory") + KEY_BYTES + slack
             self.world.require(is_within, f"{self.machine} adds data above maxmemory")
+
+    def check_producer(self, argv: list[bytes]) -> None:
+        """A command is about to run alone.  A producer must leave the last eighth of maxdisk to the consumers."""
+        config = self.engine.config
+        if argv[0] in PRODUCERS and config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction":
+            data = int(self.machine.info("persistence").get("disk_data_bytes", 0))
+            is_within = data <= config.int("maxdisk") * 7 // 8 + KEY_BYTES
+            self.world.require(is_within, f"{self.machine} lets a producer use the reserve for consumers")
+
+    def check_value(self, place, old: frozenset, new: frozenset) -> None:
+        """A value that changes is all in memory, whatever the server counts.  It may learn its size by one change."""
+        config = self.engine.config
+        if self._is_adding and config.int("maxmemory") and config.string("maxmemory-policy") == "noeviction":
+            if max(config.int("maxmemory"), LATE_BYTES) < bounds_of(old)[0] < bounds_of(new)[0]:
+                self._oversized[place] += 1
+            if self._oversized[place] > 1:
+                self.world.fail(f"{self.machine} lets {place[1]} grow above maxmemory", place[1])
 
     def excess(self) -> str:
         """The limit that an idle server passes although it could keep it."""

@@ -93,6 +93,7 @@ class SystemCalls:
             process.before_disk_call()
             if self._disk.fails(kind):
                 self._disk.failures += 1
+                self._disk.refused_s = process.world.now
                 process.world.counts[f"failed {kind}"] += 1
                 raise os_error(errno.EMFILE if kind == "open" else errno.EIO)
 
@@ -132,12 +133,16 @@ class SystemCalls:
     def write(self, descriptor: int, data) -> int:
         if descriptor == sys.stderr.fileno():
             return len(data)
+        if self._disk.is_mounted(descriptor):
+            self._begin("mounted")
+            return posix.write(descriptor, data)
         self._begin("write")
         room = self._disk.free_bytes()
         if room < len(data):
             data = data[: room + -os.fstat(descriptor).st_size % BLOCK_BYTES]
             if not data:
                 self._process.world.counts["full disk"] += 1
+                self._disk.refused_s = self._process.world.now
                 raise os_error(errno.ENOSPC)
         elif "write" in self._disk.failing and self._disk.chance.random() < 0.5:
             data = data[: len(data) // 2 + 1]
@@ -179,6 +184,7 @@ class SystemCalls:
     def posix_fallocate(self, descriptor: int, offset: int, size: int) -> None:
         growth = offset + size - os.fstat(descriptor).st_size
         if growth > self._disk.free_bytes():
+            self._disk.refused_s = self._process.world.now
             raise os_error(errno.ENOSPC)
         if growth > 0:
             self.truncate(descriptor, offset + size)
@@ -192,7 +198,12 @@ class SystemCalls:
         return sorted(posix.listdir(path))
 
     def replace(self, old, new) -> None:
+        if self._disk.is_mounted(new):
+            raise os_error(errno.EBUSY)
         self._change_names(posix.replace, old, new)
+        if str(new).endswith(".manifest"):
+            self._disk.manifests += 1
+            self._disk.written -= os.stat(new).st_size
 
     rename = replace
 

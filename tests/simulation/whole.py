@@ -8,23 +8,28 @@ from twisted.logger import globalLogBeginner
 
 from miniredis.engine_commands.config_commands import NOT_REWRITTEN
 from miniredis.persistence.history.keeper import NO_HISTORY
-from simulation import system
+from miniredis.persistence.snapshots import SNAPSHOT
+from simulation import refusals, source, system  # noqa: F401 (it registers its proofs)
+from simulation.aimed_clients import clients_of
 from simulation.audit import audit
 from simulation.calls import KINDS, repertoire
-from simulation.clients import clients_of
 from simulation.installations import PATIENCE_S, ClusterSite, Site
 from simulation.mishaps import LONG_WORK, machine_at, mishaps_of
 from simulation.operations import operations_of
 from simulation.plan import Plan
 from simulation.process import Ended
 from simulation.restores import OldFolders
+from simulation.world import Cause
 
 ROUNDS = 3
+#: The problems of a failed command, which nothing but the operator tries again.
+REMEDIES = [(NOT_REWRITTEN, "CONFIG REWRITE"), (SNAPSHOT, "BGSAVE")]
 
 
 def import_all() -> None:
     """Import once what servers import when they need it: system.py must find it, and each seed would pay for it."""
     import_module("twisted.internet.reactor")  # `LoopingCall` imports it, but nothing runs it
+    import_module("miniredis.datatypes.vectors.flat_index")
     for name in ("cluster", "sentinel", "replication", "persistence", "modules", "scripting"):
         package = import_module(f"miniredis.{name}")
         for module in walk_packages(package.__path__, f"{package.__name__}."):
@@ -33,18 +38,21 @@ def import_all() -> None:
         repertoire(kind)
 
 
-def simulate(world, installation: str | None = None, acts=()) -> None:
-    plan = Plan(world, installation)
+def simulate(world, installation: str | None = None, acts=(), aims=()) -> None:
+    plan = Plan(world, installation, aims)
     world.tell("plan", str(plan))
     plan.set_constants()
     system.install(world)
+    source.listeners.append(lambda mark: (mark == source.PLANT or not world.is_observing) and world.reach(mark))
     site = (ClusterSite if "cluster" in plan.installation else Site)(world, plan)
 
     def observe(event: dict) -> None:
         if world.process is not None and not world.process.is_alive:
             return
         if "log_failure" in event and not isinstance(event["log_failure"].value, Ended):
-            site.report_defect("An exception is logged", event["log_failure"].value)
+            site.report_defect(
+                "An exception is logged", event["log_failure"].value, world.process and world.process.machine
+            )
         elif "text" in event and world.process is not None:
             world.tell(f"{world.process.machine} log", event["text"])
 
@@ -52,24 +60,30 @@ def simulate(world, installation: str | None = None, acts=()) -> None:
     world.run(_story(site, acts))
 
 
-def _some_of(possible: list, names, chance) -> list:
-    """The acts with these names, or else a random choice."""
-    return [each for each in possible if each.__name__ in names] or chance.sample(possible, len(possible) * 2 // 3)
+def _some_of(possible: list, names, aim, chance) -> list:
+    """The acts with these names; or else those of the aim and a few others; or else a random choice."""
+    by_name = {each.__name__: each for each in possible}
+    aimed = [by_name[name] for name in aim.acts.split() if name in by_name]
+    others = chance.sample(possible, aim.other_acts if aimed else len(possible) * 2 // 3)
+    return [each for each in possible if each.__name__ in names] or 2 * aimed + others
 
 
 async def _story(site, acts) -> None:
     world, chance = site.world, site.world.chance("story")
     await site.set_up()
-    await site.demand(site.problem)
-    await site.define()
+    await _recover(site)
     site.clients = clients_of(site)
     for coroutine in [_supervise(site), *[client.run() for client in site.clients]]:
         world.spawn(coroutine)
-    operations, mishaps = (_some_of(each, acts, chance) for each in (operations_of(site), mishaps_of(site)))
+    operations, mishaps = (
+        _some_of(each, acts, site.plan.aim, chance) for each in (operations_of(site), mishaps_of(site))
+    )
     for _ in range(ROUNDS):
-        site.begin_round(has_mishaps=chance.random() < 0.7)
+        await site.define()
+        site.begin_round(has_mishaps=chance.random() < site.plan.aim.mishaps)
+        await site.keep_busy(site.plan.aim.load_s - 0.2)
         await world.sleep(0.2)
-        chains = [chance.choices(operations, k=chance.choice([1, 3, 5]))]
+        chains = [chance.choices(operations, k=chance.choice(site.plan.aim.operations))]
         chains += [
             chance.choices(mishaps, k=chance.choice([1, 2])) for _ in range(chance.choice([1, 2]) * site.has_mishaps)
         ]
@@ -112,7 +126,7 @@ async def _recover(site) -> None:
     """Wait under load until the installation has been healthy for a while.  From then on no error has an excuse."""
     world = site.world
     began = world.now
-    settling_s = 2.0 if (site.is_cluster or site.sentinels) and world.causes else 0.3
+    settling_s = 2.0 if (site.is_cluster or site.sentinels) and site.clients and site.had(Cause) else 0.3
     checks = 0
     while checks < settling_s * 5:
         await world.sleep(0.2 if checks else 0.1 + (world.now - began) / 10)
@@ -122,14 +136,16 @@ async def _recover(site) -> None:
             await site.repair()
             checks = 0
     for machine in site.machines:
-        if machine.is_ready and machine.engine.problems.find(NOT_REWRITTEN) is not None:
-            await machine.call("CONFIG", "REWRITE")  # the remedy: a failed command is not tried again by itself
+        for kind, remedy in REMEDIES:
+            if machine.is_ready and machine.engine.problems.find(kind) is not None:
+                await site.insist(machine, *remedy.split())
     await site.demand(lambda: _standing_problem(site))
     for client in site.clients:
         client.forget_primaries()
     await _each_client_steps(site)
     world.tell("operator", "finds all healthy")
-    world.causes, site.last_event = set(), world.now
+    site.end_causes()
+    site.last_event = world.now
     await _each_client_steps(site)
 
 

@@ -1,5 +1,7 @@
 """Requests and replies as the simulated clients see them, without the server's own codec."""
 
+from contextlib import suppress
+
 
 class Error(bytes):
     @property
@@ -44,6 +46,16 @@ def parse(data: bytes, start: int = 0) -> tuple[object, int]:
             items.append(item)
         return items, end
     return int(line) if kind in b":" else Error(line) if kind in b"-" else None if kind in b"_" else line, end
+
+
+def commands_in(data: bytes) -> list[list[bytes]]:
+    """The whole commands at the beginning of a stream."""
+    commands, end, data = [], 0, data.lstrip(b"\n")
+    with suppress(EOFError):
+        while True:
+            argv, end = parse(data, end)
+            commands.append(argv)
+    return commands
 
 
 def fields_of(flat: list) -> dict:

@@ -10,22 +10,23 @@ from twisted.internet.defer import Deferred
 
 from miniredis.cluster.queries.gathering import SHARD_MISSING
 from miniredis.commands.context import NOT_READY
-from miniredis.commands.declaration import BLOCKING, WRITE
+from miniredis.commands.declaration import BLOCKING, READONLY, WRITE
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.dispatch.gates import GATE_LOADING, GATE_MULTI
 from miniredis.modules.search.ft.catalog import Catalog
+from miniredis.resp.drawn import DrawnReply
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
-from simulation import choices
+from simulation import choices, cover, directives, scan
 from simulation.contents import DEFINITIONS, places_of
-from simulation.cover import check_cover, listing_of
-from simulation.excuses import OUTAGES, is_of_disk
+from simulation.excuses import is_of_disk
 from simulation.mirror import Mirror, stored_in
 from simulation.plain import RUNNERS, Call, PlainEngine
 from simulation.promises import Promises
 from simulation.room import Room
 from simulation.story import shown
 from simulation.wire import Error
+from simulation.world import OUTAGES
 
 DROPPING = (b"ft.drop", b"ft._drop")
 #: Writes that change keys which they do not name.
@@ -48,8 +49,8 @@ class Witness:
         self._blocked: dict = {}
         self._sliced: dict = {}
         self._calls: list[Call | None] = []
-        #: When the server last said that its queries lack a shard.
-        self.lacked_shard_s = -1.0
+        #: When the server last said that its queries lack a shard, and when it last ran CLIENT KILL.
+        self.lacked_shard_s = self.killed_clients_s = -1.0
         self._wrap_commands()
 
     def _wrap_commands(self) -> None:
@@ -73,12 +74,12 @@ class Witness:
             return not self.site.is_cluster and "events" not in self.site.plan.features
         if self.site.is_cluster and command.module and not command.key_specs:
             return False  # it asks all shards; see cover.py
-        if name in (b"ft.search", b"ft.aggregate", b"ft.get", b"ft.mget") and self._new_indexes():
+        if name in (b"ft.search", b"ft.aggregate", b"ft.get", b"ft.mget") and self.new_indexes():
             return False
         is_about_server = command.group in choices.UNCOMPARED_GROUPS and name not in choices.COMPARED
         return not is_about_server and name not in choices.UNCOMPARED
 
-    def _new_indexes(self) -> list[bytes]:
+    def new_indexes(self) -> list[bytes]:
         """As in Redis, queries do not wait until a new index has all the keys that were there before it."""
         catalog = self.engine.parts.find(Catalog)
         entries = catalog.entries.items() if catalog else ()
@@ -102,11 +103,17 @@ class Witness:
                 self._checking(self.room.check_script, list(calls[0].inner), command)
             calls[-1].inner.append(call)
             self.world.tell(f"{self.machine} within", argv)
-        if command.full_name in choices.SEEDED:
+        if self.engine.storage.is_torn and command.flags & READONLY and command.full_name not in RUNNERS:
+            self.world.fail(f"{self.machine} runs {shown(argv)} on a part of a transaction")
+        if command.full_name == b"client|kill":
+            self.killed_clients_s = self.world.now
+        elif command.name in (b"flushall", b"flushdb", b"swapdb"):
+            self.site.flushed_s = self.world.now
+        elif command.full_name in choices.SEEDED:
             call.random_state = ctx.keyspace.random.getstate()
         elif command.full_name == b"dbsize":
             call.expired_keys = choices.expired_keys(ctx.db)
-        drops_new_index = command.name.startswith(DROPPING) and argv[1] in self._new_indexes()
+        drops_new_index = command.name.startswith(DROPPING) and argv[1] in self.new_indexes()
         calls.append(call if command.full_name in RUNNERS else None)
         try:
             call.reply = run(ctx, argv)
@@ -119,6 +126,8 @@ class Witness:
             raise
         finally:
             calls.pop()
+            if command.module == b"search" and (command.flags & WRITE or command.name == b"_ft.change"):
+                self.site.defined_s = self.world.now
             if failures != self.machine.disk.failures and command.name in choices.MAY_STOP_EARLY:
                 self._checking(self._note_early_stop, command, ctx.db, call)
             if finish is not None:
@@ -157,6 +166,7 @@ class Witness:
         """Returns what to do when the command has run."""
         if not self.machine.is_up:
             return None
+        self.machine.conditions.look()
         if self.machine.is_ready:
             self.after_turn()
         connection = self.site.connections.get(session.connection.peer)
@@ -170,15 +180,18 @@ class Witness:
         if request.argv != call.argv or request.has_run:
             self.world.fail(f"{self.machine} runs {shown(call.argv)} out of the order of {connection.name}")
         request.has_run, request.offset = True, self.machine.offset()
+        request.had_log = self.engine.config.flag("appendonly")
         if command.flags & WRITE and command.name != b"migrate":
             self._check_write(command, call.argv)
         self.world.tell(f"{self.machine} {connection.name} db{session.context.db.index}", call.argv)
         if command.name in (b"watch", b"unwatch"):
             self._watched_at[connection] = None  # until the plain engine has the data
-        if self.site.is_cluster and listing_of(call.argv):
-            check = partial(check_cover, connection, request, session.context.db.index, self.world.now)
+        if self.site.is_cluster and cover.is_checked(call.argv):
+            check = cover.Cover(connection, request, session.context.db.index).check
             request.on_acknowledged.append(partial(self._checking, check))
         if not call.is_compared or not self.machine.is_ready:
+            if command.module and self.machine.is_ready:
+                self._try_in_plain(command, session, request)
             return partial(self._note_uncompared, connection, request, call)
         own = self._session_of(connection, session)
         own.context.may_block = bool(command.flags & BLOCKING) or command.name == b"ts.read"
@@ -201,11 +214,31 @@ class Witness:
             self._watched_at[connection] = self.mirror.copies
         return partial(self._repeat, command, session, own, request, call)
 
+    def _try_in_plain(self, command, session, request) -> None:
+        """The plain engine cannot tell the result of a command on all shards or on a new index, but its error."""
+        plain, user = self.plain, b"operator" if session.user_name == b"default" else session.user_name
+        plain.copy_from(self.engine, DEFINITIONS)
+        if b"DROP" in request.argv[0]:  # it must not delete documents
+            argv = [b"FT.INFO", request.argv[1]]
+        else:
+            argv = request.argv if command.flags & WRITE or user == b"guest" else self._without_work(request.argv)
+        reply = plain.ask(argv, session.context.db.index, user) if argv else None
+        if isinstance(reply, ReplyError):
+            request.plain_error = reply.message
+        if self.site.is_cluster and self.site.definitions_differ():
+            self.site.differed_s = self.world.now
+
+    def _without_work(self, argv: list[bytes]) -> list[bytes]:
+        """Nothing for a query that cannot fail, since its index exists."""
+        catalog = self.plain.engine.parts.find(Catalog)
+        return [] if scan.is_judged(argv) and catalog and argv[1] in catalog.entries else argv
+
     def _check_write(self, command, argv: list[bytes]) -> None:
         areas = {self.site.area_of((0, argv[at])) for at in command.key_positions(argv)} - {None}
         if self.engine.keyspace.is_frozen or not all(map(self.mirror.leads, areas)):
             self.world.fail(f"{self.machine} runs {shown(argv)} in a pause, or without being its primary")
         self.room.check_growth([command])
+        self.room.check_producer(argv)
 
     def _session_of(self, connection, session):
         """The same client in the plain engine."""
@@ -229,6 +262,8 @@ class Witness:
     def _bring_up_to_date(self, places: list, command) -> None:
         mirror = self.mirror
         mirror.set_time()
+        if self.engine.storage.is_torn:  # `_run` checks that nobody reads it
+            return
         for area in {self.site.area_of(place) for place in places} if self.site.is_cluster else self.site.areas:
             if not mirror.leads(area) and not self.engine.admission.gates & GATE_LOADING:
                 mirror.adopt(area, places)
@@ -243,6 +278,9 @@ class Witness:
         reply = plain.repeat(own, call)
         self._enter(request, plain.calls, plain.has_written())
         request.normal = _is_error if name in choices.ONLY_SUCCESS else choices.NORMAL_FORMS.get(name)
+        request.is_drawn = isinstance(call.reply, (DrawnReply, Deferred)) and not command.flags & BLOCKING
+        if scan.is_judged(call.argv) and not isinstance(reply, ReplyError) and not plain.was_hindered:
+            self._check_index(call.argv)
         request.is_refusable = name in RUNNERS and len(plain.calls) == 1
         if isinstance(reply, Deferred):
             self._block(session, own, request, reply)
@@ -253,6 +291,16 @@ class Witness:
                 self.world.counts["sliced reads"] += 1
                 call.reply.addBoth(self._end_sliced, request)
         self._follow_sliced()
+
+    def _check_index(self, argv: list[bytes]) -> None:
+        """The plain engine has the same indexer as the server, so its reply needs a judge too."""
+        states = {
+            place[1]: [state] for place, state in self.mirror.states[0].items() if scan.is_covered(argv[1], place)
+        }
+        reply = choices.value_of(self.plain.ask(argv), 2)
+        if objection := scan.objection(argv, reply, states, self.world.latest_ms):
+            self.world.fail(f"An index differs from its documents: {shown(argv)} {objection[0]}", *objection[1:])
+        self.world.counts["checked indexes"] += 1
 
     def _enter(self, request, calls: list, has_written: bool) -> None:
         """Enter what the commands have changed, and note what their reply will acknowledge."""
@@ -280,14 +328,19 @@ class Witness:
             request.on_acknowledged.append(self.promises.of_write())
             request.change = ledger.number
             if self.site.is_synchronous:
-                request.on_acknowledged.append(partial(self._check_confirmed, request.offset))
+                request.on_acknowledged.append(partial(self._check_confirmed, request))
             self.site.changed_bytes += sum(len(word) + 16 for _, _, argv in calls for word in argv)
 
     def _note_uncompared(self, connection, request, call: Call) -> None:
         verb, argv = call.argv[0], call.argv
+        request.is_spread = isinstance(call.reply, Deferred)
+        request.is_drawn = isinstance(call.reply, (DrawnReply, Deferred))
         if isinstance(call.reply, ReplyError):
+            request.reports = self.machine.reports() if connection.name == "admin" else b""
             return
-        if verb in (b"SUBSCRIBE", b"PSUBSCRIBE"):
+        if argv[:2] == [b"CONFIG", b"SET"] and argv[2].decode() in directives.SHARED:
+            self.plain.ask(argv)
+        elif verb in (b"SUBSCRIBE", b"PSUBSCRIBE"):
             self._channels.setdefault(connection, set()).add((verb[:1] == b"P", argv[1]))
         elif verb in (b"UNSUBSCRIBE", b"PUNSUBSCRIBE"):
             self._channels.get(connection, set()).discard((verb[:1] == b"P", argv[1]))
@@ -304,21 +357,21 @@ class Witness:
             request.on_acknowledged.append(partial(self.promises.note_synced, self.site.ledger.number))
 
     def _check_wait(self, request, offset: int) -> None:
-        if not self.world.causes & OUTAGES and offset < self.machine.offset():
+        if not self.site.shard_had(self.machine, OUTAGES, request.sent_s) and offset < self.machine.offset():
             holders = sum(replica.offset() > offset for replica in self.site.shard_of(self.machine)[1:])
             self.world.require(request.reply <= holders, f"WAIT on {self.machine} counts a replica without the write")
 
-    def _check_confirmed(self, offset: int) -> None:
-        if not self.world.causes & OUTAGES:
-            is_held = any(replica.offset() >= offset for replica in self.site.shard_of(self.machine)[1:])
+    def _check_confirmed(self, request) -> None:
+        if not self.site.shard_had(self.machine, OUTAGES, request.sent_s):
+            is_held = any(replica.offset() >= request.offset for replica in self.site.shard_of(self.machine)[1:])
             self.world.require(is_held, f"{self.machine} acknowledges a write that no replica has")
 
     def forbids(self, connection, request) -> bool:
         """Whether the rights of the connection's user may refuse this request."""
         if b"guest" not in connection.requests[0].argv:
             return False
-        if request.argv[0].lower() in RUNNERS or request.argv[0].startswith((b"FT.", b"TS.")):
-            return True  # the command itself finds out what it uses
+        if request.plain_error.startswith(b"NOPERM"):  # the command itself has found out what it uses
+            return True
         reply = self.plain.execute(self.plain.session, [b"ACL", b"DRYRUN", b"guest", *request.argv])
         return choices.value_of(reply, 2) != b"OK"
 
@@ -353,7 +406,7 @@ class Witness:
         del self._blocked[request]
         request.expected = [encode_reply(reply, own.context.resp)]
         self.world.tell(f"{self.machine} unblocks", request.argv)
-        self.world.counts["served blocked clients"] += 1
+        self.world.reach("a blocked client is served")
         self._enter(request, calls, has_written=True)
 
     def _follow_unblocked(self) -> None:

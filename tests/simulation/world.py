@@ -17,7 +17,7 @@ MAX_EVENTS = 3_000_000
 
 
 class Cause(Enum):
-    """A kind of mishap or operation.  It excuses certain errors until the installation is healthy again."""
+    """A kind of mishap or operation.  It lasts on the machines that it strikes until the installation is healthy."""
 
     RESTART = auto()
     NETWORK = auto()
@@ -30,6 +30,12 @@ class Cause(Enum):
     STORAGE = auto()
 
 
+#: What can change or take away a primary.
+OUTAGES = (Cause.RESTART, Cause.NETWORK, Cause.STALL, Cause.DISK, Cause.FAILOVER, Cause.PASSWORD)
+#: The end of a cause that lasts.
+STILL = float("inf")
+
+
 class World(EventClock):
     def __init__(self, seed: int, folder: str) -> None:
         super().__init__()
@@ -38,7 +44,6 @@ class World(EventClock):
         #: The process whose code is running, and whether a check has interrupted it.
         self.process = None
         self.is_observing = False
-        self.causes: set[Cause] = set()
         #: The latest time that any clock has shown: what expires until then may be gone anywhere.
         self.latest_ms = 0
         self.counts: Counter[str] = Counter()
@@ -89,6 +94,10 @@ class World(EventClock):
             yield
         finally:
             self.is_observing = before
+
+    def reach(self, mark: str) -> None:
+        """Count a rare path (marks.py)."""
+        self.counts[f"rare: {mark}"] += 1
 
     def tell(self, who: str, what) -> None:
         if not self.failure:

@@ -1,0 +1,74 @@
+"""The clients that an aim adds (aims.py), and the choice of all clients of a run."""
+
+from miniredis.keyspace.slots import key_slot
+from simulation import templates
+from simulation.clients import Cache, Client, Flood, Hoarder, Librarian, Subscriber, Worker
+
+
+class Drill(Worker):
+    """Sends the calls of the aim.  `&` joins those of a pipeline, and one that begins with EVAL is a script."""
+
+    def __init__(self, site, name: str) -> None:
+        super().__init__(site, name)
+        self.is_guest, self.database = False, 0
+
+    def pipeline(self, calls: str) -> list:
+        commands = [self.calls.fill(call) for call in self.chance.choice(templates.calls_in(calls)).split("&")]
+        return [self.script(commands[1:])] if commands[0] == [b"EVAL"] else commands
+
+    async def step(self) -> None:
+        self.calls.tag = self.calls.tag if self.site.is_cluster else "a"
+        for _ in range(3):
+            await self.follow(self.primary(), self.pipeline(self.plan.aim.calls))
+
+
+class Onlooker(Drill):
+    """Sends the reads of the aim to any server that runs, also to one that is in the middle of a change of its role."""
+
+    def pause_s(self) -> float:
+        return super().pause_s() / (3 if self.site.is_moving else 1)
+
+    async def step(self) -> None:
+        replicas = [each for each in self.site.machines if each.is_ready and not each.is_primary]
+        await self.ask(self.chance.choice(self.site.machines + replicas), self.pipeline(self.plan.aim.reads))
+
+
+class Loyalist(Drill):
+    """While two servers take themselves for the primary, it writes to the newer one, and reads that key from the older."""
+
+    def pause_s(self) -> float:
+        return self.chance.uniform(0.02, 0.1)
+
+    async def step(self) -> None:
+        key = f"{{{self.calls.tag}}}{self.name}"
+        owners = self.site.owners_of(key_slot(self.calls.tag.encode())) or [self.primary()]
+        old, *_, new = sorted(owners * 2, key=lambda machine: machine.promoted_s)
+        # It writes at no other time, since that write would wait for the replicas of a primary that is cut off.
+        if old is new or await self.ask(new, [["SET", key, self.steps]]) != [b"OK"]:
+            return
+        self.world.reach("a client reads from a deposed primary")
+        script = self.script([[b"GET", key.encode()]])
+        await self.ask(old, self.chance.choice([[["GET", key]], ["MULTI", ["MGET", key], "EXEC"], [script]]))
+
+
+class Settler(Client):
+    """Fills and empties the slots that no other client uses, so that a range often has an empty one as it moves."""
+
+    def pause_s(self) -> float:
+        return self.site.network.delay_s if self.site.is_moving else super().pause_s()
+
+    async def step(self) -> None:
+        self.calls.tag = self.site.sparse_tags[int(self.name[-1]) % len(self.site.sparse_tags)]
+        key = f"{{{self.calls.tag}}}{self.name}"
+        await self.follow(self.primary(), [["GETDEL", key] if self.steps % 2 else ["SET", key, self.steps, "GET"]])
+
+
+def clients_of(site) -> list[Client]:
+    features, aimed = site.plan.features, site.plan.aim.clients.split()
+    classes = [Worker] * site.chance.choice([2, 3] if aimed else [3, 6, 20])
+    classes += [Subscriber] * 2 * ("messages" in features) + [Cache] * ("caching" in features)
+    classes += [Flood] * ("flood" in features) + [Hoarder] * ("hoard" in features)
+    classes += [Librarian] * 3 * (site.plan.kinds.count("doc") > 1 and not aimed)
+    named = {each.__name__: each for each in (Drill, Onlooker, Loyalist, Settler, Librarian)}
+    classes += [named[name] for name in aimed or ["Settler"] * site.is_cluster]
+    return [each(site, f"{each.__name__.lower()}{number}") for number, each in enumerate(classes)]

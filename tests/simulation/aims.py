@@ -1,0 +1,190 @@
+"""What a seed aims at.  Chance alone seldom brings together all that a rare path needs, so an aim couples it.
+
+Whatever an aim leaves open is drawn as for any seed, and each seed leaves out a part of the features, kinds and acts
+(Groce et al., "Swarm Testing", 2012).
+"""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Aim:
+    """Lists are words with blanks between them."""
+
+    installations: str
+    #: The features that each of its seeds has, and those that none has.
+    features: str = ""
+    without: str = ""
+    #: The kinds of data that take the place of most others.
+    kinds: str = ""
+    #: Tables as in directives.py; `shared` are the directives that the plain engine has too.
+    settings: str = ""
+    shared: str = ""
+    constants: str = ""
+    #: Classes of aimed_clients.py.  A `Drill` sends `calls` to a primary, and an `Onlooker` sends `reads` to any server.
+    clients: str = ""
+    calls: str = ""
+    reads: str = ""
+    #: Most of the operations and mishaps, and the number of other kinds beside them.
+    acts: str = ""
+    other_acts: int = 1
+    #: The numbers of operations that a round may have.
+    operations: tuple = (1, 3, 5)
+    #: The share of the rounds with mishaps, and the time of full load at the beginning of each round.
+    mishaps: float = 0.7
+    load_s: float = 0.2
+
+
+SMALL_PAGES = "PAGED_BYTES=400|2000; MIN_UNSAVED_BYTES=4096; READ_BYTES=0; LONG_BYTES=0"
+SLICED_SEARCHES = "MATCHES_AT_ONCE=8; KEYS_AT_ONCE=2; SHOWN_AT_ONCE=2"
+LIMITS = "maxmemory maxdisk hoard flood"
+SEARCHES = """FT.SEARCH docs <query> NOCONTENT LIMIT 0 999; FT.SEARCH docs * NOCONTENT LIMIT 0 999
+    FT.SEARCH docs <query> SORTBY n RETURN 2 g n LIMIT 0 999
+    FT.AGGREGATE docs <query> GROUPBY 1 @g REDUCE SUM 1 @n AS sum REDUCE COUNT 0 AS count"""
+QUEUES = """RPUSH <queue> <many>; RPUSH <queue> <many>; LPUSH <queue> <many>; RPUSH <queue> <job>; LTRIM <queue> 0 250
+    LPOP <queue> <1|3|9>; LPOP <queue> 3; RPOP <queue> <1|3|9>; LMOVE <queue> <queue> <LEFT|RIGHT> <LEFT|RIGHT>
+    LSET <queue> <number> <value>; LINSERT <queue> <BEFORE|AFTER> <number> <member>; LREM <queue> <-1|0|2> <number>
+    LTRIM <queue> <0|3|9> <-1|-4|-9>; LRANGE <queue> <number> <-1|99>; LPOS <queue> <number> RANK <1|-1>
+    XADD <stream> 1-* f <job> & XADD <stream> 1-* f v & XADD <stream> 1-* g <value>; XTRIM <stream> MAXLEN <20|60>
+    XGROUP CREATE <stream> g 0 MKSTREAM & XREADGROUP GROUP g <consumer> COUNT 5 STREAMS <stream> >
+    XDEL <stream> <id> <id>; XACK <stream> g <id> <id> <id>; XAUTOCLAIM <stream> g <consumer> 0 0 COUNT 3"""
+
+AIMS = {
+    "anything": Aim("single replicas cluster sentinels single group cluster sync-cluster"),
+    "pages": Aim(
+        "single single replicas",
+        features="log hot-memory tiny",
+        without=LIMITS,
+        kinds="list stream queue",
+        settings="hot-memory=4000|12000; rdbcompression=no",
+        shared="list-max-listpack-size=2|5; stream-node-max-entries=2|5",
+        constants=SMALL_PAGES,
+        clients="Drill Drill Drill",
+        calls=QUEUES,
+        acts="save restart back_up switch_log kill cut_power fail_reads",
+        load_s=0.3,
+    ),
+    "patches": Aim(
+        "single",
+        features="log hot-memory tiny",
+        without=f"{LIMITS} flushes",
+        kinds="hash set sorted_set",
+        settings="hot-memory=8000|20000; rdbcompression=no",
+        shared="json-auto-create-deep-paths=yes",
+        constants=SMALL_PAGES,
+        clients="Drill Drill Drill",
+        calls="""HSET <hash> <many>; HSET <hash> <number> <value>; HDEL <hash> <number>; HINCRBY <hash> <number> 1
+            HPEXPIRE <hash> <milliseconds> FIELDS 1 <number>; HPERSIST <hash> FIELDS 1 <number>; SADD <set> <many>
+            SMOVE <set> <set> <number>; ZADD <sorted_set> <many>; ZINCRBY <sorted_set> 1 <number>
+            ZPOPMIN <sorted_set>; SET <string> <job>; SET <string> <job>; APPEND <string> <job>; PEXPIRE <hash> 9000000
+            JSON.SET <ledger> $ <accounts> NX & JSON.NUMINCRBY <ledger> $.n 1; JSON.SET <ledger> <deep-path> 1
+            JSON.SET <ledger> <deep-path> 2; JSON.GET <ledger> $.n""",
+        acts="change_replies change_replies save restart kill cut_power",
+        load_s=0.5,
+    ),
+    "eviction": Aim(
+        "single single replicas",
+        features="maxmemory",
+        without="flushes hoard",
+        kinds="string",
+        settings="maxmemory=90000|120000; maxdisk=40000; maxmemory-policy=volatile-lru|volatile-ttl|volatile-lfu",
+        clients="Drill Drill Drill",
+        calls="""SET <tenant> <job> PX <8000000|9000000>; SET <tenant> <job> PX 7000000; SET <tenant> <job> EX 9999
+            SET <tenant> <job> PX 6000000; PERSIST <tenant>; GETEX <tenant> PERSIST; GET <tenant>""",
+        acts="try_policies try_policies try_policies restart kill",
+        operations=(2, 3),
+        mishaps=0.3,
+        load_s=0.4,
+    ),
+    "full-queues": Aim(
+        "single",
+        features="log hot-memory scripts transactions tiny maxmemory maxdisk small-disk",
+        without="flushes hoard flood save-points events",
+        kinds="queue",
+        settings="""hot-memory=20000; maxmemory=120000|0; maxdisk=0|150000|600000; maxmemory-policy=noeviction
+            aof-history-seconds=0; rdbcompression=no""",
+        constants=SMALL_PAGES,
+        clients="Drill Drill Drill",
+        calls="""RPUSH <queue> <job> <job>; RPUSH <queue> <job>; XADD <stream> * f <job>; LPOP <queue>
+            EVAL & HSET {a}jobs <serial> <job> & RPUSH <queue> <serial>; EVAL & HSET {a}jobs <serial> <job>
+            MULTI & HSET {a}jobs <serial> <job> & RPUSH <queue> <serial> & EXEC; LMOVE <queue> <queue> LEFT RIGHT
+            EVAL & LPOP <queue> & HSET <hash> <field> <small>; HSET <hash> <field> <small>""",
+        acts="work_off work_off restart kill",
+        other_acts=0,
+        mishaps=0.3,
+        load_s=0.6,
+    ),
+    "indexes": Aim(
+        "single single replicas",
+        features="expiry transactions",
+        without=LIMITS,
+        kinds="doc json",
+        constants=SLICED_SEARCHES,
+        clients="Drill Drill Librarian",
+        calls=f"""HSET <doc> t <text> g <colour> n <small>; HSET <doc> t <text> g <colour> n <small>
+            JSON.SET <json> $ <tree>; <RENAME|RENAMENX> <doc> <doc>; RENAME <doc> <doc>; RENAME <json> <json>
+            RENAME <string> <doc>; RENAME <doc> <string>; RENAME <json> <doc>; COPY <doc> <doc> REPLACE
+            SET <doc> <value>; SET <string> <value>; <DEL|UNLINK|PERSIST> <doc>; PEXPIRE <doc> <30|1000>
+            HSET <doc> n <word|1|2>; HSET <doc> t <essay>; FT.SEARCH trees <query> LIMIT 0 999; {SEARCHES}""",
+        acts="restart save kill fail_late_in_start set_clock",
+        load_s=0.4,
+    ),
+    "promotions": Aim(
+        "replicas",
+        features="tiny",
+        without=f"{LIMITS} flushes",
+        kinds="doc",
+        constants=SLICED_SEARCHES,
+        clients="Librarian Drill Onlooker Onlooker",
+        calls="HSET <doc> t <text> g <colour> n <small>",
+        reads=SEARCHES,
+        acts="promote promote promote hand_over break_connections stall_at_work",
+        mishaps=0.3,
+    ),
+    "cold-replicas": Aim(
+        "replicas",
+        features="log hot-memory tiny transactions",
+        without=LIMITS,
+        kinds="string",
+        settings="hot-memory=4000; replica-serve-stale-data=yes; rdbcompression=no",
+        constants=SMALL_PAGES,
+        clients="Drill Drill Onlooker",
+        calls="""MULTI & SET {a}string:0 <serial> & APPEND <tenant> <member> & SET {a}string:1 <serial> & EXEC
+            MULTI & SET {a}string:0 <serial> & SORT <list> BY nosort GET {a}tenant:* STORE {a}list:9 & EXEC
+            SET <tenant> <job>; RPUSH <list> <small> & LTRIM <list> 0 3""",
+        reads="MGET {a}string:0 {a}string:1",
+        acts="promote save replace_replica fail_reads_of_replica",
+        mishaps=0.9,
+    ),
+    "deposed": Aim(
+        "group group sync-cluster",
+        without=f"{LIMITS} hot-memory",
+        kinds="string",
+        clients="Loyalist Loyalist",
+        acts="depose depose usurp replace_replica hand_over kill",
+        mishaps=0.3,
+    ),
+    "moves": Aim(
+        "cluster cluster sync-cluster",
+        without="hoard flushes",
+        kinds="stream queue list",
+        constants=SMALL_PAGES,
+        clients="Settler Settler",
+        acts="reshard reshard reshard reshard break_connections kill fail_over_late",
+        operations=(4, 7),
+        mishaps=0.3,
+    ),
+    "shards": Aim(
+        "cluster",
+        without=f"{LIMITS} flushes hot-memory",
+        kinds="doc json ts",
+        clients="Drill Onlooker Onlooker",
+        calls="HSET <doc> t <text> g <colour> n <small>",
+        reads=SEARCHES,
+        acts="reshard reshard reshard drain replace_replica usurp kill partition",
+        operations=(3, 5),
+        mishaps=0.3,
+    ),
+}
+#: A seed has the aim at its remainder, if that aim has its installation.
+ORDER = [*AIMS, "anything"]

@@ -1,0 +1,53 @@
+"""The states in which a server may refuse a request, and when one machine was in them."""
+
+from typing import NamedTuple
+
+from miniredis.dispatch.gates import GATE_LOADING, GATE_STALE, GATE_STREAM_WAITS, GATE_WRITES_REFUSED
+
+GATES = GATE_LOADING | GATE_STALE | GATE_STREAM_WAITS | GATE_WRITES_REFUSED
+
+
+class Condition(NamedTuple):
+    is_running: bool = False
+    is_replica: bool = False
+    gates: int = 0
+    #: Whether its synchronous group refuses all commands on data, and the ID of its history, which names the term.
+    is_unconfirmed: bool = False
+    history: bytes = b""
+    #: In a cluster: the state of each slot, a bit for each slot whose owner is undecided, and the state of the whole.
+    slots: bytearray | None = None
+    undecided: int = 0
+    is_cluster_down: bool = False
+    password: bytes = b""
+
+
+class Conditions:
+    def __init__(self, machine) -> None:
+        self._machine = machine
+        #: Each with the time at which it was first seen.
+        self._seen = [(0.0, Condition())]
+
+    def look(self) -> None:
+        """Call this after each turn, before each command, and when the process has ended."""
+        machine, engine = self._machine, self._machine.engine
+        if not machine.is_up or engine is None or machine.is_sentinel:
+            now = Condition(machine.is_up)
+        else:
+            barrier, cluster = engine.replying.reply_barrier, machine.service.cluster
+            world = cluster and cluster.world
+            now = (
+                *(True, engine.role.is_replica, engine.admission.gates & GATES),
+                *(bool(barrier and barrier.refusal), machine.service.replication.replication.history.id),
+                *((world.routing.states, world.held.slots, not world.routing.is_up) if world else (None, 0, False)),
+                engine.config.text("requirepass"),
+            )
+        if now != self._seen[-1][1]:
+            self._seen.append((machine.world.now, Condition(*now)))
+
+    def since(self, time_s: float) -> list[Condition]:
+        found = []
+        for seen_s, condition in reversed(self._seen):
+            found.append(condition)
+            if seen_s < time_s:
+                break
+        return found

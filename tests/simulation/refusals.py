@@ -1,0 +1,97 @@
+"""Proofs of the errors that the commands of the operator get.  Those that any client can get are in excuses.py.
+
+Most say that the command does not fit the server's state.  `Request.reports` has what the server showed of that state.
+"""
+
+import re
+
+from simulation.excuses import Case, excuse_for, proves
+from simulation.wire import Error
+from simulation.world import OUTAGES, Cause
+
+#: For each pattern of errors: one of what the reports must have.  `ID` stands for the ID of a node in the command.
+SHOWN_STATES = {
+    b"Background save already": b"rdb_bgsave_in_progress:1",
+    b"rewriting already in progress": b"aof_rewrite_in_progress:1",
+    b"Another child process": b"aof_rewrite_in_progress:1|snapshotting|wait_bgsave|send_bulk|current_fork_perc:(?!0.00)",
+    b"No backup to (abort|clean up): its state is": b"state\r\n(.*\r\n)?(idle|sealed|failed)",
+    b"No backup to seal: its state is": b"state\r\n(.*\r\n)?(idle|pending|snapshotting)",
+    b"You should send CLUSTER FAILOVER to a replica": b"myself,master",
+    b"Only primaries can|only with masters|not valid when server is a replica": b"role:slave",
+    b"not allowed while failing over|FAILOVER already in progress": b"master_failover_state:(?!no-failover)",
+    b"Target node is not a|only replicate a master": b"ID \\S+ (myself,)?slave",
+    b"Slot ranges in migrations overlap|already migrating|[Oo]verlapping": b"EXPORT|IMPORT|\\[\\d+-",
+    b"never had its primary's data": b"master_link_status:down",
+}
+#: For each pattern of errors: one of what the reports must lack.
+ABSENT_STATES = {
+    b"Unknown node|don't know about node": b"\nID \\S+ (?!handshake)",
+    b"No migrations ongoing": b"EXPORT(?:(?!EXPORT|IMPORT)[\\s\\S])*?\nstate\r\n(.*\r\n)?(?!success|failed|cancelled)[a-z]",
+}
+
+
+def _is_shown(case: Case, table: dict) -> bool:
+    pattern = next(shown for error, shown in table.items() if re.search(error, case.error))
+    node_id = next((word for word in case.request.argv if len(word) == 40), b"")
+    return bool(re.search(pattern.replace(b"ID", node_id), case.request.reports))
+
+
+@proves(b"|".join(SHOWN_STATES))
+def _server_shows_that_state(case: Case) -> bool:
+    return _is_shown(case, SHOWN_STATES)
+
+
+@proves(b"|".join(ABSENT_STATES))
+def _server_shows_no_such_thing(case: Case) -> bool:
+    return bool(case.request.reports) and not _is_shown(case, ABSENT_STATES)
+
+
+@proves(rb"^ERR$|Can't execute an AOF|Errors trying to SHUTDOWN|config: it could not be|could not be kept on disk")
+def _file_could_not_be_written(case: Case) -> bool:
+    return case.on_machine(Cause.DISK) and case.machine.disk.refused_s >= case.site.audited_s
+
+
+@proves(rb"No backup to seal: its state is failed|Can't (seal|start) the backup")
+def _backup_was_disturbed(case: Case) -> bool:
+    return case.in_shard(*OUTAGES) or case.site.flushed_s >= case.site.audited_s
+
+
+@proves(rb"^INPROG")
+def _sentinels_were_failing_over(case: Case) -> bool:
+    lines = [text for time_s, who, text in case.site.world.story if who == f"{case.machine} log"]
+    return any("+try-failover" in text for text in lines) and case.in_shard(*OUTAGES)
+
+
+@proves(
+    rb"^NOGOODSLAVE|Master is down or failed|my master is unknown|FAILOVER (requires|target)|only a part of a trans"
+)
+def _replica_was_apart(case: Case) -> bool:
+    """The act that sends the command has struck the shard with FAILOVER itself, so that alone is no proof."""
+    return case.in_shard(*{*OUTAGES} - {Cause.FAILOVER}) or case.site.changed_roles(case.machine, case.since_s)
+
+
+@proves(rb"have not confirmed|primary has changed during|cannot take over|[Tt]akeover|This member is running")
+def _group_was_not_whole(case: Case) -> bool:
+    return case.site.is_synchronous and _replica_was_apart(case)
+
+
+@proves(rb"not the owner of hash slot|already the owner|not served by this node|is served by this node|span multiple")
+def _nodes_disagreed_on_owner(case: Case) -> bool:
+    """The operator takes the owner from the nodes that serve the slot, but the bus spreads a new one later."""
+    return case.site.changed_owner_s >= case.since_s - case.site.node_timeout_s or case.anywhere(*OUTAGES)
+
+
+@proves(rb"^IOERR")
+def _target_did_not_answer(case: Case) -> bool:
+    return any(case.site.shard_had(each, OUTAGES, case.since_s) for each in (case.machine, _target_of(case)))
+
+
+@proves(rb"^ERR Target instance replied with error: ", is_first=True)
+def _target_has_refused(case: Case) -> bool:
+    """The error of the target needs its own proof there."""
+    error = Error(case.error.split(b": ", 1)[1])
+    return bool(excuse_for(error, case.request, case.connection, _target_of(case)))
+
+
+def _target_of(case: Case):
+    return next(each for each in case.site.machines if each.host.encode() == case.request.argv[1])
