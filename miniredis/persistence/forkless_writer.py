@@ -21,9 +21,17 @@ PIECE_BYTES: Final = 1 << 20
 class SnapshotFile:
     """A temporary file.  Its methods wait for the disk, may be called in any thread, and raise OSError."""
 
-    def __init__(self, disk: Disk, path: str, sync_every: int | None, finish: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        disk: Disk,
+        path: str,
+        sync_every: int | None,
+        finish: Callable[[str], None],
+        before_write: Callable[[str, int], None],
+    ) -> None:
         """`sync_every`: bytes between syncs; 0: only at the end; None: never.  `finish` gets the complete file."""
         self._disk: Disk = disk
+        self._before_write: Callable[[str, int], None] = before_write
         self.path: str = path
         self._sync_every: int | None = sync_every
         self._finish: Callable[[str], None] = finish
@@ -39,6 +47,7 @@ class SnapshotFile:
             if self._is_cancelled:
                 return
             self._open()
+            self._before_write(self.path, len(data))
             self._disk.write_all(self._descriptor, data)
             self._unsynced += len(data)
             if self._sync_every and self._unsynced >= self._sync_every:

@@ -180,7 +180,8 @@ class IndexFiles:
                 return None
             if kind.unsaved() == 0 and disk.identity(path) == state.identity:
                 return None
-        file = SnapshotFile(disk, self._temporary_path(new_label()), 0, lambda temporary: disk.rename(temporary, path))
+        temporary = self._temporary_path(new_label())
+        file = SnapshotFile(disk, temporary, 0, lambda done: disk.rename(done, path), self._writers.before_write)
         return _Writing(kind, path, file, self._engine.time.monotonic_ns())
 
     def _slice(self, writing: _Writing, end_ns: int) -> None:

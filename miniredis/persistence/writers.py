@@ -58,6 +58,8 @@ class Writers:
         self.in_thread: InThread = in_thread
         #: Whether the process has threads of an application: a child would inherit the locks that they hold.
         self.has_other_threads: Callable[[], bool] = lambda: False
+        #: Gets the path and the size of each piece.  Raises OSError if the log needs that room on the disk.
+        self.before_write: Callable[[str, int], None] = lambda path, size: None
 
     def why_forkless(self) -> str:
         """The reason for a snapshot of this moment not to fork; empty if it should."""
@@ -111,7 +113,7 @@ class Writers:
     ) -> ForklessWriter:
         """Write a running snapshot to a file; by default one that need not survive a crash."""
         label = new_label()
-        file = SnapshotFile(self.disk, temporary(label), sync_every, finish)
+        file = SnapshotFile(self.disk, temporary(label), sync_every, finish, self.before_write)
         return ForklessWriter(snapshot, file, self.in_thread, label, self.engine.keyspace.now_ms // 1000)
 
     def _fork(

@@ -135,6 +135,7 @@ class Checkpoints:
         self.room = Room(engine, self.store, reserve, self.wake, lambda: self.spill(engine.keyspace))
         self.segments = SegmentFiles(engine, files, self.store, reserve, self.room.may_keep_open)
         snapshots.has_room = self.room.has_room_for_snapshot
+        snapshots.writers.before_write = reserve.before_snapshot_write
         self.small_keys = SmallKeys(engine, self.store, self.room, self.wake)
         #: Whether the segments are being given up, because the keys are small.
         self._is_leaving = False

@@ -2,11 +2,15 @@
 
 A deletion needs room itself: for its command in the log, for a checkpoint, and for the merge that then frees its bytes.
 The free space is watched too, so that room.py can stop producers before that file is needed.
+
+A command cannot be refused once its log fails.  So no other file of the server takes the last room, not even for a
+moment: the reserve, segments, snapshots and saved indexes each ask before they grow.
 """
 
 from __future__ import annotations
 
 import errno
+import os
 from contextlib import suppress
 from typing import Final
 
@@ -19,6 +23,8 @@ from miniredis.persistence.file_step import FileStep
 
 #: Enough for the log of some deletions, and for a checkpoint without keys.
 MIN_BYTES: Final = 1 << 18
+#: The free space that segments and the reserve leave to the log, which needs it for deletions.
+LOG_ROOM_BYTES: Final = 1 << 16
 #: A disk with less free space is nearly full.
 ROOMY_BYTES: Final = 1 << 30
 #: The free space that a full disk needs beside the reserve before it takes new data again.
@@ -42,6 +48,8 @@ class Reserve:
         self._in_thread = in_thread
         self._step: FileStep | None = None
         self._size = 0
+        #: The size that the file has when it is not spent.
+        self._full_size = 0
         self._retry_ms = 0
         self.is_disk_short = False
         #: Whether the reserve was given up: then commands that add data are refused.
@@ -61,12 +69,13 @@ class Reserve:
         is_enough = now_ms < self._retry_ms if self._retry_ms else needed <= self._size <= 2 * needed
         if self._step is not None or is_enough:
             return
-        disk, path, size, is_spent = self._files.disk, self._path(), needed * 5 // 4, self.is_spent
+        disk, path, size = self._files.disk, self._path(), needed * 5 // 4
+        left, self._full_size = MARGIN_BYTES if self.is_spent else LOG_ROOM_BYTES, size
 
         def work() -> None:
-            # A failing attempt would fill the disk for a moment.
-            if is_spent and disk.free_bytes(self._files.folder()) < size + MARGIN_BYTES:
-                raise OSError(errno.ENOSPC, "")
+            growth = size - (disk.size(path) if disk.exists(path) else 0)
+            if growth > 0:
+                self._demand_free(path, growth + left)
             disk.allocate(path, size)
 
         def follow(problem: OSError | None) -> None:
@@ -79,6 +88,24 @@ class Reserve:
 
         self._step = step = FileStep(work, follow)
         self._in_thread(step.run, lambda problem: step.follow())
+
+    def _demand_free(self, path: str, size: int) -> None:
+        try:
+            free = self._files.disk.free_bytes(os.path.dirname(path) or ".")
+        except OSError:
+            return  # the system cannot tell, so only a failed write shows that the disk is full
+        if free < size:
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+    def before_segment_write(self, path: str, size: int) -> None:
+        """Raises OSError.  A small piece leaves less to the log: it may have the deletions that free the disk."""
+        if self.is_spent or self.room_bytes < ROOMY_BYTES:
+            self._demand_free(path, size + min(size, LOG_ROOM_BYTES))
+
+    def before_snapshot_write(self, path: str, size: int) -> None:
+        """Raises OSError.  A snapshot frees nothing, so it gets none of the room of a spent reserve."""
+        if self.is_spent or self._size > 0:
+            self._demand_free(path, size + MARGIN_BYTES + (self._full_size if self.is_spent else 0))
 
     def look_at_disk(self) -> None:
         """Update `is_disk_short` in the background."""
@@ -132,10 +159,12 @@ class Reserve:
             self._files.disk.allocate(self._path(), MIN_BYTES // 2)
 
     def release(self) -> bool:
+        """Delete the file; return whether that may have freed any room."""
+        had_room = self._size > 0 or self._step is not None
         if self._step is not None:
-            self._step.complete()
+            self._step.complete()  # on a full disk, this deletes the file already
         size, self._size = self._size, 0
         if size:
             with suppress(OSError):
                 self._files.disk.unlink(self._path())
-        return size > 0
+        return had_room

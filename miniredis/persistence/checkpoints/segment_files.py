@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import errno
 import os
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -22,14 +21,12 @@ from miniredis.keyspace.segments.page_format import NO_DATABASE
 from miniredis.keyspace.segments.segment import Segment, SegmentFile, key_list_of
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.aof_files import AofFiles
-from miniredis.persistence.checkpoints.reserve import ROOMY_BYTES, Reserve
+from miniredis.persistence.checkpoints.reserve import Reserve
 from miniredis.persistence.loading import LoadedFile, warn_of_lost_pages
 from miniredis.persistence.task import in_background
 
 #: The size of the pieces of text that are passed to the writing thread.
 PIECE_BYTES: Final = 1 << 20
-#: On a full disk, segments leave this much room to the log, which needs it for deletions.
-LOG_ROOM_BYTES: Final = 1 << 16
 #: A read is slow if it takes longer than this, and a nanosecond for each byte.
 SLOW_READ_NS: Final = 500_000
 #: One slow read may only have lost the CPU.  After a second within QUICK_READS reads, threads do the reading for this
@@ -282,11 +279,7 @@ class SegmentFiles:
                 yield from new.backing.adopt(new.table, self._add(file, keys), keys, is_merge, cools)
 
     def _write_piece(self, file: DiskSegment, parts: list[bytes], key_list: bytes) -> None:
-        if self._reserve.is_spent or self._reserve.room_bytes < ROOMY_BYTES:
-            size = sum([len(part) for part in parts]) + len(key_list)
-            # A small piece leaves less: it may have the deletions that free the disk.
-            if self._disk.free_bytes(self._files.folder()) < size + min(size, LOG_ROOM_BYTES):
-                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        self._reserve.before_segment_write(file.path, sum([len(part) for part in parts]) + len(key_list))
         append(self._disk, file.path, parts, syncs=len(key_list) > 0)
         if key_list:
             file.write_key_list(key_list)
