@@ -92,6 +92,10 @@ class RoomPolicy:
         """The error for producers while only the reserve for consumers is left; otherwise empty."""
         raise NotImplementedError
 
+    def disk_refusal(self) -> bytes:
+        """The error for commands that add data while the disk takes none; otherwise empty."""
+        raise NotImplementedError
+
     def count_request(self, size: int) -> None:
         """Raise an error reply if the disk has no room for the log of a request with so many bytes."""
         raise NotImplementedError
@@ -202,6 +206,14 @@ class MemoryLimit(Rule):
     def lets_pass(self, command: Command) -> bool:
         """Whether a command with the flag DENYOOM may run at the limit."""
         return self.room is not None and is_move(command) and self.room.spares_consumers()
+
+    def demand_room(self, command: Command) -> None:
+        """Raise an error reply if the running request must not begin its changes with this command."""
+        if command.flags & DENYOOM and not self.lets_pass(command):
+            if self.was_full:
+                raise self.refusal()
+            if self.room is not None and self.room.disk_refusal():
+                raise ReplyError(self.room.disk_refusal())
 
     def make_room(self) -> bool:
         """Evict keys as the policy allows; return whether commands that need memory may run."""

@@ -17,7 +17,7 @@ from types import CoroutineType
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import NOT_READY, Context
-from miniredis.commands.declaration import NOSCRIPT, CommandGroup
+from miniredis.commands.declaration import DENYOOM, NOSCRIPT, CommandGroup
 from miniredis.commands.key_specs import READ
 from miniredis.config.directive import Directive
 from miniredis.dispatch.acl.own_commands import find_for
@@ -260,7 +260,8 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     """Run commands for the client and return their replies; errors are returned, not raised.
 
     The commands are replicated as one transaction, in place of the command that called them.  Commands with the flag
-    `noscript`, commands that block, and commands that the user may not run are refused.
+    `noscript`, commands that block, and commands that the user may not run are refused.  At a limit of memory or disk,
+    so is a command that adds data, unless the caller has changed something already.
     """
     engine = engine_of(ctx)
     session = session_of(ctx)
@@ -269,13 +270,15 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     may_block, wants_objects = ctx.may_block, ctx.wants_objects
     ctx.may_block, ctx.wants_objects = False, True
     may_sample, engine.timer.may_sample = engine.timer.may_sample, False
+    has_room = session.is_replaying or own is None or own.flags & DENYOOM != 0
     replies: list[object] = []
     engine.delivery.begin_block()
     try:
         # What the caller has recorded so far, also by an earlier call, would be replayed instead of the first command.
         engine.delivery.deliver_background(session)
         for argv in commands:
-            replies.append(_call_command(engine, session, argv))
+            needs_room = not has_room and session.dirty_before_module == engine.effects.dirty
+            replies.append(_call_command(engine, session, argv, needs_room))
     finally:
         engine.timer.may_sample = may_sample
         engine.delivery.end_block()
@@ -284,13 +287,15 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     return replies
 
 
-def _call_command(engine: Engine, session: Session, argv: list[bytes]) -> object:
+def _call_command(engine: Engine, session: Session, argv: list[bytes], needs_room: bool) -> object:
     try:
         command = find_for(session, engine.commands, argv)
         if not command.min_arguments <= len(argv) <= command.max_arguments:
             raise wrong_number_of_arguments(command.name_in_errors)
         if command.flags & NOSCRIPT or command.code is None:
             raise error(b"This command is not allowed from a module")
+        if needs_room:
+            engine.memory_limit.demand_room(command)
     except ReplyError as refusal:
         return refusal
     reply = engine.call_queued(session, QueuedCommand(command, argv))

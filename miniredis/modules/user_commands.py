@@ -64,6 +64,8 @@ class UserCode:
         self._name = name
 
     def __call__(self, ctx: Context, argv: list[bytes]) -> object:
+        engine = engine_of(ctx)
+        session_of(ctx).dirty_before_module = -1 if engine.delivery.nesting else engine.effects.dirty
         try:
             value = self._code(ctx, argv)
         except BaseException as problem:

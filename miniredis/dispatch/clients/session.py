@@ -131,6 +131,8 @@ class Session(Client):
         self.reads_replica = False  # READONLY
         self.asking = False
         self.is_in_module_call = False  # a module's command has been admitted, and calls others
+        #: The count of changes when its last request for a command of a user's module began.
+        self.dirty_before_module: int = -1
         self.is_replica = False  # the client is a replica of this server
         self.is_primary = False  # the connection to our primary
         self.is_monitor = False

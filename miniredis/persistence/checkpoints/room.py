@@ -384,6 +384,9 @@ class Room(RoomPolicy):
 
     # -- a full disk
 
+    def disk_refusal(self) -> bytes:
+        return self.gate.refusal
+
     def _has_reserve(self) -> bool:
         return not self.is_passive and (self.has_limits() or self._segment_bytes() >= RESERVING_BYTES)
 

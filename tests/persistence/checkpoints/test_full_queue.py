@@ -15,12 +15,49 @@ pytestmark = pytest.mark.medium
 PLAIN = {"hot_memory": "500kb", "rdbcompression": "no"}
 CALL = b"return redis.call(unpack(ARGV))"
 LIBRARY = b"#!lua name=own\nredis.register_function('call', function(_, words) return redis.call(unpack(words)) end)"
+MODULE = """
+from miniredis.commands.key_specs import CHANGE_KEY
+from miniredis.modules.api import CommandGroup, Module, ModuleValue, call_commands, write_value
+
+group = CommandGroup("module")
+
+class Notes(ModuleValue):
+    TYPE = "own-notes"
+
+    def __init__(self, notes=()):
+        self.notes = list(notes)
+
+    def save(self, items):
+        items.unsigned(len(self.notes))
+        for note in self.notes:
+            items.string(note)
+
+    @classmethod
+    def load(cls, items, encoding):
+        return cls(items.string() for _ in range(items.unsigned()))
+
+@group.command("OWN.NOTE", flags="write denyoom", arity=3, keys=CHANGE_KEY, summary="Adds to a value of its own type.")
+def note(ctx, argv):
+    notes = write_value(ctx, argv[1], Notes)
+    if notes is None:
+        ctx.db.put(argv[1], notes := Notes())
+    notes.notes.append(argv[2])
+    ctx.dirty(1)
+    return 1
+
+@group.command("OWN.CALL", flags="write", arity=-2, summary="Does not say that it needs room.")
+def call(ctx, argv):
+    return call_commands(ctx, [argv[1:]])
+
+module = Module("own", version=1, groups=[group], types=[Notes])
+"""
 #: Each way to send a command gives its requests.
 WAYS = {
     "command": lambda words: [words],
     "transaction": lambda words: [[b"MULTI"], words, [b"EXEC"]],
     "script": lambda words: [[b"EVAL", CALL, b"0", *words]],
     "function": lambda words: [[b"FCALL", b"call", b"0", *words]],
+    "module": lambda words: [[b"OWN.CALL", *words]],
 }
 #: Each lets one value grow; # stands for a number, and $ and % for 100 kB.
 GROWTH = {
@@ -31,6 +68,7 @@ GROWTH = {
     "string with a gap": "SETRANGE k #00000 x",
     "array": "ARSET k # $",
     "JSON": 'JSON.SET k .a# "%"',
+    "value of a module": "OWN.NOTE k #$",
 }
 #: Shows that it is alive before it knows what to do, and keeps the jobs in a hash.
 BROKER = b"""
@@ -54,6 +92,15 @@ def send(server, client, requests):
     return replies
 
 
+def extend(server):
+    """Returns a client of the server, which now has LIBRARY and MODULE."""
+    (path := server.folder.parent / "own.py").write_text(MODULE)
+    client = server.client()
+    client.call(b"FUNCTION", b"LOAD", LIBRARY)
+    assert client.call(b"MODULE", b"LOAD", bytes(path)) == OK, server.logged[-2:]
+    return client
+
+
 def listed(server, seconds=0.1):
     """hot-memory is too small for the large values of these tests, which is another problem."""
     return [name for name in all_listed(server, seconds) if name != "large_values"]
@@ -68,8 +115,7 @@ def grown(line, number):
     ("kind", "way"), [*[(kind, "script") for kind in GROWTH], *[("hash", way) for way in WAYS if way != "script"]]
 )
 def test_one_value_keeps_the_memory_of_the_process_near_maxmemory(begin, kind, way):
-    client = (server := begin(maxmemory="2mb", **PLAIN)).client()
-    client.call(b"FUNCTION", b"LOAD", LIBRARY)
+    client = extend(server := begin(maxmemory="2mb", enable_module_command="yes", **PLAIN))
     client.run("JSON.SET k . {}" if kind == "JSON" else "PING")
     tracemalloc.start()
     try:
@@ -92,8 +138,7 @@ def test_one_value_keeps_the_memory_of_the_process_near_maxmemory(begin, kind, w
 
 @pytest.mark.parametrize("limit", ["maxmemory", "maxdisk", "disk"])
 def test_at_a_limit_each_command_that_adds_data_is_refused_in_every_way(begin, tmp_path, limit):
-    client = (server := begin(disk=(disk := SmallDisk(tmp_path)), **PLAIN)).client()
-    client.call(b"FUNCTION", b"LOAD", LIBRARY)
+    client = extend(server := begin(disk=(disk := SmallDisk(tmp_path)), enable_module_command="yes", **PLAIN))
     client.call(b"HSET", b"large", *[word for number in range(60) for word in (b"%d" % number, VALUE)])
     server.checkpoint()
     server.poll()
@@ -228,3 +273,51 @@ def test_a_checkpoint_needs_little_memory_for_pending_entries(begin):
     finally:
         tracemalloc.stop()
     assert run(begin("copy"), "XPENDING k all").startswith(b"*4\r\n:5000")
+
+
+def test_a_write_that_meets_a_growing_reserve_on_a_full_disk_keeps_its_connection(begin, tmp_path):
+    client = (server := begin(disk=(disk := SmallDisk(tmp_path)), **PLAIN)).client()
+    store(server, range(2))
+    server.keeps_threads = True
+    server.persistence.checkpoints.room.reserve.keep(5 * MB)
+    disk.room = disk.used()
+    assert client.call(b"SET", b"last", VALUE) == OK
+    assert b"disk is full" in client.call(b"SET", b"refused", VALUE)
+
+
+class WatchedDisk(SmallDisk):
+    """Has all files of the folder, and notes the least room that was left.  A failing call first takes all room."""
+
+    least = 1 << 40
+
+    def used(self):
+        return sum(each.stat().st_size for each in (self.folder / "data").rglob("*") if each.is_file())
+
+    def _demand(self, size):
+        self.least = min(self.least, self.free_bytes() - size)
+        super()._demand(size)
+
+
+@pytest.mark.parametrize("writer", ["snapshot", "index", "reserve"])
+def test_other_files_leave_room_for_the_log(begin, tmp_path, writer):
+    client = (server := begin(disk=(disk := WatchedDisk(tmp_path)), **PLAIN)).client()
+    if writer == "index":
+        run(server, "FT.CREATE texts SCHEMA text TAG")
+        for number in range(300):
+            text = VALUE[number : number + 3000].hex().encode()
+            send(server, client, [[b"HSET", b"d%d" % number, b"text", text]])
+    store(server, range(150))
+    server.checkpoint()
+    server.poll(2)
+    disk.room = disk.used() + 3 * MB // 2
+    server.poll(2)
+    if writer == "reserve":
+        server.persistence.checkpoints.room.reserve.keep(5 * MB)
+    elif writer == "index":
+        run(server, "DEL d0")
+        server.persistence.snapshots.index_files.request()
+    else:
+        assert client.run("BGSAVE").startswith(b"+")
+    for _ in range(50):
+        server.poll(0.01)
+    assert server.said("No space left") and disk.least > 60_000
