@@ -17,7 +17,6 @@ from miniredis.cluster.ownership.orders import Orders
 from miniredis.cluster.ownership.orphans import Orphans
 from miniredis.cluster.ownership.record import Kind, parse_record
 from miniredis.cluster.resignation import Resignation
-from miniredis.cluster.single_database import forbid_other_databases
 from miniredis.cluster.slot_usage import SlotUsage
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
@@ -71,7 +70,6 @@ class Cluster(LocalNode):
         engine.admission.rules[GATE_CLUSTER] = engine.admission.slot_rule = world.routing
         engine.admission.gates |= GATE_CLUSTER
         engine.pubsub.on_publish.append(HeldMessages(engine, self.participant.publish).publish)
-        forbid_other_databases(engine.commands, engine.keyspace)
         engine.config.follow(FOLLOWED, self._apply_settings)
         engine.config.follow(
             ["cluster-allow-reads-when-down", "cluster-allow-pubsubshard-when-down"], self._apply_routing_rules

@@ -6,6 +6,7 @@ from miniredis import REDIS_VERSION, __version__
 from miniredis.commands.arguments import INT32_MAX, INT32_MIN
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import ALL_DATABASES, Footprint
 from miniredis.datatypes.discarded import LARGE
 from miniredis.resp.errors import database_out_of_range, error, not_an_integer, syntax_error
 from miniredis.resp.numbers import parse_int64
@@ -16,7 +17,7 @@ group = CommandGroup("server")
 
 @group.command(
     "DBSIZE",
-    flags="readonly fast",
+    flags="readonly fast prepares_node",
     summary="Counts the keys of the database.",
     reply="int",
     acl="keyspace",
@@ -73,6 +74,7 @@ def flushdb(ctx: Context, argv: list[bytes]) -> object:
     reply="status",
     acl="keyspace dangerous",
     tips="request_policy:all_shards response_policy:all_succeeded",
+    footprint=ALL_DATABASES,
 )
 def flushall(ctx: Context, argv: list[bytes]) -> object:
     later = _flush_later(ctx, argv)
@@ -95,8 +97,11 @@ def flushall(ctx: Context, argv: list[bytes]) -> object:
     syntax="index1 index2",
     reply="status",
     acl="keyspace dangerous",
+    footprint=Footprint(databases=lambda argv: [1, 2], writes_other_keys=True),
 )
 def swapdb(ctx: Context, argv: list[bytes]) -> object:
+    if ctx.db.slots is not None:
+        raise error(b"SWAPDB is not allowed in cluster mode")
     first = parse_int64(argv[1])
     if first is None or not INT32_MIN <= first <= INT32_MAX:
         raise error(b"invalid first DB index")

@@ -6,10 +6,12 @@
                    summary="Returns the string value of a key.", syntax="key", reply="text?")
     def get(ctx: Context, argv: list[bytes]) -> object: ...
 
-COMMAND, ACL, cluster routing, client tracking, the client's typed methods and the docs use the result.  ACL categories
-follow from the flags and the group; `acl` adds other ones ("dangerous") or removes one ("-keyspace").  If `acl` begins
-with "only", it lists all that COMMAND and ACL CAT show: the modules of Redis 8 choose their categories regardless of
-their flags.
+COMMAND, ACL, cluster routing, client tracking, the client's typed methods and the docs use the result.  Storage,
+migration and the rules that postpone requests ask its `footprint` (footprint.py).
+
+ACL categories follow from the flags and the group; `acl` adds other ones ("dangerous") or removes one ("-keyspace").
+If `acl` begins with "only", it lists all that COMMAND and ACL CAT show: the modules of Redis 8 choose their categories
+regardless of their flags.
 """
 
 from __future__ import annotations
@@ -20,20 +22,11 @@ from typing import Final
 from mypy_extensions import i64
 
 from miniredis.commands.context import Context
-from miniredis.commands.key_specs import (
-    INDEX,
-    RANGE,
-    UNKNOWN,
-    KeySpec,
-    access_of,
-    flags_by_options,
-    parse_key_specs,
-)
+from miniredis.commands.footprint import ANY_KEYS, UNDECLARED, ArgumentSearch, Footprint
+from miniredis.commands.key_specs import INDEX, RANGE, UNKNOWN, KeySpec, access_of, parse_key_specs
 from miniredis.commands.syntax import arity_of
 
 CommandCode = Callable[[Context, list[bytes]], object]
-#: Finds the keys of a command whose keys no key specification can describe: argv -> indexes.
-KeySearch = Callable[[list[bytes]], list[int]]
 
 WRITE: Final = 1 << 0
 READONLY: Final = 1 << 1
@@ -61,6 +54,8 @@ MAY_REPLICATE: Final = 1 << 20  # not a write command, but its effects are repli
 SENTINEL_ONLY: Final = 1 << 21
 TOUCHES_ARBITRARY_KEYS: Final = 1 << 22
 PROTECTED: Final = 1 << 23  # a directive says which clients may run it
+SHOWS_DATA: Final = 1 << 25  # shows replicated data, although Redis does not flag it readonly
+PREPARES_NODE: Final = 1 << 26  # `redis-cli --cluster` sends it to a new primary before that can have a replica
 PROMOTES: Final = 1 << 28  # may make a replica a primary
 
 FLAG_BITS: Final[dict[str, int]] = {
@@ -91,6 +86,8 @@ HIDDEN_FLAG_BITS: Final[dict[str, int]] = {
     "sentinel_only": SENTINEL_ONLY,
     "touches_arbitrary_keys": TOUCHES_ARBITRARY_KEYS,
     "protected": PROTECTED,
+    "shows_data": SHOWS_DATA,
+    "prepares_node": PREPARES_NODE,
     "promotes": PROMOTES,
 }
 
@@ -181,8 +178,9 @@ class Command:
         acl: str,
         tips: str,
         deprecated: str,
-        key_search: KeySearch | None,
+        key_search: ArgumentSearch | None,
         reply: str = "any",
+        footprint: Footprint = UNDECLARED,
     ) -> None:
         container, _, own = name.lower().partition(" ")
         self.container = container.encode() if own else b""
@@ -211,7 +209,9 @@ class Command:
         self.tips: list[str] = tips.split()
         #: "" or "version since which it is deprecated, replacement".
         self.deprecated = deprecated
+        #: Finds its keys, if no key specification can describe them.
         self.key_search = key_search
+        self.footprint = ANY_KEYS if self.flags & SCRIPT_RUNNER else footprint
         self.subcommands: dict[bytes, Command] | None = None
         self.categories: list[str] = []
         # The first key range as COMMAND INFO gives it: first, last, step; zeros if there is none.
@@ -350,7 +350,7 @@ class Command:
             self.finish()
         twin = Command(
             "", self.code, self.group, self.arity, "", "", self.since, self.complexity, self.summary, self.syntax,
-            self.acl, "", self.deprecated, self.key_search, self.reply,
+            self.acl, "", self.deprecated, self.key_search, self.reply, self.footprint,
         )  # fmt: skip
         twin.container, twin.name, twin.full_name = self.container, self.name, self.full_name
         twin.name_in_errors = self.name_in_errors
@@ -361,6 +361,13 @@ class Command:
         twin.first_key, twin.last_key, twin.key_step = self.first_key, self.last_key, self.key_step
         twin.has_one_key, twin.key_access = self.has_one_key, self.key_access
         return twin
+
+    def join_module(self, module: bytes) -> None:
+        """Make it a command of this module."""
+        self.module = module
+        self.flags |= MODULE
+        if self.footprint is UNDECLARED:
+            self.footprint = ANY_KEYS
 
     def may_have_keys(self) -> bool:
         """Whether any argument may be a key.  The channels of SPUBLISH have a key specification but are not keys."""
@@ -387,8 +394,8 @@ class Command:
     def keys_with_flags(self, argv: list[bytes]) -> list[tuple[int, list[str]]]:
         """Indexes of the keys in argv, each with the flags of its key specification."""
         found: list[tuple[int, list[str]]] = []
-        chosen = flags_by_options(self.full_name, argv)
-        if chosen is not None:
+        if self.footprint.key_flags is not None:
+            chosen = self.footprint.key_flags(argv)
             return [(position, chosen) for position in self.key_positions(argv)]
         beyond = ["RW", "access", "update"]
         for spec in self.key_specs:
@@ -404,10 +411,11 @@ class Command:
 
 
 class CommandGroup:
-    """The commands of one module, in the order of their declaration."""
+    """The commands of one module, in the order of their declaration; `footprint` is for those that declare none."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, footprint: Footprint = UNDECLARED) -> None:
         self.name = name
+        self._footprint = footprint
         self.commands: list[Command] = []
 
     def command(
@@ -425,8 +433,9 @@ class CommandGroup:
         acl: str = "",
         tips: str = "",
         deprecated: str = "",
-        key_search: KeySearch | None = None,
+        key_search: ArgumentSearch | None = None,
         group: str = "",
+        footprint: Footprint | None = None,
     ) -> Callable[[CommandCode], CommandCode]:
         """Declare the command that the decorated function runs; "CONFIG GET" is a subcommand of a declared container.
 
@@ -454,6 +463,7 @@ class CommandGroup:
                     deprecated,
                     key_search,
                     reply,
+                    footprint or self._footprint,
                 )  # fmt: skip
             )
             return code

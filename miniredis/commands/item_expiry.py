@@ -22,6 +22,7 @@ from miniredis.commands.field_arguments import (
     listed_items,
     members_to_expire,
 )
+from miniredis.commands.footprint import Footprint
 from miniredis.commands.key_specs import READ_KEY, UPDATE_KEY
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.field_expiry import NO_EXPIRY
@@ -205,8 +206,13 @@ class ExpiryCommands:
             self.report_expiry(ctx, key, persisted, NO_EXPIRY)
         return results
 
-    def declare(self, group: CommandGroup, names: list[str], what: str, since: str) -> None:
-        """Declare the commands; `names` has them in the order of the methods above, and `what` names the items."""
+    def declare(
+        self, group: CommandGroup, names: list[str], what: str, since: str, footprint: Footprint | None = None
+    ) -> None:
+        """Declare the commands; `names` has them in the order of the methods above, and `what` names the items.
+
+        `footprint` is that of the two commands which are logged.
+        """
         items = FIELDS_SYNTAX if self._kind.is_field else MEMBERS_SYNTAX
         complexity = f"O(N) where N is the number of {self._keyword.decode().lower()}."
         commands = [
@@ -233,4 +239,5 @@ class ExpiryCommands:
                 summary=summary,
                 syntax=f"key {time} [NX | XX | GT | LT] {items}" if time else f"key {items}",
                 tips="nondeterministic_output" if name.endswith("TTL") else "",
+                footprint=footprint if name.endswith(("PEXPIREAT", "PERSIST")) else None,
             )(code)

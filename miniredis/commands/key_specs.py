@@ -47,24 +47,29 @@ def access_of(flags: list[str]) -> int:
 CONDITIONS: Final = frozenset({b"ifeq", b"ifne", b"ifdeq", b"ifdne"})
 
 
+def flags_of_set(argv: list[bytes]) -> list[str]:
+    options = [argument.lower() for argument in argv[3:]]
+    if b"get" in options:
+        return ["RW", "access", "update"]
+    # A condition reads the value but does not return it, so it needs no permission to read.
+    return ["OW", "update"] if CONDITIONS.isdisjoint(options) else ["RW", "update"]
+
+
+def flags_of_delex(argv: list[bytes]) -> list[str]:
+    return ["RM", "delete"] if CONDITIONS.isdisjoint([word.lower() for word in argv[2:]]) else ["RW", "delete"]
+
+
+def flags_of_bitfield(argv: list[bytes]) -> list[str]:
+    at = 2
+    while at + 2 < len(argv) and argv[at].lower() == b"get":
+        at += 3
+    return ["RO", "access"] if at >= len(argv) else ["RW", "access", "update"]
+
+
 def flags_by_options(full_name: bytes, argv: list[bytes]) -> list[str] | None:
-    """The key flags of SET, DELEX and BITFIELD, which depend on their options; None for other commands."""
-    if full_name == b"set":
-        options = [argument.lower() for argument in argv[3:]]
-        if b"get" in options:
-            return ["RW", "access", "update"]
-        # A condition reads the value but does not return it, so it needs no permission to read.
-        return ["OW", "update"] if CONDITIONS.isdisjoint(options) else ["RW", "update"]
-    if full_name == b"delex":
-        return (
-            ["RM", "delete"] if CONDITIONS.isdisjoint([argument.lower() for argument in argv[2:]]) else ["RW", "delete"]
-        )
-    if full_name == b"bitfield":
-        at = 2
-        while at + 2 < len(argv) and argv[at].lower() == b"get":
-            at += 3
-        return ["RO", "access"] if at >= len(argv) else ["RW", "access", "update"]
-    return None
+    """The key flags of SET, DELEX and BITFIELD; None for other commands.  The server asks their footprints instead."""
+    flags_of = {b"set": flags_of_set, b"delex": flags_of_delex, b"bitfield": flags_of_bitfield}.get(full_name)
+    return None if flags_of is None else flags_of(argv)
 
 
 def parse_key_specs(notation: str) -> list[KeySpec]:

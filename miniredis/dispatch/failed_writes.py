@@ -30,8 +30,6 @@ from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.resp.errors import ReplyError, client_error, internal_error
 
-#: These change keys that their key specifications do not name, or name in another database.
-BEYOND_KEYS: Final = (b"move", b"copy")
 #: Types whose key is deleted with the last element.
 NEVER_EMPTY: Final = (b"list", b"set", b"zset", b"hash")
 NO_MEMORY: Final = "Out of memory. The server stops without saving."
@@ -159,7 +157,7 @@ class FailedWrites:
         try:
             keys = _changed_keys(ctx, command, argv)
             fitting = [self._replay_key(ctx, key) for key in keys]
-            is_complete = len(keys) > 0 and all(fitting) and command.name not in BEYOND_KEYS
+            is_complete = len(keys) > 0 and all(fitting) and command.footprint.databases is None
         except Exception as defect:
             self._log.defect("a value cannot be saved after its command failed", defect)
         if not is_complete and ctx.effects.replaying and not ctx.client.is_replaying:

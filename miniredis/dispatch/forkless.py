@@ -267,7 +267,7 @@ class ForklessSnapshots(Rule):
 
     def _queue_for(self, session: Session, calls: list[Call], is_block: bool) -> WaitQueue | None:
         """Where a write must wait: for room for the old data, or until a large value of it is written."""
-        places = [(call.db.table, key) for call in calls for key in call.named_keys()]
+        places = [(db.table, key) for call in calls for db, key in call.places(self.engine.keyspace.databases)]
         is_behind_others = self._for_room.has_older_than(session.retried)
         for snapshot in self.running:
             if (is_behind_others or snapshot.is_full()) and (

@@ -1,16 +1,16 @@
 """Write locks on keys that MIGRATE is sending to another server.
 
 A command that writes such a key waits, and is checked again after the lock ends, since the key may then belong to
-another node.  So does a command that may write it without naming it: a script, a write of a module (TS.ADD also writes
-the targets of its rules), a write to another database, or a write that wakes a blocked client such as that of BLMOVE.
+another node.  So does a command that may write it without naming it: one whose footprint says so, such as a script, or
+one that wakes a blocked client, such as that of BLMOVE.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
 
-from miniredis.commands.declaration import MODULE, Command
+from miniredis.commands.declaration import Command
+from miniredis.datatypes.value import Value
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import WaitingClients
@@ -18,8 +18,7 @@ from miniredis.dispatch.gates import GATE_HELD_KEYS
 from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
-
-ACROSS_DATABASES: Final = (b"copy", b"move", b"swapdb")
+from miniredis.keyspace.database import Database
 
 
 class HeldKeys(Rule):
@@ -65,14 +64,19 @@ class HeldKeys(Rule):
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         if not session.may_wait():
             return None
-        if command.name == b"migrate" and (self._calls or self._queue.first() not in (None, session.retried)):
+        if command.footprint.migrates and (self._calls or self._queue.first() not in (None, session.retried)):
             return self._queue  # or overlapping migrations could delay a script for ever
-        return self._queue if any(self._touches(call) for call in calls_of(session, command, argv)) else None
+        databases = session.context.keyspace.databases
+        return self._queue if any(self._touches(call, databases) for call in calls_of(session, command, argv)) else None
 
-    def _touches(self, call: Call) -> bool:
+    def _touches(self, call: Call, databases: list[Database]) -> bool:
         if not call.may_write():
             return False
-        if call.is_script() or call.command.flags & MODULE or call.command.name in ACROSS_DATABASES:
+        if call.command.footprint.writes_other_keys:
             return True
-        index = call.db.index
-        return any((index, key) in self._keys or self._blocked.at(index, key) is not None for key in call.named_keys())
+        for database, key in call.places(databases):
+            value = database.table.resident(key)
+            for each in [key, *value.referring_keys()] if isinstance(value, Value) else [key]:
+                if (database.index, each) in self._keys or self._blocked.at(database.index, each) is not None:
+                    return True
+        return False

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
-from miniredis.commands.declaration import MODULE, Command, CommandGroup
+from miniredis.commands.declaration import Command, CommandGroup
 from miniredis.resp.bytework import share_name
 from miniredis.resp.errors import ReplyError, unknown_command, unknown_subcommand
 
@@ -112,8 +112,7 @@ class CommandTable:
         Raise `ValueError` if the name exists already, or if the module has no such container.
         """
         command = declared.copy()
-        command.module = module
-        command.flags |= MODULE
+        command.join_module(module)
         if not command.container:
             if command.name in self.commands or command.name in self.by_name:
                 raise ValueError(f"there is a command {command.name.decode()} already")

@@ -15,15 +15,15 @@ from miniredis.commands.declaration import ASKING, PUBSUB, WRITE, Command
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.exec_conditions import condition_keys
-from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.clients.session import QueuedCommand, Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_MULTI, GATE_SLOT_READS, GATE_SYNC
+from miniredis.dispatch.postponing.footprint import calls_of, calls_of_block, positions
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.slots import COMING, COPYING, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, key_slot
 from miniredis.resp.bytework import mark_of_key
 from miniredis.resp.errors import ReplyError, error
-from miniredis.resp.numbers import parse_int64
 
 NOT_SERVED: Final = b"CLUSTERDOWN Hash slot not served"
 ONLY_READS: Final = b"CLUSTERDOWN The cluster is down and only accepts read commands"
@@ -157,7 +157,7 @@ class Routing(Rule):
             return
         moving = state in (LEAVING, COMING) and not pubsub
         if moving:
-            if command.name == b"migrate" or session.is_in_module_call:
+            if command.footprint.migrates or session.is_in_module_call:
                 return
             missing = _count_missing(session, command, argv, keys)
             if state == LEAVING and missing:
@@ -180,25 +180,17 @@ class Routing(Rule):
 
 def _count_missing(session: Session, command: Command, argv: list[bytes], keys: list[bytes]) -> int:
     """How many keys of a migrating slot are not here, each in the database that is selected when its command runs."""
-    db, databases = session.context.db, session.context.keyspace.databases
-    if len(databases) == 1:
-        return _absent(db, keys)
-    is_exec = command.name == b"exec"
-    missing = _absent(db, condition_keys(argv)) if is_exec and len(argv) > 1 else 0
-    for queued in session.queued:
-        if queued.command.name == b"select":
-            index = parse_int64(queued.argv[1])
-            if index is not None and 0 <= index < len(databases):
-                db = databases[index]
-        elif is_exec:
-            missing += _missing_for(db, queued.command, queued.argv)
-    return missing if is_exec else _missing_for(db, command, argv)
-
-
-def _missing_for(db: Database, command: Command, argv: list[bytes]) -> int:
-    if command.name == b"move" or (command.name == b"copy" and b"DB" in [word.upper() for word in argv[3:]]):
-        raise try_again()  # the destination may be on the other node
-    return _absent(db, [argv[at] for at in positions(command, argv)])
+    if len(session.context.keyspace.databases) == 1:
+        return _absent(session.context.db, keys)
+    if command.full_name == b"exec":
+        calls = calls_of(session, command, argv)
+    else:
+        calls = calls_of_block(session, [*session.queued, QueuedCommand(command, argv)])[-1:]
+    for call in calls:
+        databases = call.command.footprint.databases
+        if databases is not None and databases(call.argv) and call.named_keys():
+            raise try_again()  # the destination may be on the other node
+    return sum([_absent(call.db, call.named_keys()) for call in calls])
 
 
 def _absent(db: Database, keys: list[bytes]) -> int:
@@ -216,20 +208,6 @@ def refusal_in_script(refusal: ReplyError) -> ReplyError:
 
 def try_again() -> ReplyError:
     return ReplyError(b"TRYAGAIN Multiple keys request during rehashing of slot")
-
-
-def reads_undeclared(command: Command) -> bool:
-    """Whether a write may read more than its declared keys: other keys, or an index."""
-    return command.name in (b"sort", b"cms.merge", b"ft.add", b"ft.safeadd")
-
-
-def positions(command: Command, argv: list[bytes]) -> list[int]:
-    """Positions of the arguments that determine the slot: keys, and shard channels, which are declared like keys."""
-    if command.has_one_key:
-        return [1]
-    if command.name == b"clusterscan" and argv[1] == b"0":
-        return []  # any node can start the scan
-    return command.key_positions(argv, with_channels=True)
 
 
 def read_from_replica(session: Session, allowed: bool) -> None:

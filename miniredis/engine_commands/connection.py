@@ -5,10 +5,11 @@ from __future__ import annotations
 from miniredis.commands.arguments import parse_int32
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_SUBSCRIBED
 from miniredis.formats.notes import NOTES, Notes
-from miniredis.resp.errors import database_out_of_range, wrong_number_of_arguments
+from miniredis.resp.errors import database_out_of_range, error, wrong_number_of_arguments
 from miniredis.resp.replies import OK, PONG, Status
 
 group = CommandGroup("connection")
@@ -52,8 +53,11 @@ def echo(ctx: Context, argv: list[bytes]) -> object:
     flags="loading stale fast allow_busy",
     summary="Changes the database of this connection.",
     syntax="index",
+    footprint=Footprint(databases=lambda argv: [1], selects=True),
 )
 def select(ctx: Context, argv: list[bytes]) -> object:
+    if ctx.keyspace.is_single_database() and argv[1] not in (b"0", b"-0") and argv[1].lstrip(b"-").isdigit():
+        raise error(b"SELECT is not allowed in cluster mode")
     index = parse_int32(argv[1])
     databases = ctx.keyspace.databases
     if not 0 <= index < len(databases):

@@ -7,6 +7,7 @@ from typing import Final
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import WITHOUT_VALUE
 from miniredis.datatypes.records import EXPIRY_OVERHEAD, KEY_OVERHEAD
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.contexts import engine_of
@@ -33,6 +34,7 @@ ALL_SHARDS: Final = "nondeterministic_output request_policy:all_shards response_
     summary="Returns approximately how many bytes a key and its value use.",
     syntax="key [SAMPLES count]",
     reply="int?",
+    footprint=WITHOUT_VALUE,
 )
 def memory_usage(ctx: Context, argv: list[bytes]) -> object:
     at = 3

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import WITHOUT_VALUE
 from miniredis.commands.key_specs import READ, TEST_KEYS
 from miniredis.dispatch.clients.exec_conditions import condition_keys, holds, parse_conditions
 from miniredis.dispatch.clients.session import QueuedCommand, Session
@@ -112,6 +113,7 @@ def _conditions_hold(ctx: Context, argv: list[bytes]) -> bool:
     complexity="O(1) for every key.",
     summary="Watches keys: EXEC fails if one of them changes before.",
     syntax="key [key ...]",
+    footprint=WITHOUT_VALUE,
 )
 def watch(ctx: Context, argv: list[bytes]) -> object:
     session = session_of(ctx)

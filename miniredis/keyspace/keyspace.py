@@ -66,6 +66,10 @@ class Keyspace:
             if database.table.size() > 0 and (database.table.expiring() > 0 or database.volatile_keys.size() > 0)
         ]
 
+    def is_single_database(self) -> bool:
+        """Whether this is a node of a cluster, for which cluster-databases allows only database 0."""
+        return len(self.databases) == 1 and self.databases[0].slots is not None
+
     def total_keys(self) -> int:
         return sum(database.size() for database in self.databases)
 

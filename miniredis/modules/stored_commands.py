@@ -12,7 +12,7 @@ from functools import cache
 from typing import Final
 
 from miniredis.commands.context import Context
-from miniredis.commands.declaration import FLAG_BITS, HIDDEN_FLAG_BITS, MODULE, Command
+from miniredis.commands.declaration import FLAG_BITS, HIDDEN_FLAG_BITS, Command
 
 PATH: Final = os.path.join(os.path.dirname(__file__), "commands.json")
 
@@ -52,8 +52,7 @@ def _commands_of(module: bytes, rows: list[list[object]]) -> list[Command]:
     commands: dict[bytes, Command] = {}
     for *arguments, is_container in rows:
         command = Command(arguments[0], _cannot_run, *arguments[1:], None)  # type: ignore[arg-type, call-arg]
-        command.module = module
-        command.flags |= MODULE
+        command.join_module(module)
         if is_container:
             command.subcommands = {}
         if command.container:

@@ -33,7 +33,8 @@ from miniredis.dispatch.gates import (
     GATE_PAUSED,
     GATE_TRACKING,
 )
-from miniredis.dispatch.routing import Routing, ask_once, positions
+from miniredis.dispatch.postponing.footprint import positions
+from miniredis.dispatch.routing import Routing, ask_once
 from miniredis.keyspace.slots import COMING, key_slot
 from miniredis.modules.user_replies import NotAReply, to_reply
 from miniredis.resp.errors import ReplyError, cannot_wait, client_error, error

@@ -144,7 +144,7 @@ def _described(library: Library, with_code: bool) -> MapReply:
 
 @group.command(
     "FUNCTION LIST",
-    flags="noscript",
+    flags="noscript shows_data prepares_node",
     since="7.0.0",
     complexity="O(N) where N is the number of functions",
     summary="Describes the libraries.",
@@ -211,7 +211,7 @@ def function_kill(ctx: Context, argv: list[bytes]) -> object:
 
 @group.command(
     "FUNCTION DUMP",
-    flags="noscript",
+    flags="noscript shows_data prepares_node",
     since="7.0.0",
     complexity="O(N) where N is the number of functions",
     summary="Returns all libraries as one payload.",
@@ -223,7 +223,7 @@ def function_dump(ctx: Context, argv: list[bytes]) -> object:
 
 @group.command(
     "FUNCTION RESTORE",
-    flags="write denyoom noscript",
+    flags="write denyoom noscript prepares_node",
     since="7.0.0",
     complexity="O(N) where N is the number of functions on the payload",
     summary="Loads libraries from a payload.",

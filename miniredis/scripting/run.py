@@ -18,9 +18,9 @@ from miniredis.dispatch.gates import (
     GATE_STALE,
     GATE_WRITES_REFUSED,
 )
-from miniredis.dispatch.postponing.footprint import Call
+from miniredis.dispatch.postponing.footprint import Call, positions
 from miniredis.dispatch.postponing.producers import ScriptWatch, is_move
-from miniredis.dispatch.routing import Routing, ask_once, positions, read_from_replica, refusal_in_script
+from miniredis.dispatch.routing import Routing, ask_once, read_from_replica, refusal_in_script
 from miniredis.dispatch.sinks import FOR_ALL
 from miniredis.keyspace.slots import COMING, key_slot
 from miniredis.resp.errors import ReplyError, error

@@ -21,7 +21,7 @@ COMPILED = """
     engine_commands.info engine_commands.info_lines engine_commands.key_sizes engine_commands.memory_report
     server.*_loop server.output_queue server.tls_socket
     persistence.aof_log persistence.checkpoints.gate persistence.checkpoints.room persistence.checkpoints.segment_files
-    persistence.checkpoints.first_page persistence.checkpoints.patches
+    persistence.checkpoints.patches
     replication.backlog replication.replica replication.stream cluster.migration.slot_stream
     modules.by_release modules.values
     modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.updates
@@ -64,7 +64,7 @@ ALL_HOT = """
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
     dispatch.postponing.* modules.search.index.scope modules.search.index.waiting_vectors replication.* server.*
     keyspace.segments.* keyspace.snapshot_forms keyspace.view persistence.checkpoints.gate persistence.checkpoints.room
-    datatypes.paging.* datatypes.lists.paged_list persistence.checkpoints.first_page
+    datatypes.paging.* datatypes.lists.paged_list
     keyspace.slot_form keyspace.slot_view cluster.migration.slot_stream
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 

@@ -6,6 +6,7 @@ from miniredis.cluster.commands.arguments import cluster_of
 from miniredis.cluster.commands.scanning import ClusterCursor, scan_slots
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint
 from miniredis.dispatch.contexts import session_of
 from miniredis.dispatch.routing import ask_once, read_from_replica
 from miniredis.resp.replies import OK
@@ -63,6 +64,7 @@ def readwrite(ctx: Context, argv: list[bytes]) -> object:
     reply="page-of-cluster",
     acl="keyspace",
     tips="nondeterministic_output request_policy:special response_policy:special",
+    footprint=Footprint(is_routed=lambda argv: argv[1] != b"0"),
 )
 def clusterscan(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)

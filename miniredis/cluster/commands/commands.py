@@ -11,6 +11,7 @@ from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import WHOLE_DATABASE
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.keyspace.slots import SLOTS, key_slot
 from miniredis.resp.errors import error
@@ -147,6 +148,7 @@ def keyslot(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns the number of keys in a slot.",
     syntax="slot",
     reply="int",
+    footprint=WHOLE_DATABASE,
 )
 def countkeysinslot(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -165,6 +167,7 @@ def countkeysinslot(ctx: Context, argv: list[bytes]) -> object:
     syntax="slot count",
     reply="texts",
     tips="nondeterministic_output",
+    footprint=WHOLE_DATABASE,
 )
 def getkeysinslot(ctx: Context, argv: list[bytes]) -> object:
     cluster_of(ctx)

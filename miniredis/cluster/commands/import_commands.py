@@ -10,6 +10,7 @@ from miniredis.cluster.migration.migration import MigrationState
 from miniredis.cluster.protocol.ranges import Ranges, slots_in
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import ALL_DATABASES
 from miniredis.dispatch.contexts import session_of
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.keyspace.effects import NOTIFY_GENERIC
@@ -153,6 +154,7 @@ def trim_at_once(ctx: Context, slots: set[int]) -> None:
     reply="status",
     acl="keyspace dangerous",
     group="server",
+    footprint=ALL_DATABASES,
 )
 def trimslots(ctx: Context, argv: list[bytes]) -> object:
     is_replayed = session_of(ctx).gates & GATE_PRIMARY_LINK != 0

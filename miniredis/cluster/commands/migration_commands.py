@@ -8,6 +8,7 @@ from miniredis.cluster.commands.arguments import cluster_of
 from miniredis.cluster.commands.import_commands import trim_at_once
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import ALL_DATABASES
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
@@ -58,6 +59,7 @@ def _slot(text: bytes) -> int:
     summary="Starts to move slots with their keys to other nodes.",
     syntax="SLOTSRANGE start-slot end-slot [start-slot end-slot ...] NODE node-id [SLOTSRANGE ...]",
     reply="status",
+    footprint=ALL_DATABASES,
 )
 def migrateslots(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -143,6 +145,7 @@ def getslotmigrations(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of slot migrations",
     summary="Cancels all slot migrations from this node.",
     reply="status",
+    footprint=ALL_DATABASES,
 )
 def cancelslotmigrations(ctx: Context, argv: list[bytes]) -> object:
     if not cluster_of(ctx).migrations.cancel_all():

@@ -9,6 +9,7 @@ from miniredis.cluster.commands.arguments import cluster_of, node_argument, slot
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import ALL_DATABASES
 from miniredis.dispatch.contexts import session_of
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.resp.errors import error, subcommand_syntax_error, syntax_error, wrong_number_of_arguments
@@ -140,6 +141,7 @@ def flushslots(ctx: Context, argv: list[bytes]) -> object:
     syntax="slot [ASYNC | SYNC]",
     reply="status",
     acl="keyspace",
+    footprint=ALL_DATABASES,
 )
 def flushslot(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)

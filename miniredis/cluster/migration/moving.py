@@ -18,6 +18,7 @@ from miniredis.cluster.migration.target_format import QUESTIONS, format_of
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint
 from miniredis.commands.key_specs import READ, WRITE
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.datatypes.value import Value
@@ -215,6 +216,7 @@ def keys_of_migrate(argv: list[bytes]) -> list[int]:
     acl="dangerous",
     tips="nondeterministic_output",
     key_search=keys_of_migrate,
+    footprint=Footprint(migrates=True),
 )
 def migrate(ctx: Context, argv: list[bytes]) -> object:
     request = Request(argv)

@@ -17,6 +17,7 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.commands.declaration import MODULE, PUBSUB, Command
+from miniredis.commands.footprint import FORK_VERSION
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.acl.own_commands import look_up_for
 from miniredis.dispatch.clients.connection import ClientConnection
@@ -24,9 +25,8 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import ForklessSnapshot, forkless_snapshots
 from miniredis.dispatch.gates import GATE_SLOT_EXPORT
-from miniredis.dispatch.postponing.footprint import calls_of
+from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import WaitQueue
-from miniredis.dispatch.routing import reads_undeclared
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import LogSink, Replay
 from miniredis.formats.errors import FormatError
@@ -47,41 +47,12 @@ RESTORE_BYTES: Final = 80
 
 FLUSHED: Final = b"The database was flushed"
 FLUSHES: Final = (b"flushall", b"flushdb", b"swapdb")
-#: Redis and Valkey have the commands before this version in common, and those for expiring fields.
-FORK_VERSION: Final = "7.4"
-FIELD_EXPIRY: Final = (b"hpexpireat", b"hpersist", b"hsetex")
-#: The payloads of these may be too new for the target.
-WITH_PAYLOAD: Final = (b"restore", b"restore-asking")
-#: Options of common commands that only one of the two has.
-LATER_OPTIONS: Final = {
-    b"set": {b"IFNE", b"IFDEQ", b"IFDNE"},
-    b"bitop": {b"DIFF", b"DIFF1", b"ANDOR", b"ONE"},
-    b"xadd": {b"KEEPREF", b"DELREF", b"ACKED", b"IDMP", b"IDMPAUTO"},
-    b"xtrim": {b"KEEPREF", b"DELREF", b"ACKED"},
-    b"zunionstore": {b"COUNT"},
-    b"zinterstore": {b"COUNT"},
-    b"geosearchstore": {b"BYPOLYGON"},
-}
-LONGEST_OPTION: Final = 9
 
 
 def _is_common(command: Command, argv: list[bytes]) -> bool:
     """Whether both Redis and Valkey run this command as we do."""
-    name = command.name
-    if command.flags & MODULE or name in WITH_PAYLOAD or (command.since >= FORK_VERSION and name not in FIELD_EXPIRY):
-        return False
-    options = LATER_OPTIONS.get(name)
-    return options is None or not any(len(word) <= LONGEST_OPTION and word.upper() in options for word in argv)
-
-
-def _places(db_index: int, command: Command, argv: list[bytes]) -> list[tuple[int, bytes]]:
-    """The keys that a logged command names, each after its database."""
-    if command.name == b"move":
-        return [(db_index, argv[1]), (int(argv[2]), argv[1])]
-    if command.name == b"copy":
-        numbers = [int(word) for word in argv[3:] if word.isdigit()]
-        return [(db_index, argv[1]), (numbers[-1] if numbers else db_index, argv[2])]
-    return [(db_index, argv[at]) for at in command.key_positions(argv)]
+    is_common = command.footprint.is_common
+    return is_common(argv) if is_common is not None else not command.flags & MODULE and command.since < FORK_VERSION
 
 
 class SlotStream(Batches):
@@ -181,7 +152,8 @@ class SlotStream(Batches):
         if command.name in FLUSHES:
             self._fail(FLUSHED)
             return
-        places = _places(db_index, command, argv)
+        databases = self._engine.keyspace.databases
+        places = [(db.index, key) for db, key in Call(command, argv, databases[db_index]).places(databases)]
         if not any(mark_of_key(self.begun, key) for _, key in places):
             return
         if self._can_send(command, argv, places):
@@ -200,7 +172,7 @@ class SlotStream(Batches):
 
     def _can_send(self, command: Command, argv: list[bytes], places: list[tuple[int, bytes]]) -> bool:
         receiver = self.receiver
-        if receiver.needs_whole_values or reads_undeclared(command):
+        if receiver.needs_whole_values or command.footprint.reads_other_keys:
             return False
         if receiver.version > 0 and not _is_common(command, argv):
             return False
@@ -209,7 +181,7 @@ class SlotStream(Batches):
         for index, key in places:
             if key_slot(key) != slot or key in receiver.volatile_keys:
                 return False
-            if receiver.modules is not None and (index > 0 or command.name in FIELD_EXPIRY):
+            if receiver.modules is not None and (index > 0 or command.since >= FORK_VERSION):
                 return False
             if stale is not None and index in stale and key in stale[index]:
                 return False

@@ -15,6 +15,7 @@ from miniredis.commands.field_arguments import (
     ItemOptions,
     listed_items,
 )
+from miniredis.commands.footprint import MAX_WORDS, Footprint, always
 from miniredis.commands.hashes.hash_lookup import (
     fields_changed,
     read_hash,
@@ -44,12 +45,27 @@ class HashExpiry(ExpiryCommands):
         cast(HashValue, value).make_room_for_expiries()
 
 
+def _cut_expiry(argv: list[bytes], key: bytes, value: object) -> list[list[bytes]]:
+    """Redis's RESTORE drops a field whose old expiry has passed, so a patch for a new expiry sets the field again."""
+    if len(argv) > MAX_WORDS or not isinstance(value, HashValue):
+        return []
+    commands = [argv]
+    for field in argv[4:]:  # an option that is also the name of a field does no harm
+        text, at_ms = value.get(field), value.expiry_of(field)
+        if text is not None:
+            commands.append([b"hset", key, field, text])
+            if at_ms >= 0:
+                commands.append([b"hpexpireat", key, b"%d" % at_ms, b"FIELDS", b"1", field])
+    return commands
+
+
 HASH_EXPIRY: Final = HashExpiry(HASH_FIELDS)
 HASH_EXPIRY.declare(
     group,
     ["HEXPIRE", "HPEXPIRE", "HEXPIREAT", "HPEXPIREAT", "HTTL", "HPTTL", "HEXPIRETIME", "HPEXPIRETIME", "HPERSIST"],
     what="hash fields",
     since="7.4.0",
+    footprint=Footprint(cut=_cut_expiry, is_common=always),
 )
 
 
@@ -109,6 +125,7 @@ def hgetex(ctx: Context, argv: list[bytes]) -> object:
     syntax="key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds |"
     " PXAT unix-time-milliseconds | KEEPTTL] <FIELDS numfields field value [field value ...]>",
     reply="int",
+    footprint=Footprint(is_common=always),
 )
 def hsetex(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]

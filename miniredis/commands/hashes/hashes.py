@@ -7,6 +7,7 @@ from typing import cast
 from miniredis.commands.arguments import INT64_MAX, INT64_MIN, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import INDEPENDENT_ITEMS
 from miniredis.commands.hashes.hash_lookup import read_hash, shrink_hash, store_hash, write_hash
 from miniredis.commands.hashes.path_hashes import change_flat
 from miniredis.commands.key_specs import CHANGE_KEY, DELETE_KEY, INSERT_KEY, READ_KEY, TEST_KEY, UPDATE_KEY
@@ -76,6 +77,7 @@ def _set_fields(ctx: Context, argv: list[bytes], name: bytes) -> int:
     summary="Sets fields of a hash; returns the number of new ones.",
     syntax="key field value [field value ...]",
     reply="int",
+    footprint=INDEPENDENT_ITEMS,
 )
 def hset(ctx: Context, argv: list[bytes]) -> object:
     return _set_fields(ctx, argv, b"hset")
@@ -91,6 +93,7 @@ def hset(ctx: Context, argv: list[bytes]) -> object:
     syntax="key field value [field value ...]",
     reply="status",
     deprecated="4.0.0, HSET with several pairs",
+    footprint=INDEPENDENT_ITEMS,
 )
 def hmset(ctx: Context, argv: list[bytes]) -> object:
     _set_fields(ctx, argv, b"hmset")
@@ -266,6 +269,7 @@ def hstrlen(ctx: Context, argv: list[bytes]) -> object:
     summary="Removes fields of a hash; a hash without fields is deleted.",
     syntax="key field [field ...]",
     reply="int",
+    footprint=INDEPENDENT_ITEMS,
 )
 def hdel(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]

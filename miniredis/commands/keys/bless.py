@@ -72,7 +72,7 @@ def bless_clear(ctx: Context, argv: list[bytes]) -> object:
 
 @group.command(
     "BLESS GET",
-    flags="fast",
+    flags="fast shows_data",
     keys="index:2>range:last0/step1/limit0[RO]",
     since="8.12.0",
     summary="Returns what a key is protected from.",
@@ -87,6 +87,7 @@ def bless_get(ctx: Context, argv: list[bytes]) -> object:
 
 @group.command(
     "BLESS SCAN",
+    flags="shows_data",
     arity=-4,
     since="8.12.0",
     complexity="O(1) for every call; O(N) for a complete iteration, where N is the number of these keys.",

@@ -12,6 +12,7 @@ from mypy_extensions import mypyc_attr
 from miniredis.commands.arguments import INT64_MAX, INT64_MIN, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import WITHOUT_VALUE
 from miniredis.commands.key_specs import READ_KEY, UPDATE_KEY
 from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.keyspace.database import EXPIRE_DELETE
@@ -142,6 +143,7 @@ def _expire(ctx: Context, argv: list[bytes], command: bytes, seconds: bool, abso
     summary="Sets the expiry of a key in seconds from now.",
     syntax="key seconds " + _SYNTAX,
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def expire(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"expire", seconds=True, absolute=False)
@@ -156,6 +158,7 @@ def expire(ctx: Context, argv: list[bytes]) -> object:
     summary="Sets the expiry of a key in milliseconds from now.",
     syntax="key milliseconds " + _SYNTAX,
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def pexpire(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"pexpire", seconds=False, absolute=False)
@@ -170,6 +173,7 @@ def pexpire(ctx: Context, argv: list[bytes]) -> object:
     summary="Sets the expiry of a key as a Unix time in seconds.",
     syntax="key unix-time-seconds " + _SYNTAX,
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def expireat(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"expireat", seconds=True, absolute=True)
@@ -184,6 +188,7 @@ def expireat(ctx: Context, argv: list[bytes]) -> object:
     summary="Sets the expiry of a key as a Unix time in milliseconds.",
     syntax="key unix-time-milliseconds " + _SYNTAX,
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def pexpireat(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"pexpireat", seconds=False, absolute=True)
@@ -197,6 +202,7 @@ def pexpireat(ctx: Context, argv: list[bytes]) -> object:
     summary="Removes the expiry of a key.",
     syntax="key",
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def persist(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -220,6 +226,7 @@ def _expiry(ctx: Context, key: bytes) -> int:
     syntax="key",
     reply="int",
     tips="nondeterministic_output",
+    footprint=WITHOUT_VALUE,
 )
 def ttl(ctx: Context, argv: list[bytes]) -> object:
     when_ms = _expiry(ctx, argv[1])
@@ -235,6 +242,7 @@ def ttl(ctx: Context, argv: list[bytes]) -> object:
     syntax="key",
     reply="int",
     tips="nondeterministic_output",
+    footprint=WITHOUT_VALUE,
 )
 def pttl(ctx: Context, argv: list[bytes]) -> object:
     when_ms = _expiry(ctx, argv[1])
@@ -249,6 +257,7 @@ def pttl(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns the Unix time in seconds at which a key expires.",
     syntax="key",
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def expiretime(ctx: Context, argv: list[bytes]) -> object:
     when_ms = _expiry(ctx, argv[1])
@@ -263,6 +272,7 @@ def expiretime(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns the Unix time in milliseconds at which a key expires.",
     syntax="key",
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def pexpiretime(ctx: Context, argv: list[bytes]) -> object:
     return _expiry(ctx, argv[1])

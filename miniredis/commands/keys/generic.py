@@ -5,6 +5,7 @@ from __future__ import annotations
 from miniredis.commands.arguments import ends_with_option, parse_int32
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import WITHOUT_VALUE, Footprint
 from miniredis.commands.key_specs import CHANGE_KEY, REMOVE_KEYS, TEST_KEY, TEST_KEYS
 from miniredis.commands.keys.serialization import replay_as_restore
 from miniredis.commands.lookup import type_name
@@ -38,6 +39,7 @@ def _delete_keys(ctx: Context, argv: list[bytes]) -> int:
     syntax="key [key ...]",
     reply="int",
     tips="request_policy:multi_shard response_policy:agg_sum",
+    footprint=WITHOUT_VALUE,
 )
 def del_(ctx: Context, argv: list[bytes]) -> object:
     return _delete_keys(ctx, argv)
@@ -53,6 +55,7 @@ def del_(ctx: Context, argv: list[bytes]) -> object:
     syntax="key [key ...]",
     reply="int",
     tips="request_policy:multi_shard response_policy:agg_sum",
+    footprint=WITHOUT_VALUE,
 )
 def unlink(ctx: Context, argv: list[bytes]) -> object:
     return _delete_keys(ctx, argv)
@@ -67,6 +70,7 @@ def unlink(ctx: Context, argv: list[bytes]) -> object:
     syntax="key [key ...]",
     reply="int",
     tips="request_policy:multi_shard response_policy:agg_sum",
+    footprint=WITHOUT_VALUE,
 )
 def exists(ctx: Context, argv: list[bytes]) -> object:
     count = 0
@@ -106,6 +110,7 @@ def touch(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns the type of the value at a key.",
     syntax="key",
     reply="status",
+    footprint=WITHOUT_VALUE,
 )
 def type_(ctx: Context, argv: list[bytes]) -> object:
     value = ctx.db.examine(argv[1])
@@ -166,6 +171,7 @@ _RENAME_SOURCE = "index:1>range:last0/step1/limit0[RW+access+delete]"
     summary="Renames a key; an existing key with the new name is replaced.",
     syntax="key newkey",
     reply="status",
+    footprint=Footprint(stores_any_type=True),
 )
 def rename(ctx: Context, argv: list[bytes]) -> object:
     _rename(ctx, argv, only_new=False)
@@ -179,6 +185,7 @@ def rename(ctx: Context, argv: list[bytes]) -> object:
     summary="Renames a key, unless a key with the new name exists.",
     syntax="key newkey",
     reply="int",
+    footprint=Footprint(stores_any_type=True),
 )
 def renamenx(ctx: Context, argv: list[bytes]) -> object:
     return 1 if _rename(ctx, argv, only_new=True) else 0
@@ -202,8 +209,11 @@ def _same_objects() -> Exception:
     summary="Moves a key to another database, unless it exists there and REPLACE is not given.",
     syntax="key db [REPLACE]",
     reply="int",
+    footprint=Footprint(databases=lambda argv: [2], stores_any_type=True),
 )
 def move(ctx: Context, argv: list[bytes]) -> object:
+    if ctx.keyspace.is_single_database():
+        raise error(b"MOVE is not allowed in cluster mode")
     key = argv[1]
     db = ctx.db
     replaces = ends_with_option(argv, 3, b"REPLACE")
@@ -229,6 +239,21 @@ def move(ctx: Context, argv: list[bytes]) -> object:
     return 1
 
 
+def copy_targets(argv: list[bytes]) -> list[int]:
+    """The positions of the database numbers in a COPY command; none if its syntax is wrong."""
+    found: list[int] = []
+    at = 3
+    while at < len(argv):
+        word = argv[at].upper()
+        if word == b"DB" and at + 1 < len(argv):
+            at += 1
+            found.append(at)
+        elif word != b"REPLACE":
+            return []
+        at += 1
+    return found
+
+
 @group.command(
     "COPY",
     flags="write denyoom",
@@ -238,8 +263,13 @@ def move(ctx: Context, argv: list[bytes]) -> object:
     summary="Copies the value at a key to another key.",
     syntax="source destination [DB destination-db] [REPLACE]",
     reply="int",
+    footprint=Footprint(databases=copy_targets, stores_any_type=True),
 )
 def copy(ctx: Context, argv: list[bytes]) -> object:
+    if ctx.keyspace.is_single_database():
+        words = [word.upper() for word in argv[3:]]
+        if b"DB" in words[:-1] and words[words.index(b"DB") + 1] != b"0":
+            raise error(b"Copying to another database is not allowed in cluster mode")
     key = argv[1]
     new_key = argv[2]
     target = ctx.db

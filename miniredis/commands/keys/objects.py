@@ -6,6 +6,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import WITHOUT_VALUE
 from miniredis.commands.key_specs import OBJECT_KEY
 from miniredis.datatypes.strings.strings import string_encoding
 from miniredis.datatypes.value import Value
@@ -63,6 +64,7 @@ def object_encoding(ctx: Context, argv: list[bytes]) -> object:
     syntax="key",
     reply="int?",
     tips="nondeterministic_output",
+    footprint=WITHOUT_VALUE,
 )
 def object_refcount(ctx: Context, argv: list[bytes]) -> object:
     value = _examine(ctx, argv[2])
@@ -86,6 +88,7 @@ def _is_counting(ctx: Context) -> bool:
     syntax="key",
     reply="int?",
     tips="nondeterministic_output",
+    footprint=WITHOUT_VALUE,
 )
 def object_idletime(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
@@ -110,6 +113,7 @@ def object_idletime(ctx: Context, argv: list[bytes]) -> object:
     syntax="key",
     reply="int?",
     tips="nondeterministic_output",
+    footprint=WITHOUT_VALUE,
 )
 def object_freq(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]

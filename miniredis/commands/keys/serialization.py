@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint, never, uncut
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.commands.keys.expiry import is_over
 from miniredis.datatypes.hashes import HashValue
@@ -22,6 +23,8 @@ from miniredis.resp.replies import OK
 group = CommandGroup("generic")
 
 RESTORE_KEY = "index:1>range:last0/step1/limit0[OW+update]"
+#: A payload may be too new for another server.
+RESTORES = Footprint(stores_any_type=True, cut=uncut, is_common=never)
 
 
 @group.command(
@@ -134,6 +137,7 @@ def _payload_value(ctx: Context, payload: bytes, version: int) -> object:
     syntax="key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
     reply="status",
     acl="dangerous",
+    footprint=RESTORES,
 )
 def restore(ctx: Context, argv: list[bytes]) -> object:
     options = _Options(argv)
@@ -193,6 +197,7 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
     reply="status",
     acl="keyspace dangerous",
     group="server",
+    footprint=RESTORES,
 )
 def restore_asking(ctx: Context, argv: list[bytes]) -> object:
     return restore(ctx, argv)

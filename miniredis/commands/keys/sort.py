@@ -5,6 +5,7 @@ from __future__ import annotations
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import READS_OTHER_KEYS
 from miniredis.commands.keys.bless import replay_mark
 from miniredis.commands.lookup import settled
 from miniredis.datatypes.hashes import HashValue
@@ -244,6 +245,7 @@ _COMPLEXITY = "O(N+M*log(M)) where N is the number of elements and M the number 
     reply="texts?; store: int",
     acl="-keyspace set sortedset list dangerous",
     key_search=_keys_of_sort,
+    footprint=READS_OTHER_KEYS,
 )
 def sort(ctx: Context, argv: list[bytes]) -> object:
     return _sort(ctx, argv, may_store=True)
@@ -261,6 +263,7 @@ def sort(ctx: Context, argv: list[bytes]) -> object:
     reply="texts?",
     acl="-keyspace set sortedset list dangerous",
     key_search=lambda argv: [1],
+    footprint=READS_OTHER_KEYS,
 )
 def sort_ro(ctx: Context, argv: list[bytes]) -> object:
     return _sort(ctx, argv, may_store=False)

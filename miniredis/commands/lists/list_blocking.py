@@ -8,7 +8,17 @@ from __future__ import annotations
 from miniredis.commands.arguments import parse_timeout
 from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.commands.lists.list_pops import MOVE_KEYS, ListPop, move, multiple_pop, parse_side
+from miniredis.commands.footprint import Footprint
+from miniredis.commands.lists.list_lookup import AT_HEAD, AT_TAIL
+from miniredis.commands.lists.list_pops import (
+    AT_NAMED_SIDES,
+    FROM_TAIL_TO_HEAD,
+    MOVE_KEYS,
+    ListPop,
+    move,
+    multiple_pop,
+    parse_side,
+)
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.resp.replies import NULL_ARRAY
 
@@ -66,6 +76,7 @@ def pop_or_wait(ctx: Context, pop: ListPop, timeout_ms: int) -> object:
     summary="Removes and returns the first element of the first list that exists; blocks until there is one.",
     syntax="key [key ...] timeout:double",
     reply="texts-or-none",
+    footprint=AT_HEAD,
 )
 def blpop(ctx: Context, argv: list[bytes]) -> object:
     return pop_or_wait(ctx, ListPop(argv[1:-1], left=True, count=-1), parse_timeout(argv[-1], ctx.now_ms))
@@ -80,6 +91,7 @@ def blpop(ctx: Context, argv: list[bytes]) -> object:
     summary="Removes and returns the last element of the first list that exists; blocks until there is one.",
     syntax="key [key ...] timeout:double",
     reply="texts-or-none",
+    footprint=AT_TAIL,
 )
 def brpop(ctx: Context, argv: list[bytes]) -> object:
     return pop_or_wait(ctx, ListPop(argv[1:-1], left=False, count=-1), parse_timeout(argv[-1], ctx.now_ms))
@@ -94,6 +106,7 @@ def brpop(ctx: Context, argv: list[bytes]) -> object:
     summary="Removes and returns elements of the first list that exists; blocks until there is one.",
     syntax="timeout:double numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
     reply="popped?",
+    footprint=Footprint(first_item=lambda argv, key, value: 0 if multiple_pop(argv, 2).left else -1),
 )
 def blmpop(ctx: Context, argv: list[bytes]) -> object:
     pop = multiple_pop(argv, 2)
@@ -115,6 +128,7 @@ def move_or_wait(ctx: Context, source: bytes, timeout_ms: int, waiting: WaitingM
     summary="Moves an element from one list to another and returns it; blocks until there is one.",
     syntax="source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout:double",
     reply="text?",
+    footprint=AT_NAMED_SIDES,
 )
 def blmove(ctx: Context, argv: list[bytes]) -> object:
     from_left = parse_side(argv[3])
@@ -133,6 +147,7 @@ def blmove(ctx: Context, argv: list[bytes]) -> object:
     syntax="source destination timeout:double",
     reply="text?",
     deprecated="6.2.0, BLMOVE with the RIGHT and LEFT arguments",
+    footprint=FROM_TAIL_TO_HEAD,
 )
 def brpoplpush(ctx: Context, argv: list[bytes]) -> object:
     timeout_ms = parse_timeout(argv[3], ctx.now_ms)

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from miniredis.commands.context import Context
+from miniredis.commands.footprint import Footprint
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.resp.errors import wrong_type
 
@@ -21,3 +24,15 @@ def write_list(ctx: Context, key: bytes) -> ListValue | None:
     if value is None or isinstance(value, ListValue):
         return value
     raise wrong_type()
+
+
+def at_head(argv: list[bytes], key: bytes, value: object) -> int:
+    return 0
+
+
+def at_tail(argv: list[bytes], key: bytes, value: object) -> int:
+    return -1
+
+
+AT_HEAD: Final = Footprint(first_item=at_head)
+AT_TAIL: Final = Footprint(first_item=at_tail)

@@ -6,7 +6,7 @@ from miniredis.commands.arguments import parse_count, parse_timeout
 from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.lists.list_lookup import write_list
-from miniredis.commands.lists.list_pops import MOVE_KEYS, parse_side, popped
+from miniredis.commands.lists.list_pops import AT_NAMED_SIDES, MOVE_KEYS, parse_side, popped
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.keyspace.effects import NOTIFY_LIST
 from miniredis.resp.errors import syntax_error
@@ -91,6 +91,7 @@ class ManyMove:
     summary="Moves elements from one list to another and returns them.",
     syntax="source destination <LEFT | RIGHT> <LEFT | RIGHT> [<COUNT count | EXACTLY exactly:integer> <OBO | BULK>]",
     reply="texts-or-none",
+    footprint=AT_NAMED_SIDES,
 )
 def lmovem(ctx: Context, argv: list[bytes]) -> object:
     move = ManyMove(argv, 5)
@@ -109,6 +110,7 @@ def lmovem(ctx: Context, argv: list[bytes]) -> object:
     syntax="source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout:double"
     " [<COUNT count | EXACTLY exactly:integer> <OBO | BULK>]",
     reply="texts-or-none",
+    footprint=AT_NAMED_SIDES,
 )
 def blmovem(ctx: Context, argv: list[bytes]) -> object:
     move = ManyMove(argv, 6)

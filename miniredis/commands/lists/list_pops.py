@@ -9,8 +9,9 @@ from mypy_extensions import mypyc_attr
 from miniredis.commands.arguments import parse_multiple_pop
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint
 from miniredis.commands.key_specs import TAKE_KEY
-from miniredis.commands.lists.list_lookup import write_list
+from miniredis.commands.lists.list_lookup import AT_HEAD, AT_TAIL, write_list
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.keyspace.effects import NOTIFY_LIST
 from miniredis.resp.errors import must_be_positive, syntax_error, wrong_number_of_arguments
@@ -74,6 +75,7 @@ def pop(ctx: Context, argv: list[bytes], left: bool) -> object:
     summary="Removes and returns the first elements of a list.",
     syntax="key [count]",
     reply="text?; count: texts-or-none",
+    footprint=AT_HEAD,
 )
 def lpop(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
@@ -89,6 +91,7 @@ def lpop(ctx: Context, argv: list[bytes]) -> object:
     summary="Removes and returns the last elements of a list.",
     syntax="key [count]",
     reply="text?; count: texts-or-none",
+    footprint=AT_TAIL,
 )
 def rpop(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
@@ -153,6 +156,7 @@ def multiple_pop(argv: list[bytes], at: int) -> ListPop:
     summary="Removes and returns elements of the first list that exists.",
     syntax="numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
     reply="popped?",
+    footprint=Footprint(first_item=lambda argv, key, value: 0 if multiple_pop(argv, 1).left else -1),
 )
 def lmpop(ctx: Context, argv: list[bytes]) -> object:
     reply = multiple_pop(argv, 1).take_first(ctx)
@@ -160,6 +164,14 @@ def lmpop(ctx: Context, argv: list[bytes]) -> object:
 
 
 # -- moving
+
+
+def _at_named_side(argv: list[bytes], key: bytes, value: object) -> int:
+    return 0 if parse_side(argv[3 if key == argv[1] else 4]) else -1
+
+
+AT_NAMED_SIDES: Final = Footprint(first_item=_at_named_side)
+FROM_TAIL_TO_HEAD: Final = Footprint(first_item=lambda argv, key, value: -1 if key == argv[1] else 0)
 
 
 def move(ctx: Context, source: bytes, destination: bytes, from_left: bool, to_left: bool) -> bytes | None:
@@ -192,6 +204,7 @@ def move(ctx: Context, source: bytes, destination: bytes, from_left: bool, to_le
     summary="Moves an element from one list to another and returns it.",
     syntax="source destination <LEFT | RIGHT> <LEFT | RIGHT>",
     reply="text?",
+    footprint=AT_NAMED_SIDES,
 )
 def lmove(ctx: Context, argv: list[bytes]) -> object:
     return move(ctx, argv[1], argv[2], parse_side(argv[3]), parse_side(argv[4]))
@@ -206,6 +219,7 @@ def lmove(ctx: Context, argv: list[bytes]) -> object:
     syntax="source destination",
     reply="text?",
     deprecated="6.2.0, LMOVE with the RIGHT and LEFT arguments",
+    footprint=FROM_TAIL_TO_HEAD,
 )
 def rpoplpush(ctx: Context, argv: list[bytes]) -> object:
     return move(ctx, argv[1], argv[2], from_left=False, to_left=True)

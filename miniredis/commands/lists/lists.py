@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from miniredis.commands.arguments import INT64_MAX, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint
 from miniredis.commands.key_specs import DELETE_KEY, INSERT_KEY, READ_KEY, TEST_KEY, UPDATE_KEY
-from miniredis.commands.lists.list_lookup import read_list, write_list
+from miniredis.commands.lists.list_lookup import at_head, at_tail, read_list, write_list
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.keyspace.effects import NOTIFY_LIST
 from miniredis.resp.errors import (
@@ -18,6 +21,10 @@ from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import EMPTY_ARRAY, OK, EncodedItems
 
 group = CommandGroup("list")
+
+PUSH_AT_HEAD: Final = Footprint(first_item=at_head, pushes=True)
+PUSH_AT_TAIL: Final = Footprint(first_item=at_tail, pushes=True)
+AT_INDEX: Final = Footprint(first_item=lambda argv, key, value: parse_int(argv[2]))
 
 # -- pushing
 
@@ -56,6 +63,7 @@ def push(ctx: Context, argv: list[bytes], left: bool, create: bool) -> int:
     summary="Inserts elements at the start of a list, which is created if needed.",
     syntax="key element [element ...]",
     reply="int",
+    footprint=PUSH_AT_HEAD,
 )
 def lpush(ctx: Context, argv: list[bytes]) -> object:
     return push(ctx, argv, left=True, create=True)
@@ -68,6 +76,7 @@ def lpush(ctx: Context, argv: list[bytes]) -> object:
     summary="Appends elements to a list, which is created if needed.",
     syntax="key element [element ...]",
     reply="int",
+    footprint=PUSH_AT_TAIL,
 )
 def rpush(ctx: Context, argv: list[bytes]) -> object:
     return push(ctx, argv, left=False, create=True)
@@ -81,6 +90,7 @@ def rpush(ctx: Context, argv: list[bytes]) -> object:
     summary="Inserts elements at the start of a list, if it exists.",
     syntax="key element [element ...]",
     reply="int",
+    footprint=PUSH_AT_HEAD,
 )
 def lpushx(ctx: Context, argv: list[bytes]) -> object:
     return push(ctx, argv, left=True, create=False)
@@ -94,6 +104,7 @@ def lpushx(ctx: Context, argv: list[bytes]) -> object:
     summary="Appends elements to a list, if it exists.",
     syntax="key element [element ...]",
     reply="int",
+    footprint=PUSH_AT_TAIL,
 )
 def rpushx(ctx: Context, argv: list[bytes]) -> object:
     return push(ctx, argv, left=False, create=False)
@@ -123,6 +134,7 @@ def llen(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns the element at an index; a negative index counts from the end.",
     syntax="key index",
     reply="text?",
+    footprint=AT_INDEX,
 )
 def lindex(ctx: Context, argv: list[bytes]) -> object:
     value = read_list(ctx, argv[1])
@@ -139,6 +151,7 @@ def lindex(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns the elements between two indexes, both included.",
     syntax="key start stop",
     reply="texts",
+    footprint=AT_INDEX,
 )
 def lrange(ctx: Context, argv: list[bytes]) -> object:
     start = parse_int(argv[2])
@@ -210,6 +223,7 @@ def parse_not_negative(argument: bytes, option: bytes) -> int:
     summary="Replaces the element at an index.",
     syntax="key index element",
     reply="status",
+    footprint=AT_INDEX,
 )
 def lset(ctx: Context, argv: list[bytes]) -> object:
     value = write_list(ctx, argv[1])
@@ -230,6 +244,7 @@ def lset(ctx: Context, argv: list[bytes]) -> object:
     summary="Inserts an element before or after another element of a list.",
     syntax="key <BEFORE | AFTER> pivot element",
     reply="int",
+    footprint=Footprint(pushes=True),
 )
 def linsert(ctx: Context, argv: list[bytes]) -> object:
     where = argv[2].lower()

@@ -7,6 +7,7 @@ from typing import Final, cast
 from miniredis.commands.arguments import INT64_MAX, INT64_MIN, ends_with_option, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import INDEPENDENT_ITEMS, Footprint, uncut
 from miniredis.commands.item_expiry import set_expiries
 from miniredis.commands.key_specs import DELETE_KEY, INSERT_KEY, READ_KEY, TAKE_KEY, TEST_KEY
 from miniredis.commands.random_replies import drawn_items, is_endless
@@ -36,6 +37,7 @@ KEEP_FACTOR: Final = 5
     summary="Adds members to a set; returns the number of new ones.",
     syntax="key member [member ...]",
     reply="int",
+    footprint=INDEPENDENT_ITEMS,
 )
 def sadd(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -67,6 +69,7 @@ def sadd(ctx: Context, argv: list[bytes]) -> object:
     summary="Removes members of a set; a set without members is deleted.",
     syntax="key member [member ...]",
     reply="int",
+    footprint=INDEPENDENT_ITEMS,
 )
 def srem(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -84,6 +87,13 @@ def srem(ctx: Context, argv: list[bytes]) -> object:
     return removed
 
 
+def _cut_move(argv: list[bytes], key: bytes, value: object) -> list[list[bytes]]:
+    """The member may have brought an expiry, which only the other key knows."""
+    if argv[1] == argv[2] or (isinstance(value, SetValue) and value.has_expiries()):
+        return []
+    return [[b"srem" if argv[1] == key else b"sadd", key, argv[3]]]
+
+
 @group.command(
     "SMOVE",
     flags="write fast",
@@ -91,6 +101,7 @@ def srem(ctx: Context, argv: list[bytes]) -> object:
     summary="Moves a member from one set to another.",
     syntax="source destination member",
     reply="int",
+    footprint=Footprint(cut=_cut_move),
 )
 def smove(ctx: Context, argv: list[bytes]) -> object:
     source, destination, member = argv[1], argv[2], argv[3]
@@ -194,6 +205,7 @@ def smembers(ctx: Context, argv: list[bytes]) -> object:
     syntax="key [count]",
     reply="text?; count: set",
     tips="nondeterministic_output",
+    footprint=Footprint(cut=uncut),  # only the logs of old servers have it, and it chooses at random
 )
 def spop(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 2:

@@ -11,6 +11,7 @@ from mypy_extensions import mypyc_attr
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint, WithoutOptions
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.commands.sorted_sets.geo import parse_position, parse_unit, position_reply
 from miniredis.commands.sorted_sets.sorted_set_ranges import STORE_KEYS, store_sorted_set
@@ -374,6 +375,7 @@ def geosearch(ctx: Context, argv: list[bytes]) -> object:
     "BYBOX width height <M | KM | FT | MI> | BYPOLYGON num-vertices longitude latitude [longitude latitude ...]> "
     "[ASC | DESC] [COUNT count [ANY]] [STOREDIST]",
     reply="int",
+    footprint=Footprint(is_common=WithoutOptions("BYPOLYGON").test),
 )
 def geosearchstore(ctx: Context, argv: list[bytes]) -> object:
     return run_search(ctx, argv, BY_OPTIONS, storing=True)

@@ -13,6 +13,7 @@ from typing import Final, cast
 from miniredis.commands.arguments import parse_int, parse_limit
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint, WithoutOptions
 from miniredis.commands.lookup import settled
 from miniredis.commands.sorted_sets.sorted_set_ranges import store_sorted_set
 from miniredis.commands.sorted_sets.sorted_sets import scored_reply
@@ -286,6 +287,7 @@ def zunion(ctx: Context, argv: list[bytes]) -> object:
     summary="Stores the union of several sorted sets.",
     syntax="destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]",
     reply="int",
+    footprint=Footprint(is_common=WithoutOptions("COUNT").test),
 )
 def zunionstore(ctx: Context, argv: list[bytes]) -> object:
     return combined_store(ctx, argv, Operation.UNION, b"zunionstore")
@@ -314,6 +316,7 @@ def zinter(ctx: Context, argv: list[bytes]) -> object:
     summary="Stores the members that several sorted sets have in common.",
     syntax="destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]",
     reply="int",
+    footprint=Footprint(is_common=WithoutOptions("COUNT").test),
 )
 def zinterstore(ctx: Context, argv: list[bytes]) -> object:
     return combined_store(ctx, argv, Operation.INTERSECTION, b"zinterstore")

@@ -13,6 +13,7 @@ from mypy_extensions import mypyc_attr
 from miniredis.commands.arguments import INT64_MAX, parse_float, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import INDEPENDENT_ITEMS, MAX_WORDS, Footprint, cut_items
 from miniredis.commands.key_specs import CHANGE_KEY, DELETE_KEY, READ_KEY, TEST_KEY, UPDATE_KEY
 from miniredis.commands.random_replies import drawn_items, drawn_pairs, is_endless
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
@@ -115,6 +116,11 @@ class AddOptions:
         self.end = at
 
 
+def _cut_additions(argv: list[bytes], key: bytes, value: object) -> list[list[bytes]]:
+    """Options would reach only the first part."""
+    return [] if len(argv) > MAX_WORDS and argv[2].isalpha() else cut_items(argv, key, value)
+
+
 @group.command(
     "ZADD",
     flags="write denyoom fast",
@@ -124,6 +130,7 @@ class AddOptions:
     summary="Adds members to a sorted set, or changes their scores.",
     syntax="key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
     reply="int; incr: float?",
+    footprint=Footprint(cut=_cut_additions),
 )
 def zadd(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) == 4:
@@ -266,6 +273,7 @@ def zincrby(ctx: Context, argv: list[bytes]) -> object:
     summary="Removes members from a sorted set.",
     syntax="key member [member ...]",
     reply="int",
+    footprint=INDEPENDENT_ITEMS,
 )
 def zrem(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]

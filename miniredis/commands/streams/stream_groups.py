@@ -8,6 +8,7 @@ from typing import Final
 from miniredis.commands.arguments import INT32_MAX, INT64_MAX, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint
 from miniredis.commands.key_specs import DELETE_KEY, READ_KEY, UPDATE_KEY
 from miniredis.commands.streams.stream_arguments import (
     active_consumer,
@@ -388,6 +389,7 @@ def take_over(
     "[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
     reply="entries; justid: texts",
     tips="nondeterministic_output",
+    footprint=Footprint(first_item=lambda argv, key, value: parse_strict_id(argv[5])),
 )
 def xclaim(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]

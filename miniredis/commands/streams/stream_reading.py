@@ -8,13 +8,15 @@ position of the group.
 
 from __future__ import annotations
 
-from typing import Final
+from functools import partial
+from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.arguments import parse_int, parse_milliseconds
 from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint
 from miniredis.commands.streams.stream_arguments import (
     active_consumer,
     parse_strict_id,
@@ -286,6 +288,14 @@ class Reading:
             b" ID would just return an empty result set."
         )  # fmt: skip
 
+    def first_id(self, key: bytes, stream: StreamValue) -> int | None:
+        """The lowest ID that it may read in one of its streams; None for a consumer's pending entries."""
+        argument = self.id_arguments[self.keys.index(key)] if key in self.keys else b""
+        if not self.of_group:
+            return stream.last_id if argument == b"+" else parse_strict_id(argument) + 1
+        found = stream.groups.get(self.group_name)
+        return found.last_id + 1 if found is not None and argument == b">" else None
+
     def remember_positions(self) -> None:
         """Replace `$` by the present last ID before the client blocks: later tries must not use a newer one."""
         for index in range(len(self.keys)):
@@ -479,6 +489,10 @@ def read_or_wait(ctx: Context, argv: list[bytes], of_group: bool) -> object:
     return ctx.wait_for_keys(reading.keys, reading.timeout_ms, reading.serve, NULL_ARRAY, of_group, retry_after)
 
 
+def _first_id(argv: list[bytes], key: bytes, value: object, of_group: bool) -> int | None:
+    return Reading(argv, of_group, now_ms=0).first_id(key, cast(StreamValue, value))
+
+
 @group.command(
     "XREAD",
     flags="readonly blocking movablekeys",
@@ -489,6 +503,7 @@ def read_or_wait(ctx: Context, argv: list[bytes], of_group: bool) -> object:
     syntax="[COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] "
     "<STREAMS key [key ...] id [id ...]>",
     reply="streams?",
+    footprint=Footprint(first_item=partial(_first_id, of_group=False)),
 )
 def xread(ctx: Context, argv: list[bytes]) -> object:
     return read_or_wait(ctx, argv, of_group=False)
@@ -504,6 +519,7 @@ def xread(ctx: Context, argv: list[bytes]) -> object:
     syntax="<GROUP group consumer> [COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] "
     "[BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] <STREAMS key [key ...] id [id ...]>",
     reply="streams?; claim: any",
+    footprint=Footprint(first_item=partial(_first_id, of_group=True)),
 )
 def xreadgroup(ctx: Context, argv: list[bytes]) -> object:
     return read_or_wait(ctx, argv, of_group=True)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint, WithoutOptions
 from miniredis.commands.key_specs import DELETE_KEY, READ_KEY, TEST_KEY, UPDATE_KEY
 from miniredis.commands.streams.stream_arguments import (
     TRIM_NOT,
@@ -28,7 +29,7 @@ from miniredis.datatypes.table import UnreadableValue
 from miniredis.formats.xxh3 import digest_fields
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.effects import NOTIFY_STREAM
-from miniredis.resp.errors import error, no_such_key, syntax_error, wrong_number_of_arguments
+from miniredis.resp.errors import ReplyError, error, no_such_key, syntax_error, wrong_number_of_arguments
 from miniredis.resp.replies import EMPTY_ARRAY, NULL_ARRAY, OK, EncodedItems
 
 group = CommandGroup("stream")
@@ -41,7 +42,7 @@ FIRST_LETTER: Final = 65
 class Addition:
     """The arguments of XADD up to the ID."""
 
-    def __init__(self, ctx: Context, argv: list[bytes]) -> None:
+    def __init__(self, argv: list[bytes], is_replayed: bool) -> None:
         self.trimming: Trimming = Trimming()
         self.create: bool = True
         self.entry_id: int = -1  # -1: generate one
@@ -62,10 +63,9 @@ class Addition:
                 index = after
             else:
                 self._parse_id(argv[index])
-                if self.producer and not ctx.client.is_replaying:
+                if self.producer and not is_replayed:
                     raise error(b"syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
                 break
-        self.trimming.finish(ctx.keyspace.limits, ctx.db.expire_policy != EXPIRE_DELETE)
         self.first_field: int = index + 1
 
     def _take_message(self, argv: list[bytes], index: int) -> int:
@@ -96,6 +96,13 @@ class Addition:
         self.entry_id = parse_strict_id(argument)
 
 
+def _adds_and_trims(argv: list[bytes]) -> bool:
+    try:
+        return Addition(argv, is_replayed=False).trimming.strategy != TRIM_NOT
+    except ReplyError:
+        return False
+
+
 @group.command(
     "XADD",
     flags="write denyoom fast",
@@ -106,9 +113,17 @@ class Addition:
     "[<MAXLEN | MINID> [= | ~] threshold:string [LIMIT count]] <* | id> field value [field value ...]",
     reply="text?",
     tips="nondeterministic_output",
+    footprint=Footprint(
+        first_item=lambda argv, key, value: cast(StreamValue, value).last_id,
+        pushes=True,
+        trims=_adds_and_trims,
+        is_common=WithoutOptions("KEEPREF DELREF ACKED IDMP IDMPAUTO").test,
+    ),
 )
 def xadd(ctx: Context, argv: list[bytes]) -> object:
-    addition = None if argv[2] == b"*" else Addition(ctx, argv)
+    addition = None if argv[2] == b"*" else Addition(argv, ctx.client.is_replaying)
+    if addition is not None:
+        addition.trimming.finish(ctx.keyspace.limits, ctx.db.expire_policy != EXPIRE_DELETE)
     first_field = 3 if addition is None else addition.first_field
     fields = len(argv) - first_field
     if fields < 2 or fields % 2 == 1:
@@ -199,6 +214,7 @@ def find_message(ctx: Context, stream: StreamValue, addition: Addition, argv: li
     syntax="key <<MAXLEN | MINID> [= | ~] threshold:string [LIMIT count]> [KEEPREF | DELREF | ACKED]",
     reply="int",
     tips="nondeterministic_output",
+    footprint=Footprint(is_common=WithoutOptions("KEEPREF DELREF ACKED").test),
 )
 def xtrim(ctx: Context, argv: list[bytes]) -> object:
     trimming = Trimming()
@@ -232,6 +248,7 @@ def xtrim(ctx: Context, argv: list[bytes]) -> object:
     summary="Deletes entries of a stream.",
     syntax="key id [id ...]",
     reply="int",
+    footprint=Footprint(first_item=lambda argv, key, value: parse_strict_id(argv[2])),
 )
 def xdel(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -282,6 +299,7 @@ def range_reply(ctx: Context, stream: StreamValue, start: int, end: int, count: 
     summary="Returns the entries with IDs in an interval.",
     syntax="key start:string end:string [COUNT count]",
     reply="entries",
+    footprint=Footprint(first_item=lambda argv, key, value: parse_start(argv[2])),
 )
 def xrange(ctx: Context, argv: list[bytes]) -> object:
     start = parse_start(argv[2])
@@ -295,6 +313,10 @@ def xrange(ctx: Context, argv: list[bytes]) -> object:
     return range_reply(ctx, stream, start, end, count, backwards=False)
 
 
+def _end_of_range(argv: list[bytes], key: bytes, value: object) -> int:
+    return min(parse_end(argv[2]), cast(StreamValue, value).last_id)
+
+
 @group.command(
     "XREVRANGE",
     flags="readonly",
@@ -304,6 +326,7 @@ def xrange(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns the entries with IDs in an interval, the last first.",
     syntax="key end:string start:string [COUNT count]",
     reply="entries",
+    footprint=Footprint(first_item=_end_of_range),
 )
 def xrevrange(ctx: Context, argv: list[bytes]) -> object:
     start = parse_start(argv[3])

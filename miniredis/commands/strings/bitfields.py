@@ -8,7 +8,8 @@ from typing import Final
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.commands.key_specs import READ_KEY
+from miniredis.commands.footprint import Footprint
+from miniredis.commands.key_specs import READ_KEY, flags_of_bitfield
 from miniredis.commands.lookup import edit_string, view_string, write_string
 from miniredis.commands.strings.bitmaps import bad_offset, check_bit_offset
 from miniredis.datatypes.strings.bitmaps import Overflow, fit_field, get_field, set_field
@@ -135,6 +136,7 @@ def _write(value: bytearray, operation: _FieldOperation, replies: list[object]) 
     syntax="key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value:integer"
     " | INCRBY encoding offset increment> ...]",
     reply="ints?",
+    footprint=Footprint(key_flags=flags_of_bitfield),
 )
 def bitfield(ctx: Context, argv: list[bytes]) -> object:
     operations = _parse_operations(ctx, argv)

@@ -7,6 +7,7 @@ from typing import Final
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint, WithoutOptions
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.commands.lookup import edit_string, view_string, write_string
 from miniredis.commands.strings.string_edits import length_limit
@@ -241,6 +242,7 @@ def _combined(operation: bytes, values: list[bytes | bytearray]) -> bytes | byte
     summary="Combines strings bit by bit and stores the result.",
     syntax="<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]",
     reply="int",
+    footprint=Footprint(is_common=WithoutOptions("DIFF DIFF1 ANDOR ONE").test),
 )
 def bitop(ctx: Context, argv: list[bytes]) -> object:
     operation = argv[1].upper()

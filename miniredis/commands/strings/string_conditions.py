@@ -9,7 +9,8 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.commands.key_specs import READ_KEY, REMOVE_KEY
+from miniredis.commands.footprint import Footprint
+from miniredis.commands.key_specs import READ_KEY, REMOVE_KEY, flags_of_delex
 from miniredis.commands.lookup import read_string, write_string
 from miniredis.formats.xxh3 import digest_text
 from miniredis.keyspace.effects import NOTIFY_GENERIC
@@ -51,6 +52,7 @@ def delete_key(ctx: Context, key: bytes) -> None:
     summary="Deletes a key if its string, or the digest of it, meets a condition.",
     syntax="key [IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest]",
     reply="int",
+    footprint=Footprint(key_flags=flags_of_delex),
 )
 def delex(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]

@@ -12,7 +12,8 @@ from mypy_extensions import mypyc_attr
 from miniredis.commands.arguments import INT32_MAX
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.commands.key_specs import CHANGE_KEY, OVERWRITE_KEY, READ_KEY, READ_KEYS, TAKE_KEY
+from miniredis.commands.footprint import Footprint, WithoutOptions, never, uncut
+from miniredis.commands.key_specs import CHANGE_KEY, OVERWRITE_KEY, READ_KEY, READ_KEYS, TAKE_KEY, flags_of_set
 from miniredis.commands.keys.expiry import expire_key, expiry_time, is_over
 from miniredis.commands.lookup import read_string, view_string
 from miniredis.commands.strings.string_conditions import CONDITIONS, condition_holds, delete_key
@@ -152,6 +153,14 @@ def get(ctx: Context, argv: list[bytes]) -> object:
     raise wrong_type()
 
 
+def _set_reads_value(argv: list[bytes]) -> bool:
+    """Only a SET with at most an expiry does without a lookup."""
+    return len(argv) != 3 and (len(argv) != 5 or argv[3].upper() not in (b"EX", b"PX", b"EXAT", b"PXAT"))
+
+
+OVERWRITES: Final = Footprint(reads_value=never, cut=uncut)
+
+
 @group.command(
     "SET",
     arity=-3,
@@ -162,6 +171,12 @@ def get(ctx: Context, argv: list[bytes]) -> object:
     + _EXPIRY_SYNTAX
     + " | KEEPTTL]",
     reply="text?",
+    footprint=Footprint(
+        reads_value=_set_reads_value,
+        key_flags=flags_of_set,
+        cut=uncut,
+        is_common=WithoutOptions("IFNE IFDEQ IFDNE").test,
+    ),
 )
 def set_(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
@@ -221,6 +236,7 @@ def _set_expiring(ctx: Context, argv: list[bytes], seconds: bool, command: bytes
     deprecated="2.6.12, SET with the EX argument",
     syntax="key seconds value",
     reply="status",
+    footprint=OVERWRITES,
 )
 def setex(ctx: Context, argv: list[bytes]) -> object:
     return _set_expiring(ctx, argv, seconds=True, command=b"setex")
@@ -235,6 +251,7 @@ def setex(ctx: Context, argv: list[bytes]) -> object:
     deprecated="2.6.12, SET with the PX argument",
     syntax="key milliseconds value",
     reply="status",
+    footprint=OVERWRITES,
 )
 def psetex(ctx: Context, argv: list[bytes]) -> object:
     return _set_expiring(ctx, argv, seconds=False, command=b"psetex")
@@ -248,6 +265,7 @@ def psetex(ctx: Context, argv: list[bytes]) -> object:
     syntax="key value",
     reply="text?",
     deprecated="6.2.0, SET with GET",
+    footprint=Footprint(cut=uncut),
 )
 def getset(ctx: Context, argv: list[bytes]) -> object:
     old = read_string(ctx, argv[1])
@@ -325,6 +343,7 @@ def mget(ctx: Context, argv: list[bytes]) -> object:
     syntax="key value [key value ...]",
     reply="status",
     tips="request_policy:multi_shard response_policy:all_succeeded",
+    footprint=OVERWRITES,
 )
 def mset(ctx: Context, argv: list[bytes]) -> object:
     count = len(argv)

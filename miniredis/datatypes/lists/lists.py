@@ -128,11 +128,10 @@ class ListValue(Queue):
         row = self._row
         return row.paging if isinstance(row, PagedList) else None
 
-    def extent_at(self, index: int) -> Extent | None:
-        """None unless the element at `index` (negative: counted from the end) is on disk."""
+    def extent_at(self, position: int) -> Extent | None:
         row = self._row
-        if isinstance(row, PagedList) and -row.size <= index < row.size:
-            return row.extent_at(index + row.size if index < 0 else index)
+        if isinstance(row, PagedList) and -row.size <= position < row.size:
+            return row.extent_at(position + row.size if position < 0 else position)
         return None
 
     def load_pack(self, pack: bytes) -> None:

@@ -106,6 +106,10 @@ class Queue(Value):
         """None if it has never had stubs."""
         raise NotImplementedError
 
+    def extent_at(self, position: int) -> Extent | None:
+        """None unless the item at this index of a list, or the first one from this ID of a stream, is on disk."""
+        raise NotImplementedError
+
     def paged_bytes(self) -> int:
         paging = self.paging()
         return 0 if paging is None else paging.size

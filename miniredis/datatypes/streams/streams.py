@@ -271,10 +271,9 @@ class StreamValue(Queue):
     def paging(self) -> Paging | None:
         return self._paging
 
-    def extent_at(self, entry_id: int) -> Extent | None:
-        """None unless the first entry from this ID on is on disk."""
-        blocks, place = self._blocks, max(self._place_after(entry_id) - 1, 0)
-        if place < blocks.size() and blocks.at(place).last_id < entry_id:
+    def extent_at(self, position: int) -> Extent | None:
+        blocks, place = self._blocks, max(self._place_after(position) - 1, 0)
+        if place < blocks.size() and blocks.at(place).last_id < position:
             place += 1
         return blocks.at(place).extent() if place < blocks.size() else None
 

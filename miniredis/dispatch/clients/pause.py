@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from miniredis.commands.declaration import Command
+from miniredis.commands.declaration import MAY_REPLICATE, PUBSUB, Command
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.environment import DelayedCall, TimeSource
@@ -22,6 +22,8 @@ FOR_FAILOVER: Final = "failover_in_progress"
 FOR_SHUTDOWN: Final = "shutdown_in_progress"
 FOR_FIRST_BASE: Final = "aof_base_in_progress"
 FOR_SLOT_MIGRATION: Final = "slot_migration_in_progress"
+#: The flags of a command that publishes.
+MESSAGE: Final = PUBSUB | MAY_REPLICATE
 
 
 @dataclass(eq=False)
@@ -117,7 +119,7 @@ class Pause(Rule):
         if session.takes_slots and len(self._requests) == 1 and self.reason == FOR_SLOT_MIGRATION:
             return None  # two nodes that send each other slots would wait for each other
         is_for_log = len(self._requests) == 1 and self.reason == FOR_FIRST_BASE
-        if is_for_log and (self._admission.gates & GATE_REPLICA or command.name in (b"publish", b"spublish")):
+        if is_for_log and (self._admission.gates & GATE_REPLICA or command.flags & MESSAGE == MESSAGE):
             return None  # nothing here is promised to be in the log, and sentinels must not wait
         if command.full_name in (b"reset", b"quit") or command.container == b"client":
             # These must run, or clients could not inspect or end the pause.

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.commands.declaration import MAY_REPLICATE, READONLY, WRITE, Command
+from miniredis.commands.declaration import MAY_REPLICATE, PREPARES_NODE, READONLY, SHOWS_DATA, WRITE, Command
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_MULTI, GATE_SUBSCRIBED, GATE_TRACKING
 from miniredis.dispatch.rules import Rule
@@ -22,11 +22,7 @@ UNCONFIRMED: Final = (
 )
 #: Sentinels must be able to talk to each other through a server that has no replicas.
 HELLO_CHANNEL: Final = b"__sentinel__:hello"
-USES_DATA: Final = WRITE | READONLY | MAY_REPLICATE
-#: Subcommands that show replicated data, although their flags do not say so.
-SHOWS_DATA: Final = frozenset([b"function|list", b"function|dump", b"bless|get", b"bless|scan"])
-#: The commands that `redis-cli --cluster` sends to a new primary before it can have a replica.
-PREPARES_NODE: Final = frozenset([b"function|list", b"function|dump", b"function|restore", b"dbsize"])
+USES_DATA: Final = WRITE | READONLY | MAY_REPLICATE | SHOWS_DATA
 RECEIVES_PUSHES: Final = GATE_SUBSCRIBED | GATE_TRACKING
 OK_LINE: Final = b"+OK\r\n"
 QUEUED_LINE: Final = b"+QUEUED\r\n"
@@ -77,7 +73,7 @@ class ReplyBarrier(Rule):
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         if _uses_data(session, command, argv):
             if self.refusal:
-                if command.full_name in PREPARES_NODE and self.is_new_node():
+                if command.flags & PREPARES_NODE and self.is_new_node():
                     return None
                 raise ReplyError(self.refusal)
             session.connection.has_used_data = True
@@ -180,10 +176,10 @@ def _uses_data(session: Session, command: Command, argv: list[bytes]) -> bool:
     if command.flags & USES_DATA:
         return command.name != b"publish" or argv[1] != HELLO_CHANNEL
     if command.name != b"exec":
-        return command.full_name in SHOWS_DATA
+        return False
     if len(session.watched) > 0 or len(argv) > 1:
         return True
-    return any(each.command.flags & USES_DATA or each.command.full_name in SHOWS_DATA for each in session.queued)
+    return any(each.command.flags & USES_DATA for each in session.queued)
 
 
 def _receives_pushes(session: Session) -> bool:

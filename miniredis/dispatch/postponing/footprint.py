@@ -1,13 +1,20 @@
-"""What a request will touch, as far as that is known before it runs.  All rules that postpone requests ask here."""
+"""The calls of a request, also of an EXEC: their keys and databases, as far as they are known before it runs."""
 
 from __future__ import annotations
 
 from miniredis.commands.declaration import MAY_REPLICATE, SCRIPT_RUNNER, WRITE, Command
 from miniredis.dispatch.clients.exec_conditions import condition_keys
 from miniredis.dispatch.clients.session import QueuedCommand, Session
-from miniredis.dispatch.routing import positions
 from miniredis.keyspace.database import Database
 from miniredis.resp.numbers import parse_int64
+
+
+def positions(command: Command, argv: list[bytes]) -> list[int]:
+    """Positions of the arguments that determine the slot: keys, and shard channels, which are declared like keys."""
+    if command.has_one_key:
+        return [1]
+    is_routed = command.footprint.is_routed
+    return command.key_positions(argv, with_channels=True) if is_routed is None or is_routed(argv) else []
 
 
 class Call:
@@ -19,10 +26,24 @@ class Call:
         self.db = db
 
     def named_keys(self) -> list[bytes]:
-        """The keys among its arguments.  A script may use others too."""
+        """The keys among its arguments.  The footprint tells whether it may use others."""
         if self.command.full_name == b"exec":
             return condition_keys(self.argv)
         return [self.argv[at] for at in positions(self.command, self.argv)]
+
+    def named_databases(self, databases: list[Database]) -> list[Database]:
+        """The databases among its arguments.  An invalid number names none: the command will refuse it."""
+        search = self.command.footprint.databases
+        numbers = [] if search is None else [parse_int64(self.argv[at]) for at in search(self.argv)]
+        return [databases[number] for number in numbers if number is not None and 0 <= number < len(databases)]
+
+    def places(self, databases: list[Database]) -> list[tuple[Database, bytes]]:
+        """Its keys, each with every database in which it may be used."""
+        keys = self.named_keys()
+        found = [(self.db, key) for key in keys]
+        if keys and self.command.footprint.databases is not None:
+            found += [(database, keys[-1]) for database in self.named_databases(databases)]
+        return found
 
     def is_script(self) -> bool:
         return self.command.flags & SCRIPT_RUNNER != 0
@@ -43,12 +64,10 @@ def calls_of(session: Session, command: Command, argv: list[bytes]) -> list[Call
 
 def calls_of_block(session: Session, block: list[QueuedCommand]) -> list[Call]:
     """The commands of a transaction, which may select other databases."""
-    db, databases = session.context.db, session.context.keyspace.databases
+    db = session.context.db
     calls: list[Call] = []
     for queued in block:
         calls.append(Call(queued.command, queued.argv, db))
-        if queued.command.full_name == b"select":
-            index = parse_int64(queued.argv[1])
-            if index is not None and 0 <= index < len(databases):
-                db = databases[index]
+        if queued.command.footprint.selects:
+            db = (calls[-1].named_databases(session.context.keyspace.databases) or [db])[0]
     return calls

@@ -10,7 +10,6 @@ from miniredis.dispatch.gates import GATE_CLUSTER, GATE_TRACKING
 from miniredis.dispatch.postponing.footprint import Call
 from miniredis.dispatch.postponing.read_locks import ReadLock, SlicedRead, SlicedReads
 from miniredis.dispatch.sinks import EventSink
-from miniredis.keyspace.database import Database
 from miniredis.keyspace.effects import Effects
 
 
@@ -35,17 +34,18 @@ class _KeyChanges(EventSink):
 class KeyLock(ReadLock):
     """The lock of one key.  It exists only while it is in use."""
 
-    def __init__(self, reads: SlicedReads, db: Database, key: bytes) -> None:
+    def __init__(self, reads: SlicedReads, ctx: Context, key: bytes) -> None:
         super().__init__(reads)
-        self.db = db
+        self._databases = ctx.keyspace.databases
+        self.db = ctx.db
         self.key = key
-        self._changes = _KeyChanges(db.index, key)
+        self._changes = _KeyChanges(ctx.db.index, key)
 
     def version(self) -> int:
         return self._changes.count + self.db.generation
 
     def is_changed_by(self, call: Call) -> bool:
-        return call.db is self.db and self.key in call.named_keys()
+        return (self.db, self.key) in call.places(self._databases)
 
     def set_in_use(self, is_in_use: bool) -> None:
         delivery = self._reads.delivery
@@ -84,7 +84,7 @@ class KeyRead(SlicedRead):
         for lock in reads.locks:
             if isinstance(lock, KeyLock) and lock.db is self.ctx.db and lock.key == self.argv[1]:
                 return lock
-        return KeyLock(reads, self.ctx.db, self.argv[1])
+        return KeyLock(reads, self.ctx, self.argv[1])
 
     def find_lock(self) -> ReadLock:
         engine, session = engine_of(self.ctx), self.session

@@ -38,7 +38,7 @@ class Role(Enum):
 
 
 def _has_key_flag(command: Command, flag: str) -> bool:
-    for spec in command.key_specs:  # noqa: SIM110 (each push asks this)
+    for spec in command.key_specs:  # noqa: SIM110 (each write asks this while the disk is full)
         if flag in spec.flags:
             return True
     return False
@@ -47,12 +47,6 @@ def _has_key_flag(command: Command, flag: str) -> bool:
 def is_move(command: Command) -> bool:
     """Whether a command adds only what it takes from another key, as LMOVE does."""
     return command.flags & DENYOOM != 0 and _has_key_flag(command, "delete")
-
-
-def pushes(command: Command) -> bool:
-    if command.group == "list":
-        return _has_key_flag(command, "insert") and not is_move(command)
-    return command.full_name == b"xadd"  # its declaration does not differ from that of XSETID
 
 
 def _removes(call: Call) -> bool:
@@ -90,7 +84,7 @@ class Producers:
 
     def is_producer(self, calls: list[Call]) -> bool:
         """Whether a request with these commands lengthens a queue, and removes nothing."""
-        if not any(pushes(call.command) or self._role_of(call) is Role.PRODUCER for call in calls):
+        if not any(call.command.footprint.pushes or self._role_of(call) is Role.PRODUCER for call in calls):
             return False
         return not any(_removes(call) or self._role_of(call) in (Role.REMOVER, Role.CONSUMER) for call in calls)
 
@@ -129,9 +123,9 @@ class ScriptWatch:
         elif command.flags & DENYOOM:
             self._is_notable = self._is_notable or self._began_freely
             self._adds_key = self._adds_key or not all(call.db.table.contains(key) for key in call.named_keys())
-            if pushes(command):
+            if command.footprint.pushes:
                 # Workers report their progress to a stream that they keep short.  A new job also needs a key.
-                if command.group == "list" or not _limits_length(call.argv):
+                if not command.footprint.trims(call.argv):
                     self._become(Role.PRODUCER)
                 self._adds_entry = True
             if self._adds_entry and self._adds_key:
@@ -144,7 +138,3 @@ class ScriptWatch:
     def _become(self, role: Role) -> None:
         if role.value > self._role.value:
             self._role = role
-
-
-def _limits_length(xadd: list[bytes]) -> bool:
-    return any(word.upper() in (b"MAXLEN", b"MINID") for word in xadd[2:5] if len(word) <= MAX_VERB_BYTES)

@@ -16,7 +16,7 @@ from miniredis.commands.declaration import Command
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.routing import positions
+from miniredis.dispatch.postponing.footprint import positions
 from miniredis.keyspace.slots import key_slot
 from miniredis.resp.drawn import DrawnReply
 from miniredis.resp.encoder import command_size, encode_reply

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.dispatch.contexts import engine_of
 from miniredis.formats.errors import FormatError
@@ -28,7 +29,7 @@ from miniredis.resp.errors import wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK, MapReply, Status
 
-cf = CommandGroup("module")
+cf = CommandGroup("module", NAMED_KEYS)
 
 
 def _option(words: list[bytes], argv: list[bytes], name: bytes, least: int, most: int, default: int) -> int:

@@ -10,6 +10,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.bloom.bloom_filter import BloomFilter, FilterFull
@@ -22,7 +23,7 @@ from miniredis.modules.values import write_value
 from miniredis.native import from_native
 from miniredis.resp.errors import ReplyError, error, wrong_type
 
-item_commands = CommandGroup("module")
+item_commands = CommandGroup("module", NAMED_KEYS)
 
 EXPANSIONS_DIRECTIVE: Final = CUCKOO_EXPANSIONS.name
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.modules.api import CommandGroup, Context
 from miniredis.modules.json.documents import (
@@ -23,7 +24,7 @@ from miniredis.modules.json.text import Json, parse, serialize, type_of
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
 
-arrays = CommandGroup("module")
+arrays = CommandGroup("module", NAMED_KEYS)
 
 LAST: Final = (1 << 63) - 1
 #: Arrays that JSON.ARRPOP changes: popping from an empty array must not send a keyspace event.

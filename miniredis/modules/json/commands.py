@@ -9,6 +9,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import NAMED_KEYS, Footprint
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.json.bson import parse_bson
@@ -33,7 +34,7 @@ from miniredis.modules.json.value import JsonValue, packed_document
 from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments
 from miniredis.resp.replies import OK
 
-documents = CommandGroup("module")
+documents = CommandGroup("module", NAMED_KEYS)
 
 SET_TRIPLES: Final = "index:1>range:last-1/step3/limit0[OW+update]"
 NOT_AT_ROOT: Final = b"new objects must be created at the root"
@@ -263,6 +264,11 @@ def json_set(ctx: Context, argv: list[bytes]) -> object:
     return OK
 
 
+def _cut_triples(argv: list[bytes], key: bytes, value: object) -> list[list[bytes]]:
+    places = [at for at in range(1, len(argv), 3) if argv[at] == key]
+    return [[b"json.set", *argv[places[0] : places[0] + 3]]] if len(places) == 1 else []
+
+
 @documents.command(
     "JSON.MSET",
     since="2.6.0",
@@ -272,6 +278,7 @@ def json_set(ctx: Context, argv: list[bytes]) -> object:
     summary="Sets JSON values in several keys.",
     syntax="key path json [key path json ...]",
     acl="only json write",
+    footprint=Footprint(cut=_cut_triples),
 )
 def json_mset(ctx: Context, argv: list[bytes]) -> object:
     if creates_paths(ctx):

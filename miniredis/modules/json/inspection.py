@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.modules.api import CommandGroup, Context
 from miniredis.modules.json.documents import OBJECT, STRING, Kind, no_document, no_such_path, read_document, wrong_node
@@ -16,7 +17,7 @@ from miniredis.modules.json.text import Json, serialize, type_of
 from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 
-inspection = CommandGroup("module")
+inspection = CommandGroup("module", NAMED_KEYS)
 
 DEBUG_KEYS: Final = "kw:MEMORY@1>range:last0/step1/limit0[RO+access]"
 

@@ -6,6 +6,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.modules.json.documents import no_such_path, read_document
 from miniredis.modules.json.path import Path, expression_of
@@ -14,7 +15,7 @@ from miniredis.modules.json.text import Json, serialize, serialize_spaced
 from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 
-reading = CommandGroup("module")
+reading = CommandGroup("module", NAMED_KEYS)
 
 #: All arguments except the last, which is the path.
 GET_KEYS: Final = "index:1>range:last-2/step1/limit0[RO+access]"

@@ -8,6 +8,7 @@ from typing import cast
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.commands.strings.string_edits import length_limit
 from miniredis.modules.json.documents import (
@@ -28,7 +29,7 @@ from miniredis.modules.json.text import DEEPEST, Json, parse, serialize
 from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 
-updates = CommandGroup("module")
+updates = CommandGroup("module", NAMED_KEYS)
 
 
 class Operation(Enum):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from math import ceil, log10
 from struct import pack, unpack
 
+from miniredis.commands.footprint import NAMED_KEYS, READS_OTHER_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, demand_read_access
 from miniredis.modules.sketches.count_min import COUNTER_BYTES, MAX_BYTES, TYPE_CODES, CountMinSketch, SizedSketch
@@ -13,7 +14,7 @@ from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
 from miniredis.resp.numbers import INT64_MAX, parse_double, parse_int64
 from miniredis.resp.replies import OK, MapReply, Status
 
-cms = CommandGroup("module")
+cms = CommandGroup("module", NAMED_KEYS)
 
 
 def _create(ctx: Context, key: bytes, width: int, depth: int, options: list[bytes]) -> object:
@@ -116,6 +117,7 @@ def _weights(words: list[bytes], count: int) -> list[int]:
     summary="Sets a count-min sketch to the weighted sum of others.",
     syntax="key numKeys source [source ...] [WEIGHTS weight [weight ...]]",
     acl="only cms write",
+    footprint=READS_OTHER_KEYS,
 )
 def cms_merge(ctx: Context, argv: list[bytes]) -> object:
     target = sketch_to_change(ctx, argv[1], CountMinSketch, COUNT_MIN_MISSING)

@@ -8,6 +8,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.sketches.count_min import CountMinSketch
@@ -25,7 +26,7 @@ from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.numbers import INT64_MIN, parse_double, parse_int64
 from miniredis.resp.replies import OK
 
-counting_commands = CommandGroup("module")
+counting_commands = CommandGroup("module", NAMED_KEYS)
 
 MAX_INCREMENT: Final = 100_000
 BAD_INCREMENT: Final = (

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from math import floor, inf, isfinite, nan
 from typing import Final
 
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, read_value
 from miniredis.modules.sketches.counting_commands import digest_error, parse_numbers
@@ -15,7 +16,7 @@ from miniredis.resp.errors import wrong_number_of_arguments
 from miniredis.resp.numbers import INT64_MAX, parse_int64
 from miniredis.resp.replies import OK, MapReply, Status
 
-tdigest = CommandGroup("module")
+tdigest = CommandGroup("module", NAMED_KEYS)
 
 DEFAULT_COMPRESSION: Final = 100
 MERGE_KEYS: Final = "index:1>range:last0/step1/limit0[RW+access+update]; index:2>keynum:idx0/first1/step1[RO+access]"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import chain
 from typing import Final
 
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context
 from miniredis.modules.sketches.counting_commands import count_in_top_k
@@ -14,7 +15,7 @@ from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_double, parse_int64
 from miniredis.resp.replies import OK, MapReply, Status
 
-topk = CommandGroup("module")
+topk = CommandGroup("module", NAMED_KEYS)
 
 UINT32_MAX: Final = (1 << 32) - 1
 #: The limit for the size of a table, so that a short request cannot allocate all memory.

@@ -6,6 +6,7 @@ reading.py and label_queries.py.
 
 from __future__ import annotations
 
+from miniredis.commands.footprint import WRITES_OTHER_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, Module
 from miniredis.modules.builtin import VERSION
@@ -26,7 +27,7 @@ from miniredis.modules.timeseries.series import Series, problem
 from miniredis.modules.timeseries.span import from_time, to_time
 from miniredis.resp.replies import OK
 
-writing = CommandGroup("module")
+writing = CommandGroup("module", WRITES_OTHER_KEYS)
 
 
 @writing.command(

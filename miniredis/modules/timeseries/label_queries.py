@@ -5,6 +5,7 @@ from __future__ import annotations
 from struct import Struct
 from typing import Any, Final
 
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import READ
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.keyspace.database import Database
@@ -22,7 +23,7 @@ from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.replies import MapReply, Preencoded, SetReply
 
-label_queries = CommandGroup("module")
+label_queries = CommandGroup("module", NAMED_KEYS)
 
 NOT_READABLE: Final = (
     b"NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter"

@@ -8,6 +8,7 @@ from typing import Final
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import NOT_READY
+from miniredis.commands.footprint import WRITES_OTHER_KEYS
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.modules.api import CommandGroup, Context
 from miniredis.modules.timeseries.aggregates import AGGREGATES, copied
@@ -26,7 +27,7 @@ from miniredis.resp.errors import wrong_number_of_arguments, wrong_type
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import MapReply, Status
 
-reading = CommandGroup("module")
+reading = CommandGroup("module", WRITES_OTHER_KEYS)
 
 COUNTED_KEYS: Final = "index:1>keynum:idx0/first1/step1[RO+access]"
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.commands.footprint import WRITES_OTHER_KEYS
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context
 from miniredis.modules.timeseries.reading import changing
 from miniredis.modules.timeseries.rules import Rule
@@ -14,7 +15,7 @@ from miniredis.resp.errors import wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK
 
-rule_commands = CommandGroup("module")
+rule_commands = CommandGroup("module", WRITES_OTHER_KEYS)
 
 MAX_RULES: Final = 128
 RULE_KEYS: Final = "index:1>range:last0/step1/limit0[RW+update]; index:2>range:last0/step1/limit0[RW+update]"

@@ -6,6 +6,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import WRITES_OTHER_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_MODULE
 from miniredis.modules.timeseries.compaction import clean, compact, compact_late, prepare_write
@@ -18,7 +19,7 @@ from miniredis.modules.timeseries_directives import POLICY
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_double, parse_int64
 
-sample_commands = CommandGroup("module")
+sample_commands = CommandGroup("module", WRITES_OTHER_KEYS)
 
 MADD_KEYS: Final = "index:1>range:last-1/step3/limit0[RW+update]"
 POLICY_DIRECTIVE: Final = POLICY.name

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.modules.api import CommandGroup, Context, Module, write_value
 from miniredis.modules.vectors.arguments import MAX_EF, VectorArgument, dimension_mismatch, positive, projected
@@ -16,7 +17,7 @@ from miniredis.modules.vectors.similarity import similarity
 from miniredis.modules.vectors.value import VectorSet
 from miniredis.resp.errors import error, wrong_number_of_arguments
 
-writing = CommandGroup("module")
+writing = CommandGroup("module", NAMED_KEYS)
 
 DEFAULT_M: Final = 16
 MIN_M: Final = 4

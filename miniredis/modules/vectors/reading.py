@@ -6,6 +6,7 @@ from array import array
 from bisect import bisect_left, bisect_right
 from typing import Final
 
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.commands.random_replies import drawn_items, is_endless
 from miniredis.modules.api import CommandGroup, Context, read_value
@@ -15,7 +16,7 @@ from miniredis.resp.errors import error, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import NULL_ARRAY, MapReply, Status
 
-reading = CommandGroup("module")
+reading = CommandGroup("module", NAMED_KEYS)
 
 #: If at most 1/5 of the set is requested, elements are drawn one by one; otherwise they are sampled from a list of all.
 DRAWN_PART: Final = 5

@@ -6,6 +6,7 @@ from array import array
 from math import inf, nan
 from typing import Final
 
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.dispatch.postponing.key_reads import KeyRead
 from miniredis.modules.api import CommandGroup, Context, read_value
@@ -17,7 +18,7 @@ from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.numbers import INT64_MAX, parse_double
 from miniredis.resp.replies import MapReply
 
-similarity = CommandGroup("module")
+similarity = CommandGroup("module", NAMED_KEYS)
 
 DEFAULT_EF: Final = 100
 #: Additional elements to search for, so that equally near ones can be sorted as Redis does.

@@ -12,13 +12,14 @@ from functools import partial
 from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, SCRIPT_RUNNER, WRITE, Command
+from miniredis.datatypes.paging.queues import Queue, is_one_large_block
 from miniredis.datatypes.paging.stubs import Page
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.dispatch.postponing.footprint import Call, calls_of
-from miniredis.dispatch.postponing.producers import is_move, pushes
+from miniredis.dispatch.postponing.producers import is_move
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
@@ -26,7 +27,6 @@ from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.key_list import offset_at, size_at
 from miniredis.keyspace.segments.segment import LOCATION, DiskRead
 from miniredis.keyspace.segments.store import SegmentStore
-from miniredis.persistence.checkpoints.first_page import first_extent
 from miniredis.persistence.checkpoints.patches import Patches
 from miniredis.resp.errors import ReplyError
 
@@ -46,19 +46,6 @@ LOOKS: Final = 6
 FUTILE_LOOKS: Final = 16
 #: The bytes that the log adds to an argument, about.
 FRAME_BYTES: Final = 8
-#: These commands name keys whose values they do not read; so does SET with at most an expiry.
-WITHOUT_VALUES: Final = frozenset({
-    b"del", b"unlink", b"exists", b"type", b"ttl", b"pttl", b"expiretime", b"pexpiretime", b"watch", b"mset", b"setex",
-    b"psetex", b"memory|usage", b"object|idletime", b"object|freq", b"object|refcount", b"expire", b"pexpire",
-    b"expireat", b"pexpireat", b"persist",
-})  # fmt: skip
-_EXPIRY_WORDS: Final = (b"EX", b"PX", b"EXAT", b"PXAT")
-
-
-def reads_values(command: Command, argv: list[bytes]) -> bool:
-    if command.full_name == b"set":
-        return len(argv) != 3 and (len(argv) != 5 or argv[3].upper() not in _EXPIRY_WORDS)
-    return command.full_name not in WITHOUT_VALUES
 
 
 class _Fetch:
@@ -151,7 +138,7 @@ class DiskGate(Rule):
         if room is None or session.is_replaying or (self._store.unsaved_limit == 0 and not self.refusal):
             producers.is_short = False
             return
-        if not command.flags & DENYOOM or pushes(command):
+        if not command.flags & DENYOOM or command.footprint.pushes:
             is_full = limit.was_full and room.spares_consumers()
             shortage = self.refusal or (limit.refusal().message if is_full else room.shortage())
             producers.is_short, producers.disk_refusal = len(shortage) > 0, self.refusal
@@ -217,7 +204,7 @@ class DiskGate(Rule):
         room = self._store.limit // 2  # more would push the first ones out again
         for call in calls:
             table, backing = call.db.table, call.db.table.backing
-            if not isinstance(backing, TableBacking) or not reads_values(call.command, call.argv):
+            if not isinstance(backing, TableBacking) or not call.command.footprint.reads_value(call.argv):
                 continue
             for key in call.named_keys():
                 if backing.paged.by_key and backing.paged.recorded(key) is not None:
@@ -257,7 +244,7 @@ class DiskGate(Rule):
     def read_values(self, call: Call) -> None:
         """Read the cold values and first pages of a command now.  Raises UnreadableValue."""
         table, backing, cache = call.db.table, call.db.table.backing, self._store.cache
-        if not isinstance(backing, TableBacking) or not reads_values(call.command, call.argv):
+        if not isinstance(backing, TableBacking) or not call.command.footprint.reads_value(call.argv):
             return
         for key in call.named_keys():
             address = table.address(key)
@@ -318,8 +305,15 @@ def _first_pages(table: Table, key: bytes, command: Command, argv: list[bytes]) 
         return []
     if table.address(key) is not None:
         return head.first_pages()
-    extent = first_extent(table.resident(key), command.full_name, argv)
-    return [] if extent is None else [extent.page]
+    value, footprint = table.resident(key), command.footprint
+    if footprint.first_item is None or not isinstance(value, Queue) or value.type_name().decode() != command.group:
+        return []
+    try:
+        first = footprint.first_item(argv, key, value)
+    except ReplyError:
+        return []  # the command will report that
+    extent = None if first is None else value.extent_at(first)
+    return [] if extent is None or (footprint.pushes and is_one_large_block(extent)) else [extent.page]
 
 
 def _may_write(calls: list[Call]) -> bool:

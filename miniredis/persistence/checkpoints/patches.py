@@ -7,17 +7,16 @@ keyspace/segments/paged_keys.py keeps them until the next checkpoint.
 from __future__ import annotations
 
 from random import Random
-from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
-from miniredis.datatypes.hashes import HashValue
+from miniredis.commands.footprint import MAX_WORDS
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.acl.own_commands import begin_replay, find_for, look_up_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.routing import positions, reads_undeclared
+from miniredis.dispatch.postponing.footprint import positions
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import shown_key
 from miniredis.formats.rdb_versions import REDIS_7_2_RDB_VERSION
@@ -27,13 +26,6 @@ from miniredis.keyspace.segments.paged_keys import PagedKey
 from miniredis.keyspace.segments.store import backing_of
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ReplyError
-
-#: Lua cannot pass many more arguments to a command.  The number is even, so that pairs stay together.
-MAX_WORDS: Final = 7000
-#: These commands can be cut into several, if they have no options.
-DIVISIBLE: Final = frozenset({b"hset", b"hmset", b"hdel", b"sadd", b"srem", b"zadd", b"zrem"})
-#: These replace the value, or choose at random; the logs of old servers may have the latter.
-NEVER_PATCHED: Final = frozenset({b"set", b"setex", b"psetex", b"getset", b"mset", b"restore", b"spop"})
 
 
 class Patches:
@@ -78,7 +70,6 @@ class Patches:
         """Empty if the commands do not describe the change of this key alone."""
         if isinstance(value, Value) and value.referring_keys():
             return []
-        has_expiries = isinstance(value, Value) and value.has_expiries()
         patch: list[list[bytes]] = []
         for argv in commands:
             command = look_up_for(self._own_session(), self._engine.commands, argv)
@@ -87,12 +78,10 @@ class Patches:
             keys = [argv[at] for at in positions(command, argv)]
             if keys and paged.key not in keys:
                 continue
-            own = _own_part(command, argv, keys, paged.key, has_expiries)
+            own = _own_part(command, argv, keys, paged.key, value)
             if not own or not _is_known_to_readers(command, paged.version):
                 return []
             patch += own
-            if command.name in (b"hpersist", b"hpexpireat") and isinstance(value, HashValue):
-                patch += _fields_again(paged.key, value, argv)
         return patch
 
     # -- running
@@ -118,37 +107,15 @@ class Patches:
         return value
 
 
-def _fields_again(key: bytes, value: HashValue, argv: list[bytes]) -> list[list[bytes]]:
-    """Redis's RESTORE drops a field whose old expiry has passed, so a patch for a new expiry sets the field again."""
-    commands: list[list[bytes]] = []
-    for field in argv[4:]:  # an option that is also the name of a field does no harm
-        text, at_ms = value.get(field), value.expiry_of(field)
-        if text is not None:
-            commands.append([b"hset", key, field, text])
-            if at_ms >= 0:
-                commands.append([b"hpexpireat", key, b"%d" % at_ms, b"FIELDS", b"1", field])
-    return commands
-
-
 def _is_known_to_readers(command: Command, version: int) -> bool:
     """Whether every server that loads a value of this RDB version has the command."""
     return version > REDIS_7_2_RDB_VERSION or len(command.module) > 0 or command.since < "7.1"
 
 
-def _own_part(
-    command: Command, argv: list[bytes], keys: list[bytes], key: bytes, has_expiries: bool
-) -> list[list[bytes]]:
+def _own_part(command: Command, argv: list[bytes], keys: list[bytes], key: bytes, value: object) -> list[list[bytes]]:
     """Commands with the same effect on a key that name no other key; empty if there are none."""
-    name = command.container or command.name
-    if name == b"smove" and not has_expiries and keys.count(key) == 1:
-        return [[b"srem" if argv[1] == key else b"sadd", key, argv[3]]]
-    if name == b"json.mset" and keys.count(key) == 1:
-        at = 1 + 3 * keys.index(key)
-        return [[b"json.set", *argv[at : at + 3]]]
-    if len(keys) != 1 or name in NEVER_PATCHED or reads_undeclared(command):
-        return []
-    if len(argv) <= MAX_WORDS:
-        return [[name, *argv[1:]]]
-    if name not in DIVISIBLE or (name == b"zadd" and argv[2].isalpha()):
-        return []
-    return [[name, key, *argv[at : at + MAX_WORDS]] for at in range(2, len(argv), MAX_WORDS)]
+    footprint = command.footprint
+    argv = [command.container or command.name, *argv[1:]]  # a later start may give the command another name
+    if footprint.cut is not None:
+        return footprint.cut(argv, key, value)
+    return [argv] if len(keys) == 1 and len(argv) <= MAX_WORDS and not footprint.reads_other_keys else []

@@ -40,7 +40,7 @@ from miniredis.keyspace.eviction import Candidate
 from miniredis.keyspace.segments.key_list import weight_at
 from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.keyspace.segments.store import SegmentStore, backing_of
-from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate, reads_values
+from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate
 from miniredis.persistence.checkpoints.reserve import MARGIN_BYTES, MIN_BYTES, ROOMY_BYTES, Reserve, is_full_disk
 from miniredis.resp.errors import ReplyError
 
@@ -281,7 +281,7 @@ class Room(RoomPolicy):
             raise ReplyError(b"OOM command not allowed when its value > 'maxdisk'.")
         maxmemory = self._engine.memory_limit.limit
         if store.limit > 0 and maxmemory > 0:
-            if command.has_one_key and reads_values(command, argv):
+            if command.has_one_key and command.footprint.reads_value(argv):
                 address = database.table.address(argv[1])
                 size += database.table.memory_of(argv[1]) if address is None else int(weight_at(address, LOCATION))
             if size > maxmemory:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.commands.keys.generic import copy_targets
 from miniredis.config.config import Config
-from miniredis.dispatch.acl.acl_databases import copy_targets, denied_database
+from miniredis.dispatch.acl.acl_databases import denied_database
 from miniredis.dispatch.gates import GATE_ACL
 from miniredis.testing.memory import MemoryClient, MemoryServer
 

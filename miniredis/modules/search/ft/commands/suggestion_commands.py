@@ -10,6 +10,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.dispatch.contexts import engine_of
 from miniredis.dispatch.postponing.key_reads import KeyRead
@@ -24,7 +25,7 @@ from miniredis.resp.drawn import PIECE_ITEMS
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Double
 
-suggestions = CommandGroup("module")
+suggestions = CommandGroup("module", NAMED_KEYS)
 
 #: FT.SUGGET refuses prefixes with this many bytes or characters.
 TOO_MANY_BYTES: Final = 200

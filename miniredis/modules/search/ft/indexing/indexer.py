@@ -55,8 +55,6 @@ FEW_KEYS: Final = 16
 DAMAGED_DOCUMENTS: Final = ProblemKind(
     "index_lacks_documents", "FT.INFO names the last such key: write it again, restore it from a backup, or DEL it."
 )
-#: Commands that can put a value of any type at a key.
-PLACING: Final = (b"rename", b"renamenx", b"copy", b"restore", b"restore-asking")
 
 
 class Entry:
@@ -189,14 +187,15 @@ class IndexLock(ReadLock):
 
     def is_changed_by(self, call: Call) -> bool:
         entry = self.entry
-        if entry is None or call.db.index != 0:
+        if entry is None:
             return False
-        command, definition = call.command, entry.definition
+        footprint, definition = call.command.footprint, entry.definition
         # Keys of other types may have the prefix too, above all the empty one.
-        has_type = command.name.startswith(b"json.") if definition.on_json else command.group == "hash"
-        may_add = has_type or command.name in PLACING or (call.is_script() and not definition.covers(b""))
-        for key in call.db.without_foreign(call.named_keys()):
-            if definition.covers(key) and (may_add or entry.current_index.documents.find(key) is not None):
+        may_add = footprint.stores_any_type or ("json" if definition.on_json else "hash") in call.command.categories
+        may_add = may_add or (footprint.writes_other_keys and not definition.covers(b""))
+        for database, key in call.places(self._keyspace.databases):
+            is_covered = database.index == 0 and definition.covers(key) and not database.is_foreign(key)
+            if is_covered and (may_add or entry.current_index.documents.find(key) is not None):
                 return True
         return False
 

@@ -1,0 +1,138 @@
+"""The footprint of a command: what it touches, beyond the keys that its key specifications find.
+
+Mechanisms ask the footprint before a command runs, and the record of the write afterwards (keyspace/write_record.py).
+They never look at the name or the arguments of a command on data.
+
+Each default is the safe, slow answer, so a command needs a footprint only to be faster, or if it reaches beyond its
+keys.  The server's own commands name all their keys unless they declare otherwise; a test checks that.  Of a module's
+command nothing is assumed: without a footprint it has ANY_KEYS.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from enum import Enum, auto
+from typing import Final
+
+#: Answers a question about a call: argv -> yes or no.
+CallTest = Callable[[list[bytes]], bool]
+#: Finds certain arguments of a call: argv -> their indexes.
+ArgumentSearch = Callable[[list[bytes]], list[int]]
+#: (argv, one of its keys, the list or stream there) -> the index or ID of the first item that the call needs; None if
+#: that is unknown.  It may raise the error reply for invalid arguments.
+FirstItem = Callable[[list[bytes], bytes, object], "int | None"]
+#: (a logged command, one of its keys, the value there after the command) -> commands that have the same effect on that
+#: value, name no other key, and have at most about MAX_WORDS arguments.  Empty if there are none.
+Cut = Callable[[list[bytes], bytes, object], list[list[bytes]]]
+
+#: Lua cannot pass many more arguments to a command.  The number is even, so that pairs stay together.
+MAX_WORDS: Final = 7000
+#: The first version of Redis from which Valkey does not descend.
+FORK_VERSION: Final = "7.4"
+
+
+def always(argv: list[bytes]) -> bool:
+    return True
+
+
+def never(argv: list[bytes]) -> bool:
+    return False
+
+
+def uncut(argv: list[bytes], key: bytes, value: object) -> list[list[bytes]]:
+    """The `Cut` of a command that replaces its value: storing the new value costs less than storing both."""
+    return []
+
+
+def cut_items(argv: list[bytes], key: bytes, value: object) -> list[list[bytes]]:
+    """The `Cut` of a command whose key is followed only by items, or by pairs, which do not depend on each other."""
+    return [[argv[0], key, *argv[at : at + MAX_WORDS]] for at in range(2, len(argv), MAX_WORDS)]
+
+
+class WithoutOptions:
+    """`test` is whether a call has none of these options.  A value that looks like one counts too."""
+
+    def __init__(self, options: str) -> None:
+        self._options = set(options.encode().split())
+        self._longest = max([len(option) for option in self._options])
+
+    def test(self, argv: list[bytes]) -> bool:
+        return not any(len(word) <= self._longest and word.upper() in self._options for word in argv)
+
+
+class Scope(Enum):
+    """What a command uses as a whole, although its flags and keys do not show it."""
+
+    NOTHING = auto()
+    DATABASE = auto()
+    ALL_DATABASES = auto()
+
+
+class Footprint:
+    def __init__(
+        self,
+        *,
+        reads_value: CallTest = always,
+        first_item: FirstItem | None = None,
+        key_flags: Callable[[list[bytes]], list[str]] | None = None,
+        reads_other_keys: bool = False,
+        writes_other_keys: bool = False,
+        databases: ArgumentSearch | None = None,
+        selects: bool = False,
+        scope: Scope = Scope.NOTHING,
+        is_routed: CallTest | None = None,
+        migrates: bool = False,
+        stores_any_type: bool = False,
+        pushes: bool = False,
+        trims: CallTest = never,
+        cut: Cut | None = None,
+        is_common: CallTest | None = None,
+    ) -> None:
+        # Its values.
+        #: False if it needs at most the type, size and expiry of its keys, so that values on disk stay there.
+        self.reads_value = reads_value
+        #: Where it begins in a list or a stream.  That page is read from the disk while other clients are served.
+        self.first_item = first_item
+        #: The flags of its keys, if they depend on its options.
+        self.key_flags = key_flags
+
+        # Other keys.  Those that a value refers to (`Value.referring_keys`) count as part of that value.
+        #: Whether what it writes may depend on a key that it does not name, or on an index.
+        self.reads_other_keys = reads_other_keys
+        self.writes_other_keys = writes_other_keys
+        #: The arguments that are numbers of databases.  Its last key is used there too.
+        self.databases = databases
+        #: Whether the client's later commands run in that database.
+        self.selects = selects
+        self.scope = scope
+
+        # In a cluster.
+        #: False for a call that any node can serve, although it has an argument that is declared like a key.
+        self.is_routed = is_routed
+        #: Whether it sends its keys to another server, and so must run where they are while their slot moves.
+        self.migrates = migrates
+
+        # What it stores.
+        #: Whether it may store a value of another type than that of its group, as RENAME does.
+        self.stores_any_type = stores_any_type
+        #: Whether it lengthens a list or a stream; and whether a call also limits that length.
+        self.pushes = pushes
+        self.trims = trims
+
+        # Its logged form.
+        #: By default a call is stored as a patch only as a whole, and only if it has one key.
+        self.cut = cut
+        #: Whether both Redis and Valkey run a call as we do.  By default they have what is older than FORK_VERSION.
+        self.is_common = is_common
+
+
+#: That of a command which declares none; a module's command gets ANY_KEYS instead.
+UNDECLARED: Final = Footprint()
+NAMED_KEYS: Final = Footprint()
+ANY_KEYS: Final = Footprint(reads_other_keys=True, writes_other_keys=True)
+WITHOUT_VALUE: Final = Footprint(reads_value=never)
+READS_OTHER_KEYS: Final = Footprint(reads_other_keys=True)
+WRITES_OTHER_KEYS: Final = Footprint(writes_other_keys=True)
+WHOLE_DATABASE: Final = Footprint(scope=Scope.DATABASE)
+ALL_DATABASES: Final = Footprint(scope=Scope.ALL_DATABASES)
+INDEPENDENT_ITEMS: Final = Footprint(cut=cut_items)
