@@ -14,8 +14,8 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.config.config import Config
 from miniredis.keyspace.database import Database
-from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.write_record import ChangeKind
 
 if TYPE_CHECKING:
     from twisted.internet.defer import Deferred
@@ -153,7 +153,19 @@ class Context:
         effects = self.effects
         effects.dirty += count
         if effects.listening:
-            effects.note_change(self.db.index, key)
+            effects.note_change(self.db.index, key, ChangeKind.VALUE, self.db.has_followed_type(key))
+
+    def deleted(self, key: bytes) -> None:
+        """Record that `key` was removed."""
+        self.effects.dirty += 1
+        if self.effects.listening:
+            self.effects.deleted_key(self.db.index, key)
+
+    def retimed(self, name: bytes, key: bytes) -> None:
+        """Record that only the expiry of `key` was modified, with the keyspace event `name`."""
+        self.effects.dirty += 1
+        if self.effects.listening:
+            self.effects.changed_key(self.db.index, name, key, ChangeKind.EXPIRY, self.db.has_followed_type(key))
 
     def dirty(self, count: int) -> None:
         """Add `count` to the number of changes, which decides whether to replay the command and when to save."""
@@ -172,15 +184,16 @@ class Context:
         """Delete a collection that has lost its last element; call it after the event for that element."""
         self.db.remove(key)
         if self.effects.listening:
-            self.effects.changed_event(self.db.index, NOTIFY_GENERIC, b"del", key)
+            self.effects.deleted_key(self.db.index, key)
 
     def replay_as(self, argv: list[bytes]) -> None:
         """Replay `argv` instead of the client's command; further calls add commands."""
-        self.effects.replay_as(argv)
+        if self.effects.replaying:
+            self.effects.replay_as(self.db.index, argv)
 
     def replay_message(self, argv: list[bytes]) -> None:
         """Send `argv` to replicas although it changed no data."""
-        self.effects.replay_message(argv)
+        self.effects.replay_message(self.db.index, argv)
 
     def replay_nothing(self) -> None:
         self.effects.replay_nothing()

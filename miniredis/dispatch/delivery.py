@@ -16,11 +16,12 @@ from miniredis.dispatch.clients.waiting import WaitingClients
 from miniredis.dispatch.clients.watching import WatchedKeys
 from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.roles import ServerRole
-from miniredis.dispatch.sinks import FOR_ALL, FOR_REPLICAS, EventSink, LogSink, Replay
+from miniredis.dispatch.sinks import EventSink, LogSink, WriteListener
 from miniredis.dispatch.stats.call_timer import CallTimer
-from miniredis.keyspace.effects import GROUP_DESTROYED, NOTIFY_KEY_MISS, NOTIFY_NEW
+from miniredis.keyspace.effects import NOTIFY_KEY_MISS, NOTIFY_NEW
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.write_record import FOR_ALL, Replay
 
 
 class Delivery:
@@ -36,12 +37,15 @@ class Delivery:
         self._time = time
         #: Retries the clients that are blocked on changed keys; `Blocking` sets it.
         self.serve_waiting: Callable[[], None] = _serve_nobody
-        #: Gets the arguments of `deliver` if `effects.wants_commands`.
-        self.collect_commands: Callable[[Session, list[bytes], bool], None] | None = None
         self.watching = WatchedKeys(keyspace)
         self.event_sinks: list[EventSink] = []
-        #: Receives only the effects that concern `effects.followed`: the search indexes.
-        self.follower: EventSink | None = None
+        #: They receive every record.
+        self.write_listeners: list[WriteListener] = []
+        self._listeners_need_commands = False
+        #: Receives only the records that concern `effects.followed`: the search indexes.
+        self.follower: WriteListener | None = None
+        #: Receives a record if `effects.wants_commands`: the patches of large values.
+        self.patches: WriteListener | None = None
         self.log_sinks: list[LogSink] = []
         #: The one of them, if no other sink or client needs the effects of commands.
         self.only_sink: LogSink | None = None
@@ -62,20 +66,24 @@ class Delivery:
         records_all = len(self.event_sinks) > 0 or self._effects.keeps_removed
         records_all = records_all or not self._waiting.is_empty() or not self.watching.is_empty()
         self._effects.muted = NOTIFY_KEY_MISS | NOTIFY_NEW
-        lists_keys = False
         for sink in self.event_sinks:
             self._effects.muted &= sink.unwanted_classes()
-            lists_keys = lists_keys or sink.needs_changed_keys()
-        if lists_keys != self._effects.lists_keys:
-            self._effects.lists_keys = lists_keys
-            self._effects.changed_keys = []
-        self._effects.choose_records(records_all, len(self.log_sinks) > 0)
+        self._listeners_need_commands = any(listener.needs_commands() for listener in self.write_listeners)
+        replaying = len(self.log_sinks) > 0 or self._listeners_need_commands
+        self._effects.choose_records(records_all, replaying, lists_keys=len(self.write_listeners) > 0)
         self.only_sink = self.log_sinks[0] if len(self.log_sinks) == 1 and not records_all else None
 
-    def set_follower(self, follower: EventSink | None, keys: KeyPrefixes | None) -> None:
+    def set_listening(self, listener: WriteListener, listens: bool) -> None:
+        """Add or remove a listener.  That makes a new list, since a listener may be the caller."""
+        if listens != (listener in self.write_listeners):
+            others = [each for each in self.write_listeners if each is not listener]
+            self.write_listeners = [*others, listener] if listens else others
+        self.refresh_listening()
+
+    def set_follower(self, follower: WriteListener | None, keys: KeyPrefixes | None) -> None:
         """Report flushes, swaps and changes of documents at these keys of database 0; None for both ends that.
 
-        `keys` may change later.  The follower may also see other events of the same command.
+        `keys` may change later.
         """
         self.follower = follower
         self._effects.followed = keys
@@ -98,22 +106,30 @@ class Delivery:
         The caller must panic if this raises an exception.
         """
         effects = self._effects
-        if effects.wants_commands and self.collect_commands is not None:
-            effects.want_commands(is_wanted=False)
-            self.collect_commands(session, argv, is_dirty)
         only_sink = self.only_sink
         if only_sink is not None and self.nesting == 0 and effects.is_empty():
             if is_dirty:
                 only_sink.append(session.context.db.index, argv, session.decoder.raw())
             return
+        record = effects.record
+        if is_dirty and not record.replaces_request:
+            self._add_request(session, argv)
+        if effects.wants_commands and self.patches is not None:
+            effects.want_commands(is_wanted=False)
+            self.patches.on_write(record, session)
+        entries = 0
         if self.event_stream is not None and effects.events and not (self._role.is_replica or session.is_replaying):
-            self._log_with_entries(session, argv, is_dirty, self.event_stream.append(effects.events))
-        elif effects.replaying:
-            self._log_effects(session, argv, is_dirty)
+            entries = self.event_stream.append(effects.events)
+        if record.commands and effects.replaying:
+            self._log_commands(record.commands, is_atomic=entries > 0)
         if effects.concerns_follower and self.follower is not None:
             self._timer.interrupt()
-            self.follower.on_effects(effects, session.id)
-        if effects.records_all and (effects.events or effects.changed_keys or effects.flushed or effects.swapped):
+            self.follower.on_write(record, session)
+        if effects.lists_keys and not record.is_empty():
+            self._timer.interrupt()
+            for listener in self.write_listeners:
+                listener.on_write(record, session)
+        if effects.records_all and (effects.events or record.flushed or record.swapped):
             self._timer.interrupt()
             if not self.watching.is_empty():
                 self.watching.on_effects(effects)
@@ -121,50 +137,39 @@ class Delivery:
                 sink.on_effects(effects, session.id)
             if not self._waiting.is_empty():
                 for event in effects.events:
-                    if event.modified or event.name == GROUP_DESTROYED:
+                    if event.wakes:
                         self._waiting.key_changed(event.db_index, event.key)
-                for index in effects.flushed:
+                for index in record.flushed:
                     self._waiting.database_changed(index)
-                for first, second in effects.swapped:
+                for first, second in record.swapped:
                     self._waiting.database_changed(first)
                     self._waiting.database_changed(second)
         effects.clear()
         if self.nesting == 0 and self._waiting.has_ready():
             self.serve_waiting()
 
-    def _log_effects(self, session: Session, argv: list[bytes], is_dirty: bool) -> None:
-        """Log what has expired or was evicted, then the command or what it wants replayed."""
+    def _add_request(self, session: Session, argv: list[bytes]) -> None:
+        """Complete the record of a write that is replayed as it was received."""
         effects = self._effects
-        if effects.removals:
-            if self._block is None and any(removal.is_of_command for removal in effects.removals):
-                self._block = []
-                self._log_effects(session, argv, is_dirty)
-                self._log_block()
-                return
-            for removal in effects.removals:
-                self._log(removal.db_index, removal.argv, None, self.audience if removal.is_of_command else FOR_ALL)
-        replay = effects.replay
-        if replay is not None:
-            if effects.replay_is_message:
-                effects.replay_is_message = False
-                for message in replay:
-                    self._log(session.context.db.index, message, None, self.audience & FOR_REPLICAS)
-            else:
-                self._log_several(session.context.db.index, replay)
-        elif is_dirty:
+        # While a log is loaded, commands do not say how to replay them.  But each request is a logged form already.
+        if effects.replaying or (effects.wants_commands and session.is_replaying and self.nesting == 0):
             raw = session.decoder.raw() if self.nesting == 0 else None
-            self._log(session.context.db.index, argv, raw, self.audience)
+            is_read = effects.wants_commands or self._listeners_need_commands or self.event_stream is not None
+            if is_read or effects.record.commands:
+                effects.record.commands.append(Replay(session.context.db.index, argv, raw))
+            else:
+                self._log(session.context.db.index, argv, raw, self.audience)
 
-    def _log_with_entries(self, session: Session, argv: list[bytes], is_dirty: bool, entries: list[Replay]) -> None:
-        """Log the effects and their entries in the stream of events as one transaction."""
-        if not self._effects.replaying:
-            return
-        has_own_block = bool(entries) and self._block is None
-        if has_own_block:
-            self._block = []
-        self._log_effects(session, argv, is_dirty)
-        for entry in entries:
-            self._log(entry.db_index, entry.argv, None, FOR_ALL)
+    def _log_commands(self, commands: list[Replay], is_atomic: bool) -> None:
+        """Log the commands of a record as one transaction.  Unless `is_atomic`, what has expired precedes that."""
+        has_own_block = False
+        left: i64 = len(commands)
+        for each in commands:
+            left -= 1
+            if left > 0 and self._block is None and (is_atomic or not each.is_automatic):
+                self._block, has_own_block = [], True
+            audience = each.audience if each.is_automatic or self.audience == FOR_ALL else each.audience & self.audience
+            self._log(each.db_index, each.argv, each.raw, audience)
         if has_own_block:
             self._log_block()
 
@@ -183,15 +188,6 @@ class Delivery:
             for sink in self.log_sinks:
                 if audience == FOR_ALL or sink.concerns(audience):
                     sink.append(db_index, argv, raw)
-
-    def _log_several(self, db_index: int, commands: list[list[bytes]]) -> None:
-        if self._block is not None or len(commands) == 1:
-            for argv in commands:
-                self._log(db_index, argv, None, self.audience)
-        elif commands:
-            block = [Replay(db_index, argv, None) for argv in commands]
-            for sink in self.log_sinks:
-                sink.append_block(block)
 
     def send_collected(self) -> None:
         """Let the sinks send the commands that they have collected."""

@@ -264,7 +264,7 @@ class Engine(Server):
     def flushed_all(self, ctx: Context) -> None:
         if self.effects.concerns_follower and self.delivery.follower is not None and self.storage.on_flush_all:
             # Indexes are deleted with the keys, and must not be in the snapshot that follows.
-            self.delivery.follower.on_effects(self.effects, ctx.client.id)
+            self.delivery.follower.on_write(self.effects.record, ctx.client)
         for listener in self.storage.on_flush_all:
             listener()
 

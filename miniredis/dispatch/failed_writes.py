@@ -1,8 +1,9 @@
 """Keeps the log and the replicas equal to memory after an unexpected exception: by a repair, or by a panic.
 
 *Repair.*  If the code of a command fails, how much of it was done is unknown, and running it elsewhere would fail too.
-So what is replayed is the present state of its keys: RESTORE for each, or DEL.  If the keys do not describe all that it
-may have changed, the log is rewritten and the replicas synchronise again.
+So what is replayed is the present state of keys: RESTORE for each, or DEL.  These are the keys in the record of the
+write, and those of the command's footprint, since it may have failed before it reported a change.  If the footprint
+has no key, the log is rewritten and the replicas synchronise again.
 
 *Panic.*  The server ends as in a crash, and the next start loads the log, which has every acknowledged write.  That is
 the answer where a repair cannot be trusted:
@@ -26,8 +27,10 @@ from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.environment import EngineLog, is_failed_allocation
 from miniredis.dispatch.hooks import ProcessHooks, StorageHooks
+from miniredis.dispatch.postponing.footprint import Call, Place
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.dispatch.write_refusals import refuse_writes
+from miniredis.keyspace.database import Database
 from miniredis.resp.errors import ReplyError, client_error, internal_error
 
 #: Types whose key is deleted with the last element.
@@ -78,6 +81,7 @@ class Panic:
         sinks = self._delivery.log_sinks
         while sinks:
             sinks.pop().abandon()
+        self._delivery.write_listeners = []
         self._delivery.refresh_listening()
         for session in self._sessions.values():
             session.closing = True
@@ -99,9 +103,10 @@ class FailedWrites:
     ) -> None:
         """A command has raised an error reply; usually it has changed nothing, or has said what to replay."""
         if not ctx.effects.replaying:
-            return
-        if is_dirty:
-            if ctx.effects.replay is None and command.may_have_keys():
+            if is_dirty:
+                ctx.replay_nothing()  # as a patch it would fail again
+        elif is_dirty:
+            if not ctx.effects.record.replaces_request and command.may_have_keys():
                 self._replay_keys(ctx, command, argv)
         elif command.flags & WRITE and isinstance(refusal.__cause__, ValueError) and command.may_have_keys():
             # A module did not catch this: it may come from an argument, or from the middle of a change.
@@ -110,12 +115,12 @@ class FailedWrites:
     def after_defect(self, ctx: Context, command: Command, argv: list[bytes], is_dirty: bool) -> None:
         """A command has raised an unexpected exception."""
         effects = ctx.effects
-        if not command.flags & WRITE and (not is_dirty or effects.replay is not None):
+        if not command.flags & WRITE and (not is_dirty or effects.record.replaces_request):
             return
         effects.dirty += 1
         effects.may_lack_keys = True
-        for key in self._replay_keys(ctx, command, argv):
-            effects.touch(ctx.db.index, key)
+        for database, key in self._replay_keys(ctx, command, argv):
+            effects.touch(database.index, key)
 
     def after_exception(
         self, ctx: Context, command: Command, argv: list[bytes], problem: Exception, *, is_dirty: bool
@@ -143,26 +148,28 @@ class FailedWrites:
 
     def after_unrepeatable(self, ctx: Context, command: Command, argv: list[bytes]) -> None:
         """A command that cannot run again elsewhere has changed data; it may have said what to replay."""
-        if ctx.effects.replaying and ctx.effects.replay is None:
+        if ctx.effects.replaying and not ctx.effects.record.replaces_request:
             self._replay_keys(ctx, command, argv, "made changes that its keys do not describe")
 
     def _replay_keys(
         self, ctx: Context, command: Command, argv: list[bytes], reason: str = "failed halfway"
-    ) -> list[bytes]:
+    ) -> list[Place]:
         """Replay the state of the keys that the command may have changed, and return them."""
-        if ctx.effects.replay is None:
+        record, databases = ctx.effects.record, ctx.keyspace.databases
+        if not record.replaces_request:
             ctx.replay_nothing()
-        keys: list[bytes] = []
+        places: list[Place] = []
         is_complete = False
         try:
-            keys = _changed_keys(ctx, command, argv)
-            fitting = [self._replay_key(ctx, key) for key in keys]
-            is_complete = len(keys) > 0 and all(fitting) and command.footprint.databases is None
+            declared = _written_places(Call(command, argv, ctx.db), databases)
+            places = list(dict.fromkeys(declared + [(databases[each.db_index], each.key) for each in record.changes]))
+            fitting = [self._replay_key(ctx, database, key) for database, key in places]
+            is_complete = len(declared) > 0 and all(fitting)
         except Exception as defect:
             self._log.defect("a value cannot be saved after its command failed", defect)
         if not is_complete and ctx.effects.replaying and not ctx.client.is_replaying:
             self.resynchronise(f"{command.full_name.decode()} {reason}")
-        return keys
+        return places
 
     def resynchronise(self, reason: str) -> None:
         """Repair the log and the replicas after a change of unknown keys."""
@@ -170,9 +177,8 @@ class FailedWrites:
         for listener in self._storage.on_unlogged_change:
             listener()
 
-    def _replay_key(self, ctx: Context, key: bytes) -> bool:
+    def _replay_key(self, ctx: Context, database: Database, key: bytes) -> bool:
         """Replay the state of one key; False if it is too large for a request."""
-        database = ctx.db
         value = database.table.get(key)
         if isinstance(value, Value):
             value.show_hidden()
@@ -180,26 +186,27 @@ class FailedWrites:
                 database.remove(key)
                 value = None
         if value is None:
-            ctx.replay_as([b"DEL", key])
+            ctx.effects.replay_as(database.index, [b"DEL", key])
             return True
         database.put(key, value)  # counts its memory again
         if not ctx.effects.replaying:
             return True
-        first = len(ctx.effects.replay or [])
+        commands = ctx.effects.record.commands
+        first = len(commands)
         replay_as_restore(ctx, database, key, value)
-        replay = ctx.effects.replay
-        if replay is not None and len(replay[first][3]) > self._clients.max_bulk:
-            del replay[first:]
+        if len(commands[first].argv[3]) > self._clients.max_bulk:
+            del commands[first:]
             return False
         if database.kept.contains(key):
-            ctx.replay_as([b"BLESS", b"SET", key, b"NO-EVICT"])
+            ctx.effects.replay_as(database.index, [b"BLESS", b"SET", key, b"NO-EVICT"])
         return True
 
 
-def _changed_keys(ctx: Context, command: Command, argv: list[bytes]) -> list[bytes]:
-    keys = [argv[position] for position, flags in command.keys_with_flags(argv) if "RO" not in flags]
-    for key in list(keys):
-        value = ctx.db.table.get(key)
+def _written_places(call: Call, databases: list[Database]) -> list[Place]:
+    written = {call.argv[at] for at, flags in call.command.keys_with_flags(call.argv) if "RO" not in flags}
+    places = [(database, key) for database, key in call.places(databases) if key in written]
+    for database, key in list(places):
+        value = database.table.get(key)
         if isinstance(value, Value):
-            keys += value.dependent_keys()
-    return list(dict.fromkeys(keys))
+            places += [(database, other) for other in value.dependent_keys()]
+    return places

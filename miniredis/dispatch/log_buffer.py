@@ -13,8 +13,9 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.dispatch.clients.connection import ClientConnection
-from miniredis.dispatch.sinks import FOR_FILE, LogSink, Replay
+from miniredis.dispatch.sinks import LogSink
 from miniredis.formats.aof import encode_command
+from miniredis.keyspace.write_record import FOR_FILE, Replay
 from miniredis.resp.bytework import add_request
 
 #: Larger commands become a part of their own, which avoids copying them.

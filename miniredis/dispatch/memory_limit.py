@@ -24,6 +24,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.commands.context import Client
 from miniredis.commands.declaration import DENYOOM, Command
 from miniredis.config.config import Config
 from miniredis.datatypes.discarded import DISCARDED
@@ -35,14 +36,14 @@ from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
 from miniredis.dispatch.postponing.producers import Producers, is_move
 from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.sinks import EventSink
+from miniredis.dispatch.sinks import WriteListener
 from miniredis.dispatch.stats.memory_usage import MemoryUsage
 from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.keyspace.database import Database
-from miniredis.keyspace.effects import Effects
 from miniredis.keyspace.eviction import Candidate, Eviction
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.write_record import ChangeKind, WriteRecord
 from miniredis.resp.errors import ReplyError, out_of_memory
 
 #: The maximum of evictions in one call.  A remaining excess is left to later calls, so that no client waits long.
@@ -173,12 +174,7 @@ class MemoryLimit(Rule):
 
     def note_modifications(self, wanted: bool) -> None:
         """Record modification times if the eviction policy needs them."""
-        sinks = self._delivery.event_sinks
-        if wanted and self._modifications not in sinks:
-            sinks.append(self._modifications)
-        elif not wanted and self._modifications in sinks:
-            sinks.remove(self._modifications)
-        self._delivery.refresh_listening()
+        self._delivery.set_listening(self._modifications, wanted)
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         """Evict keys until memory is below the limit; if that fails, refuse commands that need memory."""
@@ -250,24 +246,15 @@ class MemoryLimit(Rule):
                 return True
 
 
-class ModifiedKeys(EventSink):
+class ModifiedKeys(WriteListener):
     """Records when commands changed a value in place."""
 
     def __init__(self, keyspace: Keyspace) -> None:
         self._keyspace = keyspace
 
-    def on_effects(self, effects: Effects, client_id: int) -> None:
-        # Such a key is new, and may have been given an idle time.
-        restored = [event.key for event in effects.events if event.name == b"restore"]
-        # Redis also counts what breaks a WATCH without a change.
-        touched = [(event.db_index, event.key) for event in effects.events if event.modified and event.kind == 0]
-        for db_index, key in effects.changed_keys + touched:
-            database = self._keyspace.databases[db_index]
-            if database.access is not None and key not in restored and database.table.contains(key):
-                database.access.modified(key)
-
-    def needs_changed_keys(self) -> bool:
-        return True
-
-    def unwanted_classes(self) -> int:
-        return -1
+    def on_write(self, record: WriteRecord, client: Client) -> None:
+        restored = [change.key for change in record.changes if change.kind is ChangeKind.RESTORED]
+        for change in record.changes:
+            database = self._keyspace.databases[change.db_index]
+            if database.access is not None and change.key not in restored and database.table.contains(change.key):
+                database.access.modified(change.key)

@@ -1,34 +1,29 @@
 """Interfaces for receiving the effects of commands.
 
-A LogSink receives the commands to replay, in order; an EventSink receives the keyspace events and modified keys of each
-command.  Sinks must not call the engine.  An exception in a sink ends the server.
+A WriteListener receives the record of each write.  A LogSink receives the commands of these records, joined into
+transactions.  An EventSink receives the keyspace events of each command, for users.  None of them must call the engine.
+An exception in one of them ends the server.
 """
 
 from __future__ import annotations
 
-from typing import Final
-
 from mypy_extensions import mypyc_attr
 
+from miniredis.commands.context import Client
 from miniredis.keyspace.effects import Effects
-
-# The receivers of a replayed command; the numbers are those of redis.set_repl.
-FOR_FILE: Final = 1
-FOR_REPLICAS: Final = 2
-FOR_ALL: Final = 3
+from miniredis.keyspace.write_record import Replay, WriteRecord
 
 
-@mypyc_attr(acyclic=True)
-class Replay:
-    """A command to replay.  `raw`: its request as received, if available; otherwise `argv` is encoded."""
+@mypyc_attr(allow_interpreted_subclasses=True)
+class WriteListener:
+    """Follows the changes of keys: patches, search indexes, migration, locks."""
 
-    __slots__ = ("argv", "audience", "db_index", "raw")
+    def on_write(self, record: WriteRecord, client: Client) -> None:
+        """Process what a command has changed, also within a transaction; `record` is valid only during the call."""
 
-    def __init__(self, db_index: int, argv: list[bytes], raw: bytes | None, audience: int = FOR_ALL) -> None:
-        self.audience = audience
-        self.db_index = db_index
-        self.argv = argv
-        self.raw = raw
+    def needs_commands(self) -> bool:
+        """Whether it reads `record.commands`."""
+        return False
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -58,10 +53,6 @@ class EventSink:
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
         """Process the effects of this client's command; `effects` is valid only during the call."""
-
-    def needs_changed_keys(self) -> bool:
-        """Whether this sink reads `effects.changed_keys`."""
-        return False
 
     def unwanted_classes(self) -> int:
         """NOTIFY_ classes whose events this sink ignores unless a key was modified."""

@@ -369,10 +369,9 @@ class Database:
         """Remove the expiry; True if there was one."""
         return self.table.set_expiry(key, -1)
 
-    def report_expiry(self, key: bytes) -> None:
-        """Tell the follower, if this is one of its documents, that a command has changed only the expiry."""
-        if self.effects.followed is not None and _may_be_document(self.table.resident(key)):
-            self.effects.note_retimed(self.index, key)
+    def has_followed_type(self, key: bytes) -> bool:
+        """Whether search indexes exist, and the value at `key` may be a document."""
+        return self.effects.followed is not None and _may_be_document(self.table.resident(key))
 
     def clear(self) -> None:
         """Delete all keys."""
@@ -420,7 +419,7 @@ class Database:
         value = self.table.peek_readable(key) if effects.keeps_removed else None
         try:
             self.remove(key)
-            effects.note_removal(self.index, kind, event, key, b"DEL")
+            effects.note_removal(self.index, kind, event, key)
             if value is not None and isinstance(value, (bytes, bytearray)):
                 effects.keep_removed([bytes(value)])
         except Exception as defect:

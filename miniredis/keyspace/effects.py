@@ -1,11 +1,11 @@
-"""The effects of a command: what the log, replicas, WATCH, tracking and notifications need to know.
+"""The effects of a command: the record of its write (write_record.py), and its keyspace events.
 
-Commands and the keyspace fill one record; the engine passes it to its listeners and clears it.  Events and touched keys
-are recorded only while something listens, so that otherwise a write costs one addition and one comparison.  If search
-indexes are the only listener, only changes of their documents are recorded.
+Commands and the keyspace fill one object; the engine passes it to its listeners and clears it.  Each part is recorded
+only while something listens, so that otherwise a write costs one addition and one comparison.  If search indexes are
+the only listener, only changes of their documents are recorded.
 
-`note_change` is the one answer to the question which keys have changed.  Events are no such answer: as in Redis, some
-changes have no event and break no WATCH (XACK), and some commands break a WATCH without a change (an LTRIM of nothing).
+Events do not tell which keys have changed.  As in Redis, some changes have no event and break no WATCH (XACK), and some
+commands break a WATCH without a change (an LTRIM of nothing).
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.keyspace.key_prefixes import KeyPrefixes
+from miniredis.keyspace.write_record import FOR_REPLICAS, Change, ChangeKind, Replay, WriteRecord
 
 # Classes of keyspace events; the letters are those of notify-keyspace-events.
 NOTIFY_KEYSPACE: Final = 1  # K
@@ -47,15 +48,12 @@ NOT_DOCUMENTS: Final = (
     NOTIFY_STRING | NOTIFY_LIST | NOTIFY_SET | NOTIFY_ZSET | NOTIFY_STREAM | NOTIFY_ARRAY | NOTIFY_PATH_HASH
 )
 
-#: This event wakes the consumers that are blocked on the group, although the key does not count as modified.
-GROUP_DESTROYED: Final = b"xgroup-destroy"
-
 
 @mypyc_attr(acyclic=True)
 class Event:
     """A keyspace event; `modified` says whether it breaks a WATCH and invalidates the caches of clients."""
 
-    __slots__ = ("db_index", "fields", "key", "kind", "modified", "name", "removed")
+    __slots__ = ("db_index", "fields", "key", "kind", "modified", "name", "removed", "wakes")
 
     def __init__(self, db_index: int, kind: int, name: bytes, key: bytes, modified: bool) -> None:
         self.db_index = db_index
@@ -63,30 +61,12 @@ class Event:
         self.name = name
         self.key = key
         self.modified = modified
+        #: Whether the clients that are blocked on the key try again.
+        self.wakes = modified
         #: The fields of the hash that changed; recorded only while `names_fields`.
         self.fields: list[bytes] | None = None
         #: The value of an expired or evicted string, or the expired items of a collection; see `keeps_removed`.
         self.removed: list[bytes] | None = None
-
-
-@mypyc_attr(acyclic=True)
-class Removal:
-    """A deletion by expiry or eviction: replayed before the command during which it happened."""
-
-    __slots__ = ("argv", "db_index", "is_of_command")
-
-    def __init__(self, db_index: int, argv: list[bytes], is_of_command: bool = False) -> None:
-        self.db_index = db_index
-        self.argv = argv
-        #: The command itself has made this change, so both are one transaction.
-        self.is_of_command = is_of_command
-
-
-def _may_write_document(kind: int, name: bytes) -> bool:
-    """Whether the follower needs such an event.  It gets the others through `dropped` and `retimed`."""
-    if kind == NOTIFY_GENERIC:
-        return name not in (b"del", b"expire", b"persist")
-    return kind & NOT_DOCUMENTS == 0
 
 
 def _no_panic(defect: BaseException) -> None:
@@ -106,94 +86,86 @@ class Effects:
     def __init__(self) -> None:
         #: Number of changes so far; never reset, so that differences give those of a nested command.
         self.dirty: int = 0
+        self.record = WriteRecord()
+        self.events: list[Event] = []
         #: Whether any events or changed keys are needed.
         self.listening = False
-        #: Whether all of them are, and not only changes of `followed` documents.
+        #: Whether events are recorded.
         self.records_all = False
-        #: The keys of database 0 whose documents (hashes and JSON) the engine's follower needs; None without one.
-        self.followed: KeyPrefixes | None = None
         #: Of the classes of misses and new keys, which most commands would report, those that no listener wants.
         self.muted: int = 0
-        #: Whether a change of a followed document, a flush or a swap was recorded since `clear`.
-        self.concerns_follower = False
-        #: `followed` keys whose document may have been deleted or overwritten; their events may be missing.
-        self.dropped: list[bytes] = []
-        #: `followed` keys whose document got another expiry, or lost it.
-        self.retimed: list[bytes] = []
-        #: Whether commands to replay are recorded (for the AOF and the backlog).
-        self.replaying = False
         #: Whether the changed fields of hashes are recorded; implies `records_all`.
         self.names_fields = False
         #: Whether events of expiry and eviction get what was removed; implies `records_all`.
         self.keeps_removed = False
-        #: Whether the storage needs the commands of the changes that are not delivered yet.
-        self.wants_commands = False
-        #: `records_all`, `replaying`, `concerns_follower` or `wants_commands`: the engine must deliver the effects.
-        self.active = False
-        self.events: list[Event] = []
-        #: Whether `changed_keys` is recorded; implies `records_all`.
+        #: Whether the record lists all changed keys, and not only `followed` documents.
         self.lists_keys = False
-        #: The database and the name of each key that has changed, perhaps repeatedly; `flushed` and `swapped` add more.
-        self.changed_keys: list[tuple[int, bytes]] = []
+        self._always_lists_keys = False
+        #: The keys of database 0 whose documents (hashes and JSON) the engine's follower needs; None without one.
+        self.followed: KeyPrefixes | None = None
+        #: Whether a change of a followed document, a flush or a swap was recorded since `clear`.
+        self.concerns_follower = False
+        #: Whether the record gets the commands to replay.
+        self.replaying = False
+        #: Whether the storage needs the record of the changes that are not delivered yet.
+        self.wants_commands = False
+        #: Whether the engine must deliver the effects.
+        self.active = False
         self._storage: KeyStorage | None = None
         #: Whether `dirty` may count a change whose key is not named: after a user's module was loaded, or a defect.
         self.may_lack_keys = False
-        #: Deletions to replay before the command.
-        self.removals: list[Removal] = []
-        #: Commands to replay instead of the client's; None: replay the client's.
-        self.replay: list[list[bytes]] | None = None
-        #: `replay` changes no data (PUBLISH): send it to replicas, do not log it.
-        self.replay_is_message = False
-        #: Indexes of flushed databases: all watched and cached keys there are invalid.
-        self.flushed: list[int] = []
-        #: They were not emptied but loaded anew, together with the data that modules store outside the keys.
-        self.is_reload = False
-        self.swapped: list[tuple[int, int]] = []
         #: Ends the server after an exception between a change and its log; see dispatch/failed_writes.py.
         self.panic: Callable[[BaseException], None] = _no_panic
 
-    def choose_records(self, records_all: bool, replaying: bool) -> None:
+    # -- what is recorded
+
+    def choose_records(self, records_all: bool, replaying: bool, lists_keys: bool = False) -> None:
         """Set what is recorded from now on, beside the changes of `followed` documents."""
-        self.records_all = records_all
-        self.listening = records_all or self.followed is not None or self._storage is not None
-        self.replaying = replaying
-        self.active = records_all or replaying or self.concerns_follower or self.wants_commands
+        self.records_all, self.replaying = records_all, replaying
+        self.lists_keys = self._always_lists_keys = lists_keys
+        self._refresh()
+
+    def _refresh(self) -> None:
+        needs_all = self.records_all or self.lists_keys
+        self.listening = needs_all or self.followed is not None or self._storage is not None
+        self.active = needs_all or self.replaying or self.concerns_follower or self.wants_commands
 
     def set_storage(self, storage: KeyStorage | None) -> None:
         self._storage = storage
-        self.choose_records(self.records_all, self.replaying)
+        self._refresh()
 
-    def note_change(self, db_index: int, key: bytes) -> None:
-        """Record that a key was stored or deleted, or that its value or expiry has changed."""
-        if self._storage is not None:
+    def want_commands(self, is_wanted: bool) -> None:
+        self.wants_commands = is_wanted
+        self._refresh()
+
+    def list_keys_for_repair(self) -> None:
+        """List the keys of the next write, since its footprint may not have them all."""
+        if self.replaying and not self.lists_keys:
+            self.lists_keys = True
+            self._refresh()
+
+    # -- changed keys
+
+    def note_change(self, db_index: int, key: bytes, kind: ChangeKind, may_be_document: bool) -> None:
+        """Record a changed key.  The storage learns of expiries from the table."""
+        if self._storage is not None and kind is not ChangeKind.EXPIRY:
             self._storage.key_changed(db_index, key)
-        if self.lists_keys:
-            self.changed_keys.append((db_index, key))
-
-    def changed_event(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
-        """Record a changed key with its event; call only while `listening`."""
-        if self._storage is not None or self.lists_keys:
-            if kind != NOTIFY_GENERIC or name not in (b"expire", b"persist"):
-                self.note_change(db_index, key)
-            elif self.lists_keys:  # the storage learns of expiries from the table
-                self.changed_keys.append((db_index, key))
-        if self.followed is not None and _may_write_document(kind, name) and self._follows(db_index, key):
+        if may_be_document and self._follows(db_index, key):
+            self.record.changes.append(Change(db_index, key, kind, is_followed=True))
             self._alert_follower()
-        elif not self.records_all:
-            return
-        self.events.append(Event(db_index, kind, name, key, modified=True))
+        elif self.lists_keys:
+            self.record.changes.append(Change(db_index, key, kind, is_followed=False))
 
     def note_dropped(self, db_index: int, key: bytes) -> None:
-        """Record that a value which may be a document was deleted or overwritten."""
+        """Record that a value which may be a document was deleted or overwritten; only the database knows that."""
         if self._follows(db_index, key):
-            self.dropped.append(key)
+            self.record.changes.append(Change(db_index, key, ChangeKind.VALUE, is_followed=True))
             self._alert_follower()
 
-    def note_retimed(self, db_index: int, key: bytes) -> None:
-        """Record that the expiry of a document has changed."""
-        if self._follows(db_index, key):
-            self.retimed.append(key)
-            self._alert_follower()
+    def note_rename(self, db_index: int, key: bytes, new_key: bytes) -> None:
+        """Call this after both changes were recorded."""
+        if self.concerns_follower and db_index == 0:
+            self.record.renamed.append((key, new_key))
 
     def _follows(self, db_index: int, key: bytes) -> bool:
         if (followed := self.followed) is None or db_index != 0:
@@ -204,9 +176,44 @@ class Effects:
         self.concerns_follower = True
         self.active = True
 
-    def want_commands(self, is_wanted: bool) -> None:
-        self.wants_commands = is_wanted
-        self.choose_records(self.records_all, self.replaying)
+    def note_flush(self, db_index: int) -> None:
+        """Record that all keys of a database were deleted or replaced."""
+        if self.listening:
+            self.record.flushed.append(db_index)
+            self._alert_follower()
+
+    def note_reload(self, databases: int) -> None:
+        """Record that all data was replaced by that of a file or a primary."""
+        for db_index in range(databases):
+            self.note_flush(db_index)
+        self.record.is_reload = self.listening
+
+    def note_swap(self, first: int, second: int) -> None:
+        """Record that two databases were swapped."""
+        if self.listening:
+            self.record.swapped.append((first, second))
+            self._alert_follower()
+
+    # -- events
+
+    def changed_event(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
+        """Record a changed value with its event; call only while `listening`."""
+        may_be_document = self.followed is not None and kind & NOT_DOCUMENTS == 0
+        if may_be_document or self._storage is not None or self.lists_keys:
+            self.note_change(db_index, key, ChangeKind.VALUE, may_be_document)
+        if self.records_all:
+            self.events.append(Event(db_index, kind, name, key, modified=True))
+
+    def changed_key(self, db_index: int, name: bytes, key: bytes, change: ChangeKind, is_document: bool) -> None:
+        """As `changed_event`, for a change that is the same for all types of value."""
+        self.note_change(db_index, key, change, is_document)
+        if self.records_all:
+            self.events.append(Event(db_index, NOTIFY_GENERIC, name, key, modified=True))
+
+    def deleted_key(self, db_index: int, key: bytes) -> None:
+        """Record that a command has removed a key; the follower has learnt that from `note_dropped`."""
+        if self.listening:
+            self.changed_key(db_index, b"del", key, ChangeKind.VALUE, is_document=False)
 
     def name_fields(self, fields: list[bytes]) -> None:
         """Add the changed fields to the last event; call only while `names_fields`."""
@@ -221,6 +228,11 @@ class Effects:
         if self.records_all and not kind & self.muted:
             self.events.append(Event(db_index, kind, name, key, modified=False))
 
+    def wake_blocked(self) -> None:
+        """Let the clients that are blocked on the key of the last event try again, although it breaks no WATCH."""
+        if self.records_all:
+            self.events[-1].wakes = True
+
     def touch(self, db_index: int, key: bytes) -> None:
         """Record a modified key for which there is no event."""
         if self.listening:
@@ -231,78 +243,59 @@ class Effects:
         if self.records_all:
             self.events.append(Event(db_index, 0, b"", key, modified=True))
 
-    def note_flush(self, db_index: int) -> None:
-        """Record that all keys of a database were deleted or replaced."""
-        if self.listening:
-            self.flushed.append(db_index)
-            self._alert_follower()
-
-    def note_reload(self, databases: int) -> None:
-        """Record that all data was replaced by that of a file or a primary."""
-        for db_index in range(databases):
-            self.note_flush(db_index)
-        self.is_reload = self.listening
-
-    def note_swap(self, first: int, second: int) -> None:
-        """Record that two databases were swapped."""
-        if self.listening:
-            self.swapped.append((first, second))
-            self._alert_follower()
-
-    def note_removal(self, db_index: int, kind: int, name: bytes, key: bytes, verb: bytes) -> None:
+    def note_removal(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record an expired or evicted key: replicas delete it before they run the command."""
+        if self.lists_keys:
+            self.note_change(db_index, key, ChangeKind.VALUE, may_be_document=False)
         if self.records_all:
-            self.note_change(db_index, key)
             self.events.append(Event(db_index, kind, name, key, modified=True))
         if self.replaying:
-            self.removals.append(Removal(db_index, [verb, key]))
+            self.replay_before(db_index, [b"DEL", key])
+
+    # -- commands to replay
 
     def replay_before(self, db_index: int, argv: list[bytes]) -> None:
-        """Replay `argv` before the command, for instance the HDEL of expired fields."""
+        """Replay `argv` before the command and apart from it, for instance the HDEL of expired fields."""
         if self.replaying:
-            self.removals.append(Removal(db_index, argv))
+            self.record.add_earlier(Replay(db_index, argv, None, is_automatic=True))
 
     def replay_first(self, db_index: int, argv: list[bytes]) -> None:
         """Replay `argv` as the first part of the command, even if that is then refused."""
         if self.replaying:
-            self.removals.append(Removal(db_index, argv, is_of_command=True))
+            self.record.add_earlier(Replay(db_index, argv, None))
 
-    def replay_as(self, argv: list[bytes]) -> None:
+    def replay_as(self, db_index: int, argv: list[bytes]) -> None:
         """Replay `argv` instead of the client's command; further calls add commands."""
         if self.replaying:
-            if self.replay is None:
-                self.replay = []
-                self.replay_is_message = False
-            self.replay.append(argv)
+            self.record.add_own(Replay(db_index, argv, None))
 
-    def replay_message(self, argv: list[bytes]) -> None:
+    def replay_message(self, db_index: int, argv: list[bytes]) -> None:
         """Send `argv` to replicas only: it changes no data, so it is not logged."""
         if self.replaying:
-            self.replay = [argv]
-            self.replay_is_message = True
+            self.record.drop_own()
+            self.record.add_own(Replay(db_index, argv, None, FOR_REPLICAS))
 
     def replay_nothing(self) -> None:
-        if self.replaying:
-            self.replay = []
+        if self.replaying or self.wants_commands:
+            self.record.drop_own()
+
+    # -- the end of a command
 
     def is_empty(self) -> bool:
-        """Whether nothing was recorded since `clear`."""
-        return self.replay is None and not self.removals and not self.events and not self.concerns_follower
+        """Whether nothing was recorded since `clear`, and only the logs need the request."""
+        if self.concerns_follower or self.wants_commands or self.lists_keys or self.events:
+            return False
+        return not self.record.replaces_request and self.record.earlier == 0
 
     def clear(self) -> None:
         """Prepare for the next command."""
-        self.replay = None
+        record = self.record
+        record.clear_commands()
         if self.events:
             self.events = []
-        if self.lists_keys:
-            self.changed_keys.clear()
-        if self.removals:
-            self.removals = []
-        if self.concerns_follower:
-            self.dropped.clear()
-            self.retimed.clear()
-            self.flushed.clear()
-            self.is_reload = False
-            self.swapped.clear()
-            self.concerns_follower = False
-            self.active = self.records_all or self.replaying or self.wants_commands
+        if record.changes:
+            record.changes.clear()
+        if self.concerns_follower or self.lists_keys != self._always_lists_keys:
+            record.clear_databases()
+            self.concerns_follower, self.lists_keys = False, self._always_lists_keys
+            self._refresh()

@@ -11,7 +11,7 @@ from typing import Final, cast
 
 from miniredis.datatypes.value import Collection, Value
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_IGNORE, Database
-from miniredis.keyspace.effects import NOTIFY_EXPIRED, NOTIFY_GENERIC, NOTIFY_HASH, NOTIFY_SET, NOTIFY_ZSET
+from miniredis.keyspace.effects import NOTIFY_EXPIRED, NOTIFY_HASH, NOTIFY_SET, NOTIFY_ZSET
 
 ALL_DUE: Final = 1 << 62
 #: A command about named items deletes at most this many other expired ones; active expiry deletes the rest.
@@ -112,6 +112,5 @@ def _report(database: Database, key: bytes, value: Value, due: list[bytes]) -> i
             effects.keep_removed(due)
     if value.size() == 0:
         database.remove(key)
-        if effects.listening:
-            effects.changed_event(database.index, NOTIFY_GENERIC, b"del", key)
+        effects.deleted_key(database.index, key)
     return len(due)

@@ -208,7 +208,7 @@ class ModuleServer:
             refuse_coroutine(call(context))
         except (Exception, SystemExit) as defect:
             engine.log.defect(f"defect in module {self.module.name}", defect)
-            if effects.replaying and effects.dirty != dirty and effects.replay is None:
+            if effects.replaying and effects.dirty != dirty and not effects.record.replaces_request:
                 engine.failed_writes.resynchronise(f"a timer of {self.module.name} failed halfway")
         engine.delivery.deliver_background(self._session)
 

@@ -5,7 +5,7 @@ and its effects are delivered when it ends.  `Deferred.fromCoroutine` cannot do 
 fires the awaited Deferred, perhaps another client's transaction, and that client would get the effects.
 
 The command itself is never replayed, because replicas and the append-only file cannot wait.  A step that does not say
-what to replay is replayed as the values of the command's keys.
+what to replay is replayed as the values of the command's keys, and of others that it has changed.
 """
 
 from __future__ import annotations
@@ -65,6 +65,7 @@ class UserCode:
         self._name = name
 
     def __call__(self, ctx: Context, argv: list[bytes]) -> object:
+        ctx.effects.list_keys_for_repair()
         try:
             value = self._code(ctx, argv)
         except BaseException as problem:
@@ -172,6 +173,7 @@ class AsyncCall:
     @contextmanager
     def _replaying_values(self) -> Iterator[None]:
         dirty = self._engine.effects.dirty
+        self._engine.effects.list_keys_for_repair()
         try:
             yield
         finally:

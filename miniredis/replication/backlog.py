@@ -24,8 +24,9 @@ from mypy_extensions import i64
 from miniredis import operating_system
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
-from miniredis.dispatch.sinks import FOR_REPLICAS, LogSink, Replay
+from miniredis.dispatch.sinks import LogSink
 from miniredis.formats.aof import encode_command
+from miniredis.keyspace.write_record import FOR_REPLICAS, Replay
 from miniredis.resp.bytework import put_request
 
 MULTI: Final[list[bytes]] = [b"MULTI"]

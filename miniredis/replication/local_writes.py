@@ -8,22 +8,23 @@ from __future__ import annotations
 from collections import OrderedDict
 from typing import Final
 
+from miniredis.commands.context import Client
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING
-from miniredis.dispatch.sinks import EventSink
-from miniredis.keyspace.effects import Effects
+from miniredis.dispatch.sinks import WriteListener
 from miniredis.keyspace.expiry import FIELDS_AT_ONCE
 from miniredis.keyspace.field_expiry import delete_due_fields
+from miniredis.keyspace.write_record import WriteRecord
 
 #: Keys checked at once; as in active expiry, another sample follows if at least a quarter had expired.
 SAMPLE: Final = 200
 MAX_TICK_NS: Final = 10_000_000
 
 
-class LocalWrites(EventSink):
+class LocalWrites(WriteListener):
     """Records which keys with an expiry a client wrote last, and deletes them when they are due."""
 
     def __init__(self, engine: Engine) -> None:
@@ -42,36 +43,29 @@ class LocalWrites(EventSink):
         if not engine.role.is_replica:
             self.exist = False
             self._expiring.clear()
-        listens = is_writable or bool(self._expiring)
-        if listens and self not in engine.delivery.event_sinks:
-            engine.delivery.event_sinks.append(self)
-        elif not listens and self in engine.delivery.event_sinks:
-            engine.delivery.event_sinks.remove(self)
-        engine.delivery.refresh_listening()
+        engine.delivery.set_listening(self, is_writable or bool(self._expiring))
 
     def forget(self) -> None:
         """The primary's data has replaced ours."""
         self.exist = False
         self._expiring.clear()
 
-    def needs_changed_keys(self) -> bool:
-        return True
-
-    def on_effects(self, effects: Effects, client_id: int) -> None:
-        session = self._engine.clients.sessions.get(client_id)
+    def on_write(self, record: WriteRecord, client: Client) -> None:
+        session = self._engine.clients.sessions.get(client.id)
         if session is None:
             return  # the server's own work, such as loading or `expire`
         expiring = self._expiring
-        for db_index, key in effects.changed_keys:
+        for change in record.changes:
+            db_index, key = change.db_index, change.key
             if not session.is_primary and self._expires(db_index, key):
                 expiring[db_index, key] = None
             elif expiring:
                 expiring.pop((db_index, key), None)
-        for first, second in effects.swapped:
+        for first, second in record.swapped:
             other = {first: second, second: first}
             self._expiring = OrderedDict.fromkeys((other.get(index, index), key) for index, key in self._expiring)
         if not session.is_primary and not self.exist:
-            self.exist = bool(effects.flushed or effects.swapped or effects.changed_keys)
+            self.exist = bool(record.flushed or record.swapped or record.changes)
 
     def _expires(self, db_index: int, key: bytes) -> bool:
         database = self._engine.keyspace.databases[db_index]

@@ -21,8 +21,8 @@ from miniredis.dispatch.gates import (
 from miniredis.dispatch.postponing.footprint import Call, positions
 from miniredis.dispatch.postponing.producers import ScriptWatch, is_move
 from miniredis.dispatch.routing import Routing, ask_once, read_from_replica, refusal_in_script
-from miniredis.dispatch.sinks import FOR_ALL
 from miniredis.keyspace.slots import COMING, key_slot
+from miniredis.keyspace.write_record import FOR_ALL
 from miniredis.resp.errors import ReplyError, error
 from miniredis.scripting.shebang import ALLOW_CROSS_SLOT, ALLOW_OOM, ALLOW_STALE, NO_CLUSTER, NO_WRITES, UNDECLARED
 

@@ -21,7 +21,7 @@ from miniredis.dispatch.contexts import session_of
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_ACL, GATE_BUSY, GATE_PRIMARY_LINK
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.sinks import FOR_ALL
+from miniredis.keyspace.write_record import FOR_ALL
 from miniredis.resp.errors import ReplyError, error, no_lua
 from miniredis.resp.numbers import INT64_MAX, INT64_MIN
 from miniredis.resp.replies import EncodedItems, MapReply, Preencoded, SetReply, Status

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from miniredis.dispatch.sinks import EventSink, LogSink, Replay
+from miniredis.dispatch.sinks import EventSink, LogSink
 from miniredis.keyspace.effects import Effects
+from miniredis.keyspace.write_record import Replay
 
 from commands.conftest import CommandClient, CommandServer
 

@@ -165,7 +165,7 @@ def test_leaving_an_lrm_policy_counts_reads_as_use_again() -> None:
     server.advance(10)
     client.call(b"GET", b"k")
     assert client.call(b"OBJECT", b"IDLETIME", b"k") == b":0\r\n"
-    assert not server.engine.delivery.event_sinks
+    assert not server.engine.delivery.write_listeners
 
 
 def test_nothing_is_evicted_while_data_is_loaded() -> None:

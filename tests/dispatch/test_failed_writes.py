@@ -184,7 +184,8 @@ def failing_after(pair: Pair, line: str, problem: Exception) -> Callable[[Contex
         words = line.encode().split()
         dirty = ctx.effects.dirty
         pair.primary.engine.commands.find(words).run(ctx, words)
-        ctx.effects.dirty, ctx.effects.replay = dirty, None
+        ctx.effects.dirty = dirty
+        ctx.effects.record.clear_commands()
         raise problem
 
     return code

@@ -4,8 +4,8 @@ import pytest
 
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.log_buffer import LogBuffer
-from miniredis.dispatch.sinks import Replay
 from miniredis.formats.aof import encode_command
+from miniredis.keyspace.write_record import Replay
 from miniredis.testing.memory import MemoryServer
 
 

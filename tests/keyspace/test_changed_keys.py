@@ -3,7 +3,7 @@
 import pytest
 
 from miniredis.commands.declaration import READONLY, WRITE
-from miniredis.dispatch.sinks import EventSink
+from miniredis.dispatch.sinks import WriteListener
 from miniredis.formats.aof import encode_command
 from miniredis.formats.dump import dump_value
 from modules.servers import call, serving
@@ -34,22 +34,18 @@ HISTORIES = [
 ]
 
 
-class Checker(EventSink):
+class Checker(WriteListener):
     """Compares what the effects of requests say with the dumps of all keys before and after them."""
 
     def __init__(self, server, client):
         self.keyspace, self.client = server.engine.keyspace, client
         self.commands = server.engine.commands
         self.reported, self.replaced, self.faults = set(), set(), []
-        server.engine.delivery.event_sinks.append(self)
-        server.engine.delivery.refresh_listening()
+        server.engine.delivery.set_listening(self, listens=True)
 
-    def needs_changed_keys(self):
-        return True
-
-    def on_effects(self, effects, client_id):
-        self.reported.update(effects.changed_keys)
-        self.replaced.update(effects.flushed, *effects.swapped)
+    def on_write(self, record, client):
+        self.reported.update((change.db_index, change.key) for change in record.changes)
+        self.replaced.update(record.flushed, *record.swapped)
 
     def dumps(self):
         return {

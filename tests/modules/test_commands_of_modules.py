@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from miniredis.dispatch.sinks import LogSink, Replay
+from miniredis.dispatch.sinks import LogSink
+from miniredis.keyspace.write_record import Replay
 from miniredis.modules.api import Context, server_of
 from modules.servers import call, serving
 

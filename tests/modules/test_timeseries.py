@@ -13,8 +13,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from miniredis.dispatch.sinks import LogSink, Replay
+from miniredis.dispatch.sinks import LogSink
 from miniredis.formats.errors import FormatError
+from miniredis.keyspace.write_record import Replay
 from miniredis.modules.api import call_commands
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries import ranges

@@ -9,9 +9,10 @@ from contextlib import suppress
 
 import pytest
 
-from miniredis.dispatch.sinks import LogSink, Replay
+from miniredis.dispatch.sinks import LogSink
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
+from miniredis.keyspace.write_record import Replay
 from miniredis.modules.vectors import filter as filter_module
 from miniredis.modules.vectors import search
 from miniredis.modules.vectors.elements import F32, MAX_FILTERS, Q8

@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.sinks import FOR_FILE, FOR_REPLICAS, Replay
 from miniredis.formats.aof import encode_command
+from miniredis.keyspace.write_record import FOR_FILE, FOR_REPLICAS, Replay
 from miniredis.replication.backlog import Backlog, Reader
 from miniredis.testing.memory import MemoryServer
 from replication.world import SilentPort

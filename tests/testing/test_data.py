@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from miniredis.dispatch.sinks import LogSink, Replay
+from miniredis.dispatch.sinks import LogSink
+from miniredis.keyspace.write_record import Replay
 from miniredis.testing import MiniRedis, Scores
 from miniredis.testing.data import CommandFailed, Database, Direct
 from miniredis.testing.memory import MemoryServer

@@ -13,7 +13,6 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.footprint import ALL_DATABASES
 from miniredis.dispatch.contexts import session_of
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
-from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.keyspace.slots import SLOTS, key_slot
 from miniredis.resp.errors import error, not_an_integer, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
@@ -139,7 +138,7 @@ def trim_at_once(ctx: Context, slots: set[int]) -> None:
         ctx.db = database
         for key in [key for key in database.table.keys_with_prefix(b"") if key_slot(key) in slots]:
             database.remove(key)
-            ctx.changed(NOTIFY_GENERIC, b"del", key)
+            ctx.deleted(key)
     ctx.db = here
 
 

@@ -4,8 +4,8 @@ Each slot has its own moment, since a command uses only one slot.  So commands w
 and those of slots whose turn has not come are left out.  MULTI and EXEC are left out too: no client sees the keys at
 the target before all have arrived.
 
-Some commands cannot be sent: the target lacks them, or they use several slots.  Their keys become *stale*, as do all
-keys of a later command that uses a stale key.  A further snapshot sends the stale keys.
+Some commands cannot be sent: the target lacks them, or they use several slots.  The keys of such a write become
+*stale*, as do those of a later write that uses a stale key.  A further snapshot sends the stale keys.
 
 Writers of the slots spend *credit* for the bytes that they add, and wait if there is none.  They get back half of the
 bytes that are sent.  So the rest shrinks however fast they write, and its size is bounded.
@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.commands.context import Client
 from miniredis.commands.declaration import MODULE, PUBSUB, Command
 from miniredis.commands.footprint import FORK_VERSION
 from miniredis.datatypes.value import Value
@@ -25,14 +26,15 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import ForklessSnapshot, forkless_snapshots
 from miniredis.dispatch.gates import GATE_SLOT_EXPORT
-from miniredis.dispatch.postponing.footprint import Call, calls_of
+from miniredis.dispatch.postponing.footprint import Call, Place, calls_of
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.sinks import LogSink, Replay
+from miniredis.dispatch.sinks import WriteListener
 from miniredis.formats.errors import FormatError
 from miniredis.keyspace.database import value_memory
 from miniredis.keyspace.slot_form import Batches, CommandQueue, Receiver, SlotForm
 from miniredis.keyspace.slots import SLOTS, key_slot
+from miniredis.keyspace.write_record import WriteRecord
 from miniredis.resp.bytework import mark_of_key
 
 #: The most credit that writers can save during the first snapshot.
@@ -46,7 +48,6 @@ SMALL_SHARE: Final = 64
 RESTORE_BYTES: Final = 80
 
 FLUSHED: Final = b"The database was flushed"
-FLUSHES: Final = (b"flushall", b"flushdb", b"swapdb")
 
 
 def _is_common(command: Command, argv: list[bytes]) -> bool:
@@ -75,28 +76,27 @@ class SlotStream(Batches):
         self._credit: int = MAX_CREDIT_BYTES
         self._generations: list[int] = []
         self._session: Session = engine.own_session(ClientConnection())
-        self._log: _Log | None = None
+        self._writes: _Writes | None = None
         self._on_unlogged: Callable[[], None] = self._note_unlogged_change
         self._throttle: Throttle = _throttle_of(engine)
 
     def begin(self) -> None:
         engine = self._engine
         self._generations = [each.generation for each in engine.keyspace.databases]
-        self._log = _Log(self)
-        engine.delivery.log_sinks.append(self._log)
-        engine.delivery.refresh_listening()
+        self._writes = _Writes(self)
+        engine.delivery.set_listening(self._writes, listens=True)
         engine.storage.on_unlogged_change.append(self._on_unlogged)
         self._begin_snapshot()
 
     def end(self) -> None:
-        """Makes new lists of listeners, since one of them may be the caller."""
-        delivery, storage = self._engine.delivery, self._engine.storage
-        delivery.log_sinks = [each for each in delivery.log_sinks if each is not self._log]
-        delivery.refresh_listening()
+        """Makes a new list of listeners, since one of them may be the caller."""
+        storage = self._engine.storage
+        if self._writes is not None:
+            self._engine.delivery.set_listening(self._writes, listens=False)
         storage.on_unlogged_change = [each for each in storage.on_unlogged_change if each is not self._on_unlogged]
         if self._snapshot is not None:
             self._snapshot.close()
-        self._log = None
+        self._writes = None
         self._snapshot = None
         self.begun = bytearray()
         self._output.clear()
@@ -139,51 +139,70 @@ class SlotStream(Batches):
                 found[database.index] = database.slots.copy_of(slot)
         return found
 
-    # -- logged commands
+    # -- writes
 
-    def add(self, db_index: int, argv: list[bytes]) -> None:
-        if self._log is None:
+    def add(self, record: WriteRecord) -> None:
+        """The target also needs the writes that a script keeps from replicas, so audiences do not count."""
+        if self._writes is None:
             return
-        command = self._engine.commands.by_name.get(argv[0])
-        if command is None or command.subcommands is not None:
-            command = look_up_for(self._session, self._engine.commands, argv)
-        if command is None or command.flags & PUBSUB or (command.has_one_key and not mark_of_key(self.begun, argv[1])):
-            return
-        if command.name in FLUSHES:
+        if record.flushed or record.swapped:
             self._fail(FLUSHED)
             return
         databases = self._engine.keyspace.databases
-        places = [(db.index, key) for db, key in Call(command, argv, databases[db_index]).places(databases)]
-        if not any(mark_of_key(self.begun, key) for _, key in places):
-            return
-        if self._can_send(command, argv, places):
-            before = self._changes.size
-            self._changes.select(db_index)
-            may_be_renamed = len(self._engine.commands.hidden) > 0
-            self._changes.command([command.container or command.name, *argv[1:]] if may_be_renamed else argv)
-            self._credit -= self._changes.size - before
-        else:
-            for index, key in places:
-                value = self._engine.keyspace.databases[index].table.resident(key)
-                for each in [key, *value.referring_keys()] if isinstance(value, Value) else [key]:
-                    self._make_stale(index, each)
+        calls: list[Call] = []
+        places: list[Place] = []
+        can_send = True
+        for replay in record.commands:
+            command = self._command_of(replay.argv)
+            if command is None or (command.has_one_key and not mark_of_key(self.begun, replay.argv[1])):
+                continue
+            call = Call(command, replay.argv, databases[replay.db_index])
+            own = call.places(databases)
+            if any(mark_of_key(self.begun, key) for _, key in own) or command.footprint.selects:
+                can_send = can_send and self._can_send(call, own)
+                calls.append(call)
+                places += own
+        # A command that is sent also repeats its changes of keys that it does not name, but only within its slot.
+        sent_slots = {key_slot(key) for _, key in places}
+        for change in record.changes if record.commands else []:
+            if mark_of_key(self.begun, change.key) and not (can_send and key_slot(change.key) in sent_slots):
+                self._make_stale(change.db_index, change.key)
+        for call in calls if can_send else []:
+            self._send(call)
+        for database, key in [] if can_send else places:
+            self._make_stale(database.index, key)
         if self.is_behind():
             self._throttle.hold(self)
 
-    def _can_send(self, command: Command, argv: list[bytes], places: list[tuple[int, bytes]]) -> bool:
-        receiver = self.receiver
-        if receiver.needs_whole_values or command.footprint.reads_other_keys:
+    def _command_of(self, argv: list[bytes]) -> Command | None:
+        """None for a message."""
+        command = self._engine.commands.by_name.get(argv[0])
+        if command is None or command.subcommands is not None:
+            command = look_up_for(self._session, self._engine.commands, argv)
+        return None if command is None or command.flags & PUBSUB else command
+
+    def _send(self, call: Call) -> None:
+        before, command = self._changes.size, call.command
+        self._changes.select(call.db.index)
+        may_be_renamed = len(self._engine.commands.hidden) > 0
+        self._changes.command([command.container or command.name, *call.argv[1:]] if may_be_renamed else call.argv)
+        self._credit -= self._changes.size - before
+
+    def _can_send(self, call: Call, places: list[Place]) -> bool:
+        receiver, command = self.receiver, call.command
+        if receiver.needs_whole_values or command.footprint.reads_other_keys or not places:
             return False
-        if receiver.version > 0 and not _is_common(command, argv):
+        if receiver.version > 0 and not _is_common(command, call.argv):
             return False
         slot = key_slot(places[0][1])
         stale = self._stale.get(slot)
-        for index, key in places:
+        for database, key in places:
             if key_slot(key) != slot or key in receiver.volatile_keys:
                 return False
-            if receiver.modules is not None and (index > 0 or command.since >= FORK_VERSION):
+            # What a Redis shares with Valkey from that version on is the expiry of fields; see `volatile_keys`.
+            if receiver.modules is not None and (database.index > 0 or command.since >= FORK_VERSION):
                 return False
-            if stale is not None and index in stale and key in stale[index]:
+            if stale is not None and database.index in stale and key in stale[database.index]:
                 return False
         return True
 
@@ -251,24 +270,15 @@ class SlotStream(Batches):
         return data, count
 
 
-class _Log(LogSink):
+class _Writes(WriteListener):
     def __init__(self, stream: SlotStream) -> None:
         self._stream = stream
 
-    def concerns(self, audience: int) -> bool:
-        """The target also needs the writes that a script keeps from replicas."""
+    def needs_commands(self) -> bool:
         return True
 
-    def append(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
-        self._stream.add(db_index, argv)
-
-    def append_block(self, commands: list[Replay]) -> None:
-        selected = -1  # a command may log a SELECT of another database, and then one of its own
-        for each in commands:
-            if each.argv[0] == b"SELECT":
-                selected = -1 if int(each.argv[1]) == each.db_index else int(each.argv[1])
-            else:
-                self._stream.add(each.db_index if selected < 0 else selected, each.argv)
+    def on_write(self, record: WriteRecord, client: Client) -> None:
+        self._stream.add(record)
 
 
 class Throttle(Rule):

@@ -10,7 +10,7 @@ from miniredis.cluster.ownership.ownership import Ownership
 from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, slots_of
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.ranges import mask_of, ranges_of
-from miniredis.dispatch.sinks import FOR_REPLICAS
+from miniredis.keyspace.write_record import FOR_REPLICAS
 from miniredis.resp.errors import ReplyError, error
 
 

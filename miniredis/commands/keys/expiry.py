@@ -16,7 +16,6 @@ from miniredis.commands.footprint import WITHOUT_VALUE
 from miniredis.commands.key_specs import READ_KEY, UPDATE_KEY
 from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.keyspace.database import EXPIRE_DELETE
-from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.resp.errors import error, invalid_expire, printed
 
 group = CommandGroup("generic")
@@ -92,12 +91,11 @@ def expire_key(ctx: Context, key: bytes, when_ms: int) -> None:
     """Set the expiry of an existing key, or delete the key if that time has passed; report and replay it."""
     if is_over(ctx, when_ms):
         ctx.db.remove(key)
-        ctx.changed(NOTIFY_GENERIC, b"del", key)
+        ctx.deleted(key)
         ctx.replay_as([b"DEL", key])
     else:
         ctx.db.expire_at(key, when_ms)
-        ctx.db.report_expiry(key)
-        ctx.changed(NOTIFY_GENERIC, b"expire", key)
+        ctx.retimed(b"expire", key)
         if ctx.effects.replaying:
             ctx.replay_as([b"PEXPIREAT", key, b"%d" % when_ms])
 
@@ -208,8 +206,7 @@ def persist(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     if not ctx.db.exists_for_write(key) or not ctx.db.persist(key):
         return 0
-    ctx.db.report_expiry(key)
-    ctx.changed(NOTIFY_GENERIC, b"persist", key)
+    ctx.retimed(b"persist", key)
     return 1
 
 

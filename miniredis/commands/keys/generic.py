@@ -25,7 +25,7 @@ def _delete_keys(ctx: Context, argv: list[bytes]) -> int:
         key = argv[index]
         if db.glance(key) is not None or db.is_hidden(key):
             db.remove(key)
-            ctx.changed(NOTIFY_GENERIC, b"del", key)
+            ctx.deleted(key)
             removed += 1
     return removed
 
@@ -156,6 +156,7 @@ def _rename(ctx: Context, argv: list[bytes], only_new: bool) -> bool:
     _transfer(db, key, db, new_key, value)
     ctx.changed(NOTIFY_GENERIC, b"rename_from", key)
     ctx.touch(new_key)
+    ctx.effects.note_rename(db.index, key, new_key)
     ctx.notify(NOTIFY_GENERIC, b"rename_to", new_key)
     db.notify_overwritten(new_key, old, value)
     return True

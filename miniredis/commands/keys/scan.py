@@ -9,7 +9,6 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.lookup import type_name
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
 from miniredis.datatypes.table import STEP_KEYS
-from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.resp.errors import syntax_error
 from miniredis.resp.glob import Glob
 from miniredis.resp.replies import Status
@@ -84,7 +83,7 @@ def rm(ctx: Context, argv: list[bytes]) -> object:
                 continue
             if ctx.server.may_write_key(ctx, argv, key):
                 db.remove(key)
-                ctx.changed(NOTIFY_GENERIC, b"del", key)
+                ctx.deleted(key)
                 ctx.replay_as([b"DEL", key])  # one for each key: in a cluster they are in different slots
                 deleted += 1
         if cursor == 0 or deleted >= options.count:

@@ -15,7 +15,7 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.rdb_versions import FIELD_EXPIRY_RDB_VERSION, FORMS, RDB_VERSION
 from miniredis.keyspace.database import Database
-from miniredis.keyspace.effects import NOTIFY_GENERIC
+from miniredis.keyspace.write_record import ChangeKind
 from miniredis.resp.errors import ReplyError, error, not_an_integer, syntax_error
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK
@@ -73,11 +73,8 @@ def replay_as_restore(ctx: Context, target: Database, key: bytes, value: object)
     """Replay a key that a command has created as a RESTORE of its value."""
     when_ms = max(target.expiry(key), 0)
     payload, rest = _portable_form(ctx, key, value, FORMS[ctx.server.config.text("rdb-format")])
-    commands = [[b"RESTORE", key, b"%d" % when_ms, payload, b"REPLACE", b"ABSTTL"], *rest]
-    if target is not ctx.db:
-        commands = [[b"SELECT", b"%d" % target.index], *commands, [b"SELECT", b"%d" % ctx.db.index]]
-    for words in commands:
-        ctx.replay_as(words)
+    for words in [[b"RESTORE", key, b"%d" % when_ms, payload, b"REPLACE", b"ABSTTL"], *rest]:
+        ctx.effects.replay_as(target.index, words)
 
 
 class _Options:
@@ -157,7 +154,7 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
         ctx.keyspace.statistics.expired += 1
         if replaced:
             ctx.replay_as([b"DEL", key])
-            ctx.changed(NOTIFY_GENERIC, b"del", key)
+            ctx.deleted(key)
         return OK
     if isinstance(value, Value):
         value.note_own_key(key)
@@ -181,7 +178,8 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
             db.access.set_idle(key, options.idle_s * 1000)
         elif options.frequency >= 0 and db.access.counts:
             db.access.set_frequency(key, options.frequency)
-    ctx.changed(NOTIFY_GENERIC, b"restore", key)
+    ctx.dirty(1)
+    ctx.effects.changed_key(db.index, b"restore", key, ChangeKind.RESTORED, db.has_followed_type(key))
     db.notify_overwritten(key, old, value)
     return OK
 

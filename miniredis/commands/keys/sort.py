@@ -13,7 +13,7 @@ from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.sorted_sets.sorting import in_order, sort_integers
-from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_LIST
+from miniredis.keyspace.effects import NOTIFY_LIST
 from miniredis.resp.errors import error, syntax_error, wrong_type
 from miniredis.resp.numbers import parse_double
 
@@ -209,7 +209,7 @@ def _sort(ctx: Context, argv: list[bytes], may_store: bool) -> object:
         ctx.dirty(len(found) - 1)
     elif ctx.db.lookup_write(target) is not None:
         ctx.db.remove(target)
-        ctx.changed(NOTIFY_GENERIC, b"del", target)
+        ctx.deleted(target)
     return len(found)
 
 

@@ -309,4 +309,6 @@ def ltrim(ctx: Context, argv: list[bytes]) -> object:
     else:
         ctx.notify(NOTIFY_LIST, b"ltrim", key)
         ctx.effects.invalidate(ctx.db.index, key)
+        if ctx.db.access is not None and ctx.db.access.ignores_reads:
+            ctx.db.access.modified(key)  # Redis's LRM policies count this too
     return OK

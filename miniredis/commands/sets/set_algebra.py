@@ -16,7 +16,7 @@ from miniredis.datatypes.sets import SetValue, count_chosen, difference, interse
 from miniredis.datatypes.strings.hyperloglog import add as add_to_sketch
 from miniredis.datatypes.strings.hyperloglog import estimate, new_sparse, registers
 from miniredis.datatypes.value import Collection
-from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_SET
+from miniredis.keyspace.effects import NOTIFY_SET
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import SetReply
@@ -104,7 +104,7 @@ def _store(
         ctx.changed(NOTIFY_SET, event, destination)
     elif ctx.db.lookup_write(destination) is not None:
         ctx.db.remove(destination)
-        ctx.changed(NOTIFY_GENERIC, b"del", destination)
+        ctx.deleted(destination)
     return len(members)
 
 

@@ -24,7 +24,7 @@ from miniredis.commands.sorted_sets.sorted_sets import (
 )
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.formats.member_expiry import parse_expiry_command
-from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_ZSET
+from miniredis.keyspace.effects import NOTIFY_ZSET
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.numbers import parse_double, round_double
 from miniredis.resp.replies import NULL_ARRAY, EncodedItems
@@ -309,7 +309,7 @@ def store_sorted_set(ctx: Context, key: bytes, result: SortedSet, event: bytes) 
         ctx.changed(NOTIFY_ZSET, event, key)
     elif ctx.db.exists(key):
         ctx.db.remove(key)
-        ctx.changed(NOTIFY_GENERIC, b"del", key)
+        ctx.deleted(key)
     return size
 
 

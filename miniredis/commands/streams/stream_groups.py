@@ -27,7 +27,7 @@ from miniredis.commands.streams.stream_arguments import (
 from miniredis.datatypes.streams.stream_groups import MAX_DELIVERIES, UNKNOWN_READ, Consumer, ConsumerGroup, Pending
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id, parse_id
 from miniredis.datatypes.streams.streams import StreamValue
-from miniredis.keyspace.effects import GROUP_DESTROYED, NOTIFY_STREAM
+from miniredis.keyspace.effects import NOTIFY_STREAM
 from miniredis.resp.errors import ReplyError, error, printed, subcommand_syntax_error, syntax_error
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import NULL_ARRAY, OK
@@ -155,7 +155,8 @@ def xgroup_destroy(ctx: Context, argv: list[bytes]) -> object:
     if not stream.remove_group(argv[3]):
         return 0
     ctx.changed_quietly(key, 1)
-    ctx.notify(NOTIFY_STREAM, GROUP_DESTROYED, key)
+    ctx.notify(NOTIFY_STREAM, b"xgroup-destroy", key)
+    ctx.effects.wake_blocked()
     return 1
 
 

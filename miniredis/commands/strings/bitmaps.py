@@ -23,7 +23,7 @@ from miniredis.datatypes.strings.bitmaps import (
     list_bits,
     set_bit,
 )
-from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_STRING
+from miniredis.keyspace.effects import NOTIFY_STRING
 from miniredis.resp.errors import ReplyError, error, syntax_error, unknown_command, wrong_type
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK
@@ -268,7 +268,7 @@ def bitop(ctx: Context, argv: list[bytes]) -> object:
         ctx.changed(NOTIFY_STRING, b"set", target)
     elif ctx.db.lookup_write(target) is not None:
         ctx.db.remove(target)
-        ctx.changed(NOTIFY_GENERIC, b"del", target)
+        ctx.deleted(target)
     return len(result)
 
 

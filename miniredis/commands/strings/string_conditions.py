@@ -13,7 +13,6 @@ from miniredis.commands.footprint import Footprint
 from miniredis.commands.key_specs import READ_KEY, REMOVE_KEY, flags_of_delex
 from miniredis.commands.lookup import read_string, write_string
 from miniredis.formats.xxh3 import digest_text
-from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.resp.errors import error, wrong_number_of_arguments
 
 group = CommandGroup("string")
@@ -38,7 +37,7 @@ def condition_holds(value: bytes | bytearray | None, condition: int, comparison:
 
 def delete_key(ctx: Context, key: bytes) -> None:
     ctx.db.remove(key)
-    ctx.changed(NOTIFY_GENERIC, b"del", key)
+    ctx.deleted(key)
     ctx.replay_as([b"DEL", key])
 
 

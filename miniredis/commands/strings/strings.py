@@ -310,7 +310,7 @@ def getex(ctx: Context, argv: list[bytes]) -> object:
     if when_ms >= 0:
         expire_key(ctx, key, when_ms)
     elif options.persist and ctx.db.persist(key):
-        ctx.changed(NOTIFY_GENERIC, b"persist", key)
+        ctx.retimed(b"persist", key)
         ctx.replay_as([b"PERSIST", key])
     return value
 

@@ -11,11 +11,11 @@ from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.dispatch.admission import Admission
-from miniredis.dispatch.sinks import Replay
 from miniredis.dispatch.stats.problems import ProblemKind, Problems
 from miniredis.keyspace.database import Database, value_memory
-from miniredis.keyspace.effects import NOTIFY_KEY_MISS, NOTIFY_STREAM, Event
+from miniredis.keyspace.effects import NOTIFY_HASH, NOTIFY_KEY_MISS, NOTIFY_SET, NOTIFY_STREAM, NOTIFY_ZSET, Event
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.write_record import Replay
 from miniredis.resp.glob import Glob
 
 #: The streams of all databases together take at most this part of maxmemory: otherwise evicting a key, whose value
@@ -35,7 +35,7 @@ def entries_of(event: Event) -> list[list[bytes]]:
     removed = event.removed
     if removed is None:
         return [head]
-    name = b"value" if event.name in (b"expired", b"evicted") else b"field" if event.name == b"hexpired" else b"member"
+    name = b"field" if event.kind & NOTIFY_HASH else b"member" if event.kind & (NOTIFY_SET | NOTIFY_ZSET) else b"value"
     return [[*head, name, each] for each in removed]
 
 
@@ -82,8 +82,8 @@ class EventStream:
         self._room: int = 0
         self._has_dropped = False
 
-    def append(self, events: list[Event]) -> list[Replay]:
-        """Append the chosen events, add an event for each stream that changed, and return the commands to log."""
+    def append(self, events: list[Event]) -> int:
+        """Append the chosen events, and add these changes to the effects; return the number of their commands."""
         commands: list[Replay] = []
         for event in events:
             if event.kind & self.classes and event.key != self._key and self._pattern.matches(event.key):
@@ -93,7 +93,8 @@ class EventStream:
         for db_index, name in dict.fromkeys([(command.db_index, command.argv[0]) for command in commands]):
             self._keyspace.effects.changed_event(db_index, NOTIFY_STREAM, name.lower(), self._key)
         self._keyspace.effects.dirty += len(commands)
-        return commands
+        self._keyspace.effects.record.commands += commands
+        return len(commands)
 
     def _add(self, database: Database, entry: list[bytes], commands: list[Replay]) -> None:
         stream = self._stream_in(database)
@@ -111,7 +112,7 @@ class EventStream:
             return
         _trim(stream, self._max_length)
         argv = [b"XADD", self._key, b"MAXLEN", b"%d" % stream.size(), format_id(entry_id), *entry]
-        commands.append(Replay(database.index, argv, None))
+        commands.append(Replay(database.index, argv, None, is_automatic=True))
         if is_limited:
             self._room -= value_memory(stream) - before
             if self._room < 0:
@@ -138,7 +139,8 @@ class EventStream:
             if not _trim(stream, stream.size() * 7 // 8):
                 break
             total -= max(sizes) - value_memory(stream)
-            commands.append(Replay(largest.index, [b"XTRIM", self._key, b"MAXLEN", b"%d" % stream.size()], None))
+            argv = [b"XTRIM", self._key, b"MAXLEN", b"%d" % stream.size()]
+            commands.append(Replay(largest.index, argv, None, is_automatic=True))
         # Clients can make the streams grow too, so measure them again even if there is more room.
         self._room = min(self._max_bytes - total, self._max_bytes // TEXT_DIVISOR)
 

@@ -178,7 +178,7 @@ class Tracking(EventSink):
     # -- changes
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
-        if effects.flushed:
+        if effects.record.flushed:
             self._invalidate_all(client_id)
         for event in effects.events:
             if event.modified:

@@ -77,9 +77,9 @@ class WatchedKeys:
         for event in effects.events:
             if event.modified:
                 self._break(event.db_index, event.key)
-        for index in effects.flushed:
+        for index in effects.record.flushed:
             self._break_all(index, is_swap=False)
-        for first, second in effects.swapped:
+        for first, second in effects.record.swapped:
             self._break_all(first, is_swap=True)
             self._break_all(second, is_swap=True)
 

@@ -8,6 +8,9 @@ from miniredis.dispatch.clients.session import QueuedCommand, Session
 from miniredis.keyspace.database import Database
 from miniredis.resp.numbers import parse_int64
 
+#: A key in a database.
+Place = tuple[Database, bytes]
+
 
 def positions(command: Command, argv: list[bytes]) -> list[int]:
     """Positions of the arguments that determine the slot: keys, and shard channels, which are declared like keys."""
@@ -37,7 +40,7 @@ class Call:
         numbers = [] if search is None else [parse_int64(self.argv[at]) for at in search(self.argv)]
         return [databases[number] for number in numbers if number is not None and 0 <= number < len(databases)]
 
-    def places(self, databases: list[Database]) -> list[tuple[Database, bytes]]:
+    def places(self, databases: list[Database]) -> list[Place]:
         """Its keys, each with every database in which it may be used."""
         keys = self.named_keys()
         found = [(self.db, key) for key in keys]

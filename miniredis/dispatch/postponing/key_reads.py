@@ -4,31 +4,25 @@ from __future__ import annotations
 
 from mypy_extensions import mypyc_attr
 
-from miniredis.commands.context import Context
+from miniredis.commands.context import Client, Context
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_CLUSTER, GATE_TRACKING
 from miniredis.dispatch.postponing.footprint import Call
 from miniredis.dispatch.postponing.read_locks import ReadLock, SlicedRead, SlicedReads
-from miniredis.dispatch.sinks import EventSink
-from miniredis.keyspace.effects import Effects
+from miniredis.dispatch.sinks import WriteListener
+from miniredis.keyspace.write_record import WriteRecord
 
 
-class _KeyChanges(EventSink):
+class _KeyChanges(WriteListener):
     """Counts the changes of a key."""
 
     def __init__(self, db_index: int, key: bytes) -> None:
         self._place = (db_index, key)
         self.count: int = 0
 
-    def on_effects(self, effects: Effects, client_id: int) -> None:
-        if self._place in effects.changed_keys:
+    def on_write(self, record: WriteRecord, client: Client) -> None:
+        if any((change.db_index, change.key) == self._place for change in record.changes):
             self.count += 1
-
-    def needs_changed_keys(self) -> bool:
-        return True
-
-    def unwanted_classes(self) -> int:
-        return -1
 
 
 class KeyLock(ReadLock):
@@ -48,12 +42,7 @@ class KeyLock(ReadLock):
         return (self.db, self.key) in call.places(self._databases)
 
     def set_in_use(self, is_in_use: bool) -> None:
-        delivery = self._reads.delivery
-        if is_in_use:
-            delivery.event_sinks.append(self._changes)
-        else:
-            delivery.event_sinks.remove(self._changes)
-        delivery.refresh_listening()
+        self._reads.delivery.set_listening(self._changes, is_in_use)
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

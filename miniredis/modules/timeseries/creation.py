@@ -55,3 +55,4 @@ def _make_rules(ctx: Context, key: bytes, series: Series) -> None:
         times = [b"%d" % bucket_ms, b"%d" % align_ms]
         ctx.replay_as([b"TS.CREATERULE", key, target_key, b"AGGREGATION", name, *times])
         ctx.db.put(target_key, target)
+        ctx.changed_quietly(target_key, 0)

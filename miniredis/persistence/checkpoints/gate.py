@@ -92,7 +92,7 @@ class DiskGate(Rule):
         self._fetches: dict[int, _Fetch] = {}
         self._is_closed = False
         patches = Patches(engine)
-        store.run_patch, engine.delivery.collect_commands = patches.run, patches.collect
+        store.run_patch, engine.delivery.patches = patches.run, patches
         store.cache.in_reader = self._read_ahead
 
     def _read_ahead(self, read: DiskRead) -> None:

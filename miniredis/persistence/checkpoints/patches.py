@@ -1,6 +1,7 @@
 """Collects the commands that change a large value, and runs them again when the value returns from the disk.
 
-A patch has commands as the log has them, so they give the same result at any time.  Each must name only its own key.
+A patch has commands from the records of writes, which give the same result at any time and under any settings.  Each
+must name only its own key.  They all have succeeded once, so a failure means that the value is damaged.
 keyspace/segments/paged_keys.py keeps them until the next checkpoint.
 """
 
@@ -8,7 +9,7 @@ from __future__ import annotations
 
 from random import Random
 
-from miniredis.commands.context import Context
+from miniredis.commands.context import Client, Context
 from miniredis.commands.declaration import Command
 from miniredis.commands.footprint import MAX_WORDS
 from miniredis.datatypes.value import Value
@@ -17,6 +18,7 @@ from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.postponing.footprint import positions
+from miniredis.dispatch.sinks import WriteListener
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import shown_key
 from miniredis.formats.rdb_versions import REDIS_7_2_RDB_VERSION
@@ -24,11 +26,12 @@ from miniredis.keyspace.database import EXPIRE_IGNORE
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.paged_keys import PagedKey
 from miniredis.keyspace.segments.store import backing_of
+from miniredis.keyspace.write_record import WriteRecord
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ReplyError
 
 
-class Patches:
+class Patches(WriteListener):
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
         self._session: Session | None = None
@@ -47,20 +50,15 @@ class Patches:
 
     # -- collecting
 
-    def collect(self, session: Session, argv: list[bytes], is_dirty: bool) -> None:
-        """Give each pending key the commands that the log gets for the effects of this request."""
+    def on_write(self, record: WriteRecord, client: Client) -> None:
+        """Give each pending key its part of the record's commands."""
         engine = self._engine
-        effects = engine.effects
-        is_logged_form = effects.replaying or (session.is_replaying and engine.delivery.nesting == 0)
-        is_exact = is_logged_form and not effects.may_lack_keys and not session.replays_first_release
-        commands = [(each.db_index, each.argv) for each in effects.removals]
-        replay = effects.replay if effects.replay is not None else [argv] if is_dirty else []
-        commands += [(session.context.db.index, each) for each in replay]
+        is_exact = not engine.effects.may_lack_keys and not client.replays_first_release
         for index in range(engine.keyspace.statistics.used_databases):
             database = engine.keyspace.databases[index]
             backing = backing_of(database)
             if backing is not None and backing.paged.pending:
-                own = [each for db_index, each in commands if db_index == index]
+                own = [each.argv for each in record.commands if each.db_index == index]
                 for paged in backing.paged.pending if is_exact else []:
                     for each in self._patch_for(paged, database.table.resident(paged.key), own):
                         backing.paged.add_command(paged, encode_command(each))
@@ -87,7 +85,7 @@ class Patches:
     # -- running
 
     def run(self, key: bytes, value: object, commands: list[list[bytes]]) -> object:
-        """Returns the value after the commands.  As at a start, a command that fails is only logged."""
+        """Returns the value after the commands.  Raises FormatError."""
         session = self._own_session()
         ctx = session.context
         ctx.keyspace.clock.now_ms = self._engine.keyspace.now_ms
@@ -97,8 +95,8 @@ class Patches:
                 try:
                     find_for(session, self._engine.commands, argv).run(ctx, argv)
                 except (ReplyError, ValueError) as problem:
-                    text = f"A stored {argv[0].decode()} for the key {shown_key(key)} failed: {problem}"
-                    self._engine.log("warning", f"== CRITICAL == {text}")
+                    name = argv[0].decode("latin-1").upper()
+                    raise FormatError(f"a stored {name} for the key {shown_key(key)} fails: {problem}") from None
             value = ctx.db.table.get(key)
         finally:
             ctx.db.clear()

@@ -6,7 +6,8 @@ from collections import Counter
 
 import pytest
 
-from miniredis.dispatch.sinks import LogSink, Replay
+from miniredis.dispatch.sinks import LogSink
+from miniredis.keyspace.write_record import Replay
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
 

@@ -76,7 +76,7 @@ class Changes(EventSink):
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
         self.places += [(event.db_index, event.key) for event in effects.events if event.modified]
-        self.places += [(index, b"") for pair in (effects.flushed, *effects.swapped) for index in pair]
+        self.places += [(index, b"") for pair in (effects.record.flushed, *effects.record.swapped) for index in pair]
 
 
 class Restricted:

@@ -384,7 +384,7 @@ def test_a_long_read_of_one_key_sees_one_moment(shop, monkeypatch, add, query, c
     shop.server.end_turn()
     after = ask(shop.client, query)
     assert before != after and reply == (before if can_wait else after)
-    assert not shop.engine.delivery.event_sinks
+    assert not shop.engine.delivery.write_listeners
 
 
 @pytest.fixture

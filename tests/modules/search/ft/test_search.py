@@ -8,8 +8,9 @@ from collections.abc import Callable
 import pytest
 
 from miniredis.datatypes.discarded import DISCARDED, LARGE
-from miniredis.dispatch.sinks import LogSink, Replay
+from miniredis.dispatch.sinks import LogSink
 from miniredis.formats.errors import FormatError
+from miniredis.keyspace.write_record import Replay
 from miniredis.modules.loading import LoadedModules
 from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.definitions import definition_commands

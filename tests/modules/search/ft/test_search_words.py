@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.dispatch.sinks import LogSink, Replay
+from miniredis.dispatch.sinks import LogSink
+from miniredis.keyspace.write_record import Replay
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call, serving
 

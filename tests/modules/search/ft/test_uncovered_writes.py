@@ -8,8 +8,9 @@ from random import Random
 
 import pytest
 
-from miniredis.dispatch.sinks import EventSink, LogSink
-from miniredis.keyspace.effects import Effects
+from miniredis.commands.context import Client
+from miniredis.dispatch.sinks import LogSink, WriteListener
+from miniredis.keyspace.write_record import WriteRecord
 from miniredis.testing.memory import MemoryServer
 from modules.servers import call, serving
 from work import executed_lines
@@ -33,7 +34,7 @@ WRITES = ["SET app:x 1", "SET app:x 1 EX 9", "HSET app:new t a", "DEL app:old", 
 MAX_LINES = 25
 
 
-class Reports(EventSink):
+class Reports(WriteListener):
     """Stands between the engine and the indexes, and counts the commands that they are told of."""
 
     def __init__(self, server: MemoryServer) -> None:
@@ -41,9 +42,9 @@ class Reports(EventSink):
         self._indexes = server.engine.delivery.follower
         server.engine.delivery.follower = self
 
-    def on_effects(self, effects: Effects, client_id: int) -> None:
+    def on_write(self, record: WriteRecord, client: Client) -> None:
         self.count += 1
-        self._indexes.on_effects(effects, client_id)
+        self._indexes.on_write(record, client)
 
 
 def cost(setup: list[str], listener: str, commands: list[str]) -> tuple[list[int], int]:

@@ -14,7 +14,6 @@ from miniredis.commands.key_specs import READ, WRITE
 from miniredis.datatypes.table import UnavailableValue
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.keyspace.database import EXPIRE_DELETE
-from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.modules.api import Module, ModuleServer
 from miniredis.modules.builtin import VERSION
 from miniredis.modules.search.base.errors import Code, index_not_found, search_error
@@ -241,7 +240,7 @@ def _delete_documents(ctx: Context, keys: list[bytes]) -> None:
     try:
         for key in keys:
             if ctx.db.remove(key):
-                ctx.changed(NOTIFY_GENERIC, b"del", key)
+                ctx.deleted(key)
     finally:
         ctx.db = selected
 

@@ -180,9 +180,9 @@ def ft_change(ctx: Context, argv: list[bytes]) -> object:
 
 def _run_change(ctx: Context, argv: list[bytes], patterns: list[KeyPattern] | None) -> object:
     command = _parse_request(ctx, argv, writes=True)
-    dirty, logged = ctx.effects.dirty, len(ctx.effects.replay or ())
+    dirty, logged = ctx.effects.dirty, ctx.effects.record.count_own()
     reply = _run_for_node(ctx, command, command.run, argv, patterns)
-    if ctx.effects.dirty != dirty and len(ctx.effects.replay or ()) == logged:
+    if ctx.effects.dirty != dirty and ctx.effects.record.count_own() == logged:
         ctx.replay_as(argv)
     return reply
 

@@ -98,7 +98,7 @@ def _change(ctx: Context, code: CommandCode, argv: list[bytes], versions: Versio
     elif sent[0] == version or not has_existed:
         # Otherwise this node has missed a change, and keeps its version until it gets the whole item.
         version = max(version, sent[1])
-    if ctx.effects.replay is None:
+    if not ctx.effects.record.replaces_request:
         ctx.replay_as(argv)
     ctx.replay_as(versions.put(item, version))
     return reply

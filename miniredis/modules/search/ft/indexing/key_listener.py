@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Final
-
-from miniredis.dispatch.sinks import EventSink
-from miniredis.keyspace.effects import Effects
-
-#: Events that do not change what a document contains.
-UNSEEN: Final = (b"expire", b"persist")
+from miniredis.commands.context import Client
+from miniredis.dispatch.sinks import WriteListener
+from miniredis.keyspace.write_record import ChangeKind, WriteRecord
 
 
 class IndexedKeys:
@@ -39,44 +35,32 @@ class IndexedKeys:
         raise NotImplementedError
 
 
-class KeyListener(EventSink):
+class KeyListener(WriteListener):
     """The engine's follower; registered only while there is an index or a dictionary."""
 
     def __init__(self, indexed: IndexedKeys) -> None:
         self._indexed = indexed
 
-    def on_effects(self, effects: Effects, client_id: int) -> None:
+    def on_write(self, record: WriteRecord, client: Client) -> None:
         # After a reload the indexes are already those of the new data.
-        if effects.flushed and 0 in effects.flushed and not effects.is_reload:
+        if record.flushed and 0 in record.flushed and not record.is_reload:
             self._indexed.flushed()
-        if effects.swapped:
-            for first, second in effects.swapped:
-                if first != second and 0 in (first, second):
-                    self._indexed.replaced()
-        for key in effects.retimed:
-            self._indexed.expiry_changed(key)
-        events = effects.events
-        if len(events) == 1 and not effects.dropped:
-            event = events[0]
-            if event.modified and event.db_index == 0 and event.name not in UNSEEN:
-                self._indexed.key_changed(event.key)
+        for first, second in record.swapped:
+            if first != second and 0 in (first, second):
+                self._indexed.replaced()
+        changes = record.changes
+        if len(changes) == 1 and changes[0].is_followed and changes[0].kind is ChangeKind.VALUE and not record.renamed:
+            self._indexed.key_changed(changes[0].key)
             return
         seen: set[bytes] = set()
+        for old, new in record.renamed:
+            self._indexed.key_renamed(old, new)
+            seen.update((old, new))
         changed: list[bytes] = []
-        for index in range(len(events)):
-            event = events[index]
-            # The event for the new name comes next.  Events of keys that no index covers may be missing: then the
-            # other key counts as deleted or as new.
-            if event.name == b"rename_from" and event.db_index == 0 and index + 1 < len(events):
-                renamed = events[index + 1].key
-                seen.add(renamed)
-                self._indexed.keys_changed(changed)
-                changed = []
-                self._indexed.key_renamed(event.key, renamed)
-            elif event.modified and event.db_index == 0 and event.key not in seen and event.name not in UNSEEN:
-                seen.add(event.key)
-                changed.append(event.key)
-        for key in effects.dropped:
-            if key not in seen:
-                changed.append(key)
+        for change in changes:
+            if change.is_followed and change.kind is ChangeKind.EXPIRY:
+                self._indexed.expiry_changed(change.key)
+            elif change.is_followed and change.key not in seen:
+                seen.add(change.key)
+                changed.append(change.key)
         self._indexed.keys_changed(changed)
