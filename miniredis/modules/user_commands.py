@@ -5,7 +5,7 @@ and its effects are delivered when it ends.  `Deferred.fromCoroutine` cannot do 
 fires the awaited Deferred, perhaps another client's transaction, and that client would get the effects.
 
 The command itself is never replayed, because replicas and the append-only file cannot wait.  A step that does not say
-what to replay is replayed as the values of the command's keys.
+what to replay is replayed as the values of the command's keys, and of others that it has changed.
 """
 
 from __future__ import annotations
@@ -33,7 +33,8 @@ from miniredis.dispatch.gates import (
     GATE_PAUSED,
     GATE_TRACKING,
 )
-from miniredis.dispatch.routing import Routing, ask_once, positions
+from miniredis.dispatch.postponing.footprint import positions
+from miniredis.dispatch.routing import Routing, ask_once
 from miniredis.keyspace.slots import COMING, key_slot
 from miniredis.modules.user_replies import NotAReply, to_reply
 from miniredis.resp.errors import ReplyError, cannot_wait, client_error, error
@@ -66,6 +67,7 @@ class UserCode:
     def __call__(self, ctx: Context, argv: list[bytes]) -> object:
         engine = engine_of(ctx)
         session_of(ctx).dirty_before_module = -1 if engine.delivery.nesting else engine.effects.dirty
+        ctx.effects.list_keys_for_repair()
         try:
             value = self._code(ctx, argv)
         except BaseException as problem:
@@ -173,6 +175,7 @@ class AsyncCall:
     @contextmanager
     def _replaying_values(self) -> Iterator[None]:
         dirty = self._engine.effects.dirty
+        self._engine.effects.list_keys_for_repair()
         try:
             yield
         finally:

@@ -10,9 +10,9 @@ from miniredis.cluster.migration.migration import MigrationState
 from miniredis.cluster.protocol.ranges import Ranges, slots_in
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import ALL_DATABASES
 from miniredis.dispatch.contexts import session_of
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
-from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.keyspace.slots import SLOTS, key_slot
 from miniredis.resp.errors import error, not_an_integer, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
@@ -138,7 +138,7 @@ def trim_at_once(ctx: Context, slots: set[int]) -> None:
         ctx.db = database
         for key in [key for key in database.table.keys_with_prefix(b"") if key_slot(key) in slots]:
             database.remove(key)
-            ctx.changed(NOTIFY_GENERIC, b"del", key)
+            ctx.deleted(key)
     ctx.db = here
 
 
@@ -153,6 +153,7 @@ def trim_at_once(ctx: Context, slots: set[int]) -> None:
     reply="status",
     acl="keyspace dangerous",
     group="server",
+    footprint=ALL_DATABASES,
 )
 def trimslots(ctx: Context, argv: list[bytes]) -> object:
     is_replayed = session_of(ctx).gates & GATE_PRIMARY_LINK != 0

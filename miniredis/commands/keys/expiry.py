@@ -12,10 +12,10 @@ from mypy_extensions import mypyc_attr
 from miniredis.commands.arguments import INT64_MAX, INT64_MIN, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import WITHOUT_VALUE
 from miniredis.commands.key_specs import READ_KEY, UPDATE_KEY
 from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.keyspace.database import EXPIRE_DELETE
-from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.resp.errors import error, invalid_expire, printed
 
 group = CommandGroup("generic")
@@ -91,12 +91,11 @@ def expire_key(ctx: Context, key: bytes, when_ms: int) -> None:
     """Set the expiry of an existing key, or delete the key if that time has passed; report and replay it."""
     if is_over(ctx, when_ms):
         ctx.db.remove(key)
-        ctx.changed(NOTIFY_GENERIC, b"del", key)
+        ctx.deleted(key)
         ctx.replay_as([b"DEL", key])
     else:
         ctx.db.expire_at(key, when_ms)
-        ctx.db.report_expiry(key)
-        ctx.changed(NOTIFY_GENERIC, b"expire", key)
+        ctx.retimed(b"expire", key)
         if ctx.effects.replaying:
             ctx.replay_as([b"PEXPIREAT", key, b"%d" % when_ms])
 
@@ -142,6 +141,7 @@ def _expire(ctx: Context, argv: list[bytes], command: bytes, seconds: bool, abso
     summary="Sets the expiry of a key in seconds from now.",
     syntax="key seconds " + _SYNTAX,
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def expire(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"expire", seconds=True, absolute=False)
@@ -156,6 +156,7 @@ def expire(ctx: Context, argv: list[bytes]) -> object:
     summary="Sets the expiry of a key in milliseconds from now.",
     syntax="key milliseconds " + _SYNTAX,
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def pexpire(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"pexpire", seconds=False, absolute=False)
@@ -170,6 +171,7 @@ def pexpire(ctx: Context, argv: list[bytes]) -> object:
     summary="Sets the expiry of a key as a Unix time in seconds.",
     syntax="key unix-time-seconds " + _SYNTAX,
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def expireat(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"expireat", seconds=True, absolute=True)
@@ -184,6 +186,7 @@ def expireat(ctx: Context, argv: list[bytes]) -> object:
     summary="Sets the expiry of a key as a Unix time in milliseconds.",
     syntax="key unix-time-milliseconds " + _SYNTAX,
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def pexpireat(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"pexpireat", seconds=False, absolute=True)
@@ -197,13 +200,13 @@ def pexpireat(ctx: Context, argv: list[bytes]) -> object:
     summary="Removes the expiry of a key.",
     syntax="key",
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def persist(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     if not ctx.db.exists_for_write(key) or not ctx.db.persist(key):
         return 0
-    ctx.db.report_expiry(key)
-    ctx.changed(NOTIFY_GENERIC, b"persist", key)
+    ctx.retimed(b"persist", key)
     return 1
 
 
@@ -220,6 +223,7 @@ def _expiry(ctx: Context, key: bytes) -> int:
     syntax="key",
     reply="int",
     tips="nondeterministic_output",
+    footprint=WITHOUT_VALUE,
 )
 def ttl(ctx: Context, argv: list[bytes]) -> object:
     when_ms = _expiry(ctx, argv[1])
@@ -235,6 +239,7 @@ def ttl(ctx: Context, argv: list[bytes]) -> object:
     syntax="key",
     reply="int",
     tips="nondeterministic_output",
+    footprint=WITHOUT_VALUE,
 )
 def pttl(ctx: Context, argv: list[bytes]) -> object:
     when_ms = _expiry(ctx, argv[1])
@@ -249,6 +254,7 @@ def pttl(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns the Unix time in seconds at which a key expires.",
     syntax="key",
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def expiretime(ctx: Context, argv: list[bytes]) -> object:
     when_ms = _expiry(ctx, argv[1])
@@ -263,6 +269,7 @@ def expiretime(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns the Unix time in milliseconds at which a key expires.",
     syntax="key",
     reply="int",
+    footprint=WITHOUT_VALUE,
 )
 def pexpiretime(ctx: Context, argv: list[bytes]) -> object:
     return _expiry(ctx, argv[1])
