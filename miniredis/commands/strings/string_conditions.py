@@ -9,10 +9,10 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.commands.key_specs import READ_KEY, REMOVE_KEY
+from miniredis.commands.footprint import Footprint
+from miniredis.commands.key_specs import READ_KEY, REMOVE_KEY, flags_of_delex
 from miniredis.commands.lookup import read_string, write_string
 from miniredis.formats.xxh3 import digest_text
-from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.resp.errors import error, wrong_number_of_arguments
 
 group = CommandGroup("string")
@@ -37,7 +37,7 @@ def condition_holds(value: bytes | bytearray | None, condition: int, comparison:
 
 def delete_key(ctx: Context, key: bytes) -> None:
     ctx.db.remove(key)
-    ctx.changed(NOTIFY_GENERIC, b"del", key)
+    ctx.deleted(key)
     ctx.replay_as([b"DEL", key])
 
 
@@ -51,6 +51,7 @@ def delete_key(ctx: Context, key: bytes) -> None:
     summary="Deletes a key if its string, or the digest of it, meets a condition.",
     syntax="key [IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest]",
     reply="int",
+    footprint=Footprint(key_flags=flags_of_delex),
 )
 def delex(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
