@@ -153,7 +153,7 @@ class Context:
         effects = self.effects
         effects.dirty += count
         if effects.listening:
-            effects.note_change(self.db.index, key, ChangeKind.VALUE, self.db.has_followed_type(key))
+            effects.note_change(self.db.index, key, ChangeKind.VALUE, self.db.is_followed(key))
 
     def deleted(self, key: bytes) -> None:
         """Record that `key` was removed."""
@@ -165,7 +165,7 @@ class Context:
         """Record that only the expiry of `key` was modified, with the keyspace event `name`."""
         self.effects.dirty += 1
         if self.effects.listening:
-            self.effects.changed_key(self.db.index, name, key, ChangeKind.EXPIRY, self.db.has_followed_type(key))
+            self.effects.changed_key(self.db.index, name, key, ChangeKind.EXPIRY, self.db.is_followed(key))
 
     def dirty(self, count: int) -> None:
         """Add `count` to the number of changes, which decides whether to replay the command and when to save."""

@@ -369,9 +369,9 @@ class Database:
         """Remove the expiry; True if there was one."""
         return self.table.set_expiry(key, -1)
 
-    def has_followed_type(self, key: bytes) -> bool:
-        """Whether search indexes exist, and the value at `key` may be a document."""
-        return self.effects.followed is not None and _may_be_document(self.table.resident(key))
+    def is_followed(self, key: bytes) -> bool:
+        """Whether a search index may have the value at `key` as a document."""
+        return self.effects.follows(self.index, key) and _may_be_document(self.table.resident(key))
 
     def clear(self) -> None:
         """Delete all keys."""

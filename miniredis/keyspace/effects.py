@@ -146,19 +146,18 @@ class Effects:
 
     # -- changed keys
 
-    def note_change(self, db_index: int, key: bytes, kind: ChangeKind, may_be_document: bool) -> None:
+    def note_change(self, db_index: int, key: bytes, kind: ChangeKind, is_followed: bool) -> None:
         """Record a changed key.  The storage learns of expiries from the table."""
         if self._storage is not None and kind is not ChangeKind.EXPIRY:
             self._storage.key_changed(db_index, key)
-        if may_be_document and self._follows(db_index, key):
-            self.record.changes.append(Change(db_index, key, kind, is_followed=True))
-            self._alert_follower()
-        elif self.lists_keys:
-            self.record.changes.append(Change(db_index, key, kind, is_followed=False))
+        if is_followed or self.lists_keys:
+            self.record.changes.append(Change(db_index, key, kind, is_followed))
+            if is_followed:
+                self._alert_follower()
 
     def note_dropped(self, db_index: int, key: bytes) -> None:
         """Record that a value which may be a document was deleted or overwritten; only the database knows that."""
-        if self._follows(db_index, key):
+        if self.follows(db_index, key):
             self.record.changes.append(Change(db_index, key, ChangeKind.VALUE, is_followed=True))
             self._alert_follower()
 
@@ -167,7 +166,7 @@ class Effects:
         if self.concerns_follower and db_index == 0:
             self.record.renamed.append((key, new_key))
 
-    def _follows(self, db_index: int, key: bytes) -> bool:
+    def follows(self, db_index: int, key: bytes) -> bool:
         if (followed := self.followed) is None or db_index != 0:
             return False
         return (len(key) == 0 or followed.initials[key[0]] != 0) and followed.covers(key)
@@ -198,22 +197,22 @@ class Effects:
 
     def changed_event(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record a changed value with its event; call only while `listening`."""
-        may_be_document = self.followed is not None and kind & NOT_DOCUMENTS == 0
-        if may_be_document or self._storage is not None or self.lists_keys:
-            self.note_change(db_index, key, ChangeKind.VALUE, may_be_document)
+        is_followed = self.followed is not None and kind & NOT_DOCUMENTS == 0 and self.follows(db_index, key)
+        if is_followed or self._storage is not None or self.lists_keys:
+            self.note_change(db_index, key, ChangeKind.VALUE, is_followed)
         if self.records_all:
             self.events.append(Event(db_index, kind, name, key, modified=True))
 
-    def changed_key(self, db_index: int, name: bytes, key: bytes, change: ChangeKind, is_document: bool) -> None:
+    def changed_key(self, db_index: int, name: bytes, key: bytes, change: ChangeKind, is_followed: bool) -> None:
         """As `changed_event`, for a change that is the same for all types of value."""
-        self.note_change(db_index, key, change, is_document)
+        self.note_change(db_index, key, change, is_followed)
         if self.records_all:
             self.events.append(Event(db_index, NOTIFY_GENERIC, name, key, modified=True))
 
     def deleted_key(self, db_index: int, key: bytes) -> None:
         """Record that a command has removed a key; the follower has learnt that from `note_dropped`."""
         if self.listening:
-            self.changed_key(db_index, b"del", key, ChangeKind.VALUE, is_document=False)
+            self.changed_key(db_index, b"del", key, ChangeKind.VALUE, is_followed=False)
 
     def name_fields(self, fields: list[bytes]) -> None:
         """Add the changed fields to the last event; call only while `names_fields`."""
@@ -246,7 +245,7 @@ class Effects:
     def note_removal(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record an expired or evicted key: replicas delete it before they run the command."""
         if self.lists_keys:
-            self.note_change(db_index, key, ChangeKind.VALUE, may_be_document=False)
+            self.note_change(db_index, key, ChangeKind.VALUE, is_followed=False)
         if self.records_all:
             self.events.append(Event(db_index, kind, name, key, modified=True))
         if self.replaying:

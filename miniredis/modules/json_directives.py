@@ -11,7 +11,7 @@ CREATES_PATHS: Final = Directive(
     "json-auto-create-deep-paths",
     Flag(),
     "no",
-    "Create the objects that are missing on the path of a JSON command that writes. Replicas need the same value.",
+    "Create the objects that are missing on the path of a JSON command that writes.",
     "fixed recent",
 )
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from random import Random
 
 from miniredis.config.config import Config
+from miniredis.config.reader import read_lines
 from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.forkless import POLL_S
 from miniredis.dispatch.gates import GATE_LOADING, GATE_SNAPSHOT
@@ -134,7 +135,10 @@ class DiskServer(MemoryServer):
     def __init__(self, folder: Path, disk: Disk | None = None, **options: str) -> None:
         config = Config()
         for name, value in {"dir": str(folder), "save": "", "enable-debug-command": "yes", **options}.items():
-            config.assign(name.replace("_", "-"), value.encode())
+            if name.startswith("json_"):  # a module's directive, which exists only once there is an engine
+                config.load(read_lines(f"{name.replace('_', '-')} {value}".encode()))
+            else:
+                config.assign(name.replace("_", "-"), value.encode())
         super().__init__(config)
         self.set_wall_ms(time.time_ns() // 1_000_000)
         self.folder = folder

@@ -6,6 +6,7 @@ from typing import Final, cast
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import WRITES_OTHER_KEYS
 from miniredis.commands.lookup import type_name
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
 from miniredis.datatypes.table import STEP_KEYS
@@ -64,6 +65,7 @@ def scan(ctx: Context, argv: list[bytes]) -> object:
     reply="list",
     acl="dangerous",
     tips="nondeterministic_output request_policy:special response_policy:special",
+    footprint=WRITES_OTHER_KEYS,
 )
 def rm(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) == 2 and argv[1].upper() == b"HELP":

@@ -179,7 +179,7 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
         elif options.frequency >= 0 and db.access.counts:
             db.access.set_frequency(key, options.frequency)
     ctx.dirty(1)
-    ctx.effects.changed_key(db.index, b"restore", key, ChangeKind.RESTORED, db.has_followed_type(key))
+    ctx.effects.changed_key(db.index, b"restore", key, ChangeKind.RESTORED, db.is_followed(key))
     db.notify_overwritten(key, old, value)
     return OK
 

@@ -12,6 +12,7 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.stream_blocks import StreamEntry
 from miniredis.datatypes.streams.stream_groups import Consumer, ConsumerGroup
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_MAX, format_id, parse_id
+from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.streams.streams import (
     DROP_REFERENCES,
     KEEP_REFERENCES,
@@ -223,6 +224,25 @@ class Trimming:
         if not self.approximate:
             return [b"MINID", b"=", format_id(self.border)]
         return [b"MINID", b"=", format_id(stream.first_id if stream.size() > 0 else MAX_ID)]
+
+
+# -- producers
+
+
+def replay_limits(ctx: Context, key: bytes, producers: Producers) -> None:
+    """Replay both limits for message IDs, since either may have come from the configuration."""
+    seconds, most = b"%d" % producers.seconds, b"%d" % producers.most
+    ctx.replay_as([b"XCFGSET", key, b"IDMP-DURATION", seconds, b"IDMP-MAXSIZE", most])
+
+
+def record_message(
+    ctx: Context, key: bytes, stream: StreamValue, producer: bytes, message: bytes, entry_id: int
+) -> None:
+    """Remember the entry of a producer's message, and replay that."""
+    if stream.producers is None:
+        replay_limits(ctx, key, stream.needed_producers())
+    stream.needed_producers().record(producer, message, entry_id, ctx.now_ms)
+    ctx.replay_as([b"XIDMPRECORD", key, producer, message, format_id(entry_id)])
 
 
 # -- groups

@@ -6,7 +6,7 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import UPDATE_KEY
-from miniredis.commands.streams.stream_arguments import parse_strict_id, write_stream
+from miniredis.commands.streams.stream_arguments import parse_strict_id, record_message, replay_limits, write_stream
 from miniredis.datatypes.streams.stream_producers import MAX_MESSAGES, MAX_SECONDS
 from miniredis.resp.errors import error, no_such_key, syntax_error
 from miniredis.resp.replies import OK
@@ -51,6 +51,7 @@ def xcfgset(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"At least one parameter must be specified")
     if stream.set_remembered(seconds, most):
         ctx.changed_quietly(argv[1], 1)
+        replay_limits(ctx, argv[1], stream.needed_producers())
     return OK
 
 
@@ -82,6 +83,6 @@ def xidmprecord(ctx: Context, argv: list[bytes]) -> object:
             return OK
         if known > 0:
             raise error(b"IID already exists for this producer with a different stream ID")
-    stream.needed_producers().record(producer, message, entry_id, ctx.now_ms)
+    record_message(ctx, argv[1], stream, producer, message, entry_id)
     ctx.changed_quietly(argv[1], 1)
     return OK

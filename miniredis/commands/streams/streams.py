@@ -20,6 +20,7 @@ from miniredis.commands.streams.stream_arguments import (
     parse_start,
     parse_strict_id,
     read_stream,
+    record_message,
     write_stream,
 )
 from miniredis.datatypes.streams.stream_entries import encode_entries
@@ -184,8 +185,7 @@ def finish_addition(ctx: Context, stream: StreamValue, addition: Addition, argv:
             ctx.replay_as([b"XTRIM", key, *trimming.replayed(stream)])
     if producer:
         # Replayed as a separate command: with IDMP in XADD, a server with another clock could find a duplicate.
-        stream.needed_producers().record(producer, addition.message, entry_id, ctx.now_ms)
-        ctx.replay_as([b"XIDMPRECORD", key, producer, addition.message, format_id(entry_id)])
+        record_message(ctx, key, stream, producer, addition.message, entry_id)
 
 
 def find_message(ctx: Context, stream: StreamValue, addition: Addition, argv: list[bytes]) -> int:

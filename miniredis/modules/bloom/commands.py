@@ -20,7 +20,7 @@ from miniredis.modules.bloom.filters import (
 )
 from miniredis.modules.bloom.item_commands import add_to_bloom
 from miniredis.modules.bloom.old_filters import OldBloomFilter
-from miniredis.modules.bloom.settings import BloomSettings
+from miniredis.modules.bloom.settings import DEFAULT_GROWTH, BloomSettings
 from miniredis.resp.errors import error, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_double, parse_int64
 from miniredis.resp.replies import OK, MapReply, Status
@@ -55,6 +55,8 @@ def bf_reserve(ctx: Context, argv: list[bytes]) -> object:
     words = [word.upper() for word in argv[4:]]
     if b"NONSCALING" in words:
         settings.is_fixed = True
+        if ctx.client.is_replaying:
+            settings.growth = DEFAULT_GROWTH  # a filter with another one is logged as a RESTORE
     if b"EXPANSION" in words:
         at = words.index(b"EXPANSION") + 5
         if at == len(argv):

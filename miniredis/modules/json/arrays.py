@@ -52,7 +52,7 @@ def json_arrinsert(ctx: Context, argv: list[bytes]) -> object:
     path = path_of(argv[2])
     index = _index_of(argv[3])
     nodes = [parse(text) for text in argv[4:]]
-    change = Change(ctx, argv[1], path, ARRAY, b"json.arrinsert", list if index == 0 else None)
+    change = Change(ctx, argv, path, ARRAY, b"json.arrinsert", list if index == 0 else None)
     change.demand_depth(nodes)
     demand_room(ctx, change.places(), sum(map(len, argv[4:])))
     if path.is_legacy:
@@ -168,7 +168,7 @@ def json_arrpop(ctx: Context, argv: list[bytes]) -> object:
         index = -1 if words else LAST
     if path.is_legacy and form != FORMAT_STRINGS:
         raise ReplyError(b"Legacy paths are supported only with FORMAT STRINGS")
-    change = Change(ctx, argv[1], path, ARRAY if path.is_legacy else NON_EMPTY_ARRAY, b"json.arrpop")
+    change = Change(ctx, argv, path, ARRAY if path.is_legacy else NON_EMPTY_ARRAY, b"json.arrpop")
     if path.is_legacy:
         change.demand_one(path.full)
 
@@ -196,7 +196,7 @@ def json_arrpop(ctx: Context, argv: list[bytes]) -> object:
 def json_arrtrim(ctx: Context, argv: list[bytes]) -> object:
     path = path_of(argv[2])
     start, stop = _index_of(argv[3]), _index_of(argv[4])
-    change = Change(ctx, argv[1], path, ARRAY, b"json.arrtrim")
+    change = Change(ctx, argv, path, ARRAY, b"json.arrtrim")
     if path.is_legacy:
         change.demand_one(path.full)
 

@@ -9,11 +9,11 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.commands.footprint import NAMED_KEYS, Footprint
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.json.bson import parse_bson
-from miniredis.modules.json.creation import Missing, creates_paths, find_or_plan, names_at_end
+from miniredis.modules.json.creation import Missing, PlaceReplay, creates_paths, find_or_plan, replay_by_place
 from miniredis.modules.json.documents import (
     Place,
     definite_place,
@@ -119,7 +119,10 @@ def _demand_depth(targets: list[_Target], node: Json) -> None:
             raise too_deep()
 
 
-def _put(document: JsonValue, targets: list[_Target], node: Json, merges: bool = False) -> bool:
+def _put(
+    document: JsonValue, targets: list[_Target], node: Json, argv: list[bytes], replay: PlaceReplay | None,
+    merges: bool = False,
+) -> bool:  # fmt: skip
     """Write the value to the targets, or merge it into them; return whether anything changed."""
     changed = False
     for number, (keys, name) in enumerate(targets):
@@ -128,37 +131,38 @@ def _put(document: JsonValue, targets: list[_Target], node: Json, merges: bool =
             continue  # an earlier target contained this one and was replaced
         # Each target gets its own copy, so that later changes affect only one.
         value = copy_of(node) if number else node
-        if name is None:
-            if merges:
-                _merge_at(place, value)
-            else:
-                place.put(value)
-            changed = True
+        if name is None and merges:
+            _merge_at(place, value)
+        elif name is None:
+            place.put(value)
         elif isinstance(place.node, dict) and name not in place.node:
             document.put_name(place.node, name, value)
-            changed = True
+        else:
+            continue
+        changed = True
+        if replay is not None:
+            replay.add(argv[0], keys if name is None else [*keys, name], argv[3:])
     return changed
 
 
-def _may_create(ctx: Context, root: Json, path: Path, condition: bytes) -> bool:
-    """Whether objects on the path may be missing, and are to be created then."""
-    if condition == b"XX" or (path.is_definite and (path.is_root() or path.owners(root))):
-        return False
-    return creates_paths(ctx, path)
-
-
 def _write(
-    ctx: Context, document: JsonValue, path: Path, condition: bytes, node: Json, size: int, merges: bool = False
-) -> bool:
-    """Write the value to all places at the path, or merge it into them; return whether anything changed.
-
-    `size` is the length of its text.
-    """
+    ctx: Context, argv: list[bytes], document: JsonValue | None, path: Path, condition: bytes, node: Json,
+    merges: bool = False, of_mset: PlaceReplay | None = None,
+) -> JsonValue | None:  # fmt: skip
+    """Write the value of a JSON.SET or JSON.MERGE to all places at its path; None if nothing has changed."""
+    replay = of_mset
+    if document is None:
+        if not creates_paths(ctx, is_needed=True) or len(path.last_names()) != len(path.steps):
+            raise error(NOT_AT_ROOT)
+        document, replay = JsonValue({}), replay or PlaceReplay(argv[1])
+        replay.use_whole_document()
     draft = draft_of(ctx, document)
     root = draft.tree
     missing: list[Missing] = []
     targets: list[_Target] = []
-    places = find_or_plan(path, root) if _may_create(ctx, root, path, condition) else []
+    may_create = condition != b"XX" and not (path.is_definite and (path.is_root() or path.owners(root)))
+    is_needed = may_create and ctx.client.is_replaying and (condition == b"NX" or not path.find(root))
+    places = find_or_plan(path, root) if may_create and creates_paths(ctx, is_needed) else []
     for place in places:
         if isinstance(place, Missing):
             missing.append(place)
@@ -169,13 +173,17 @@ def _write(
     _demand_depth(targets, node)
     if missing and max([place.depth() for place in missing]) + depth_of(node) > DEEPEST:
         raise too_deep()
-    demand_room(ctx, len(targets) + len(missing), size)
+    demand_room(ctx, len(targets) + len(missing), len(argv[3]))
+    if may_create and replay is None:
+        replay = replay_by_place(ctx, argv[1], path, root)
     for absent in missing:
-        absent.create(draft, copy_of(node))
-    if not _put(draft, targets, node, merges) and not missing:
-        return False
+        absent.create(draft, copy_of(node), replay)
+    if not _put(draft, targets, node, argv, replay, merges) and not missing:
+        return None
     document.take(draft)
-    return True
+    if replay is not None and of_mset is None:
+        replay.record(ctx, document)
+    return document
 
 
 def _write_packed(document: JsonValue, path: Path, condition: bytes, value: bytes) -> bool | None:
@@ -192,13 +200,6 @@ def _write_packed(document: JsonValue, path: Path, condition: bytes, value: byte
         return None
     document.splice(end - 1, end - 1, b"".join([b"," if end - start > 2 else b"", serialize(name), b":", value]))
     return True
-
-
-def _new_document(ctx: Context, path: Path) -> JsonValue:
-    """The document for a path below the root of a key that does not exist."""
-    if not creates_paths(ctx, path) or len(names_at_end(path)) != len(path.steps):
-        raise error(NOT_AT_ROOT)
-    return JsonValue({})
 
 
 def _merge_at(place: Place, patch: Json) -> None:
@@ -256,17 +257,11 @@ def json_set(ctx: Context, argv: list[bytes]) -> object:
             node = options.value_of(ctx, argv[3])
             if document is None and options.condition == b"XX":
                 return None
-            document = document or _new_document(ctx, path)
-            changed = _write(ctx, document, path, options.condition, node, len(argv[3]))
-        if document is None or not changed:
+            document = _write(ctx, argv, document, path, options.condition, node)
+        if document is None or changed is False:
             return None
     edited(ctx, key, document, b"json.set")
     return OK
-
-
-def _cut_triples(argv: list[bytes], key: bytes, value: object) -> list[list[bytes]]:
-    places = [at for at in range(1, len(argv), 3) if argv[at] == key]
-    return [[b"json.set", *argv[places[0] : places[0] + 3]]] if len(places) == 1 else []
 
 
 @documents.command(
@@ -278,20 +273,20 @@ def _cut_triples(argv: list[bytes], key: bytes, value: object) -> list[list[byte
     summary="Sets JSON values in several keys.",
     syntax="key path json [key path json ...]",
     acl="only json write",
-    footprint=Footprint(cut=_cut_triples),
 )
 def json_mset(ctx: Context, argv: list[bytes]) -> object:
+    """It is replayed as a JSON.SET for each place, since the setting also decides when its paths are followed."""
     if creates_paths(ctx):
         return _mset_creating_paths(ctx, argv)
-    asked: list[tuple[bytes, list[_Target] | None, JsonValue]] = []
+    asked: list[tuple[list[bytes], list[_Target] | None, JsonValue]] = []
     # Check all arguments before the first change.
     for at in range(1, len(argv), 3):
         document = write_document(ctx, argv[at])
         if at + 2 >= len(argv):
             raise wrong_number_of_arguments(b"json.mset")
-        path, text = path_of(argv[at + 1]), argv[at + 2]
+        path, text, single = path_of(argv[at + 1]), argv[at + 2], [b"JSON.SET", *argv[at : at + 3]]
         if path.is_root():
-            asked.append((argv[at], None, packed_document(text, DEEPEST) or JsonValue(parse(text))))
+            asked.append((single, None, packed_document(text, DEEPEST) or JsonValue(parse(text))))
             continue
         if document is None:
             raise error(NOT_AT_ROOT)
@@ -299,16 +294,20 @@ def json_mset(ctx: Context, argv: list[bytes]) -> object:
         node = parse(text)
         _demand_depth(places, node)
         demand_room(ctx, len(places), len(text))
-        asked.append((argv[at], places, JsonValue(node)))
-    for key, targets, value in asked:
+        asked.append((single, places, JsonValue(node)))
+    for single, targets, value in asked:
+        key = single[1]
         document = write_document(ctx, key) or JsonValue(None)
         if targets is None:
             document.become(value)
+            ctx.replay_as(single)
         else:
-            draft = draft_of(ctx, document)
-            if not _put(draft, targets, value.tree):
+            draft, replay = draft_of(ctx, document), PlaceReplay(key) if ctx.effects.replaying else None
+            if not _put(draft, targets, value.tree, single, replay):
                 continue
             document.take(draft)
+            if replay is not None:
+                replay.record(ctx, document)
         edited(ctx, key, document, b"json.mset")
     return OK
 
@@ -318,24 +317,25 @@ def _mset_creating_paths(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 3 != 1:
         raise wrong_number_of_arguments(b"json.mset")
     changed: dict[bytes, JsonValue] = {}
+    replays = {key: PlaceReplay(key) for key in argv[1::3]}
     for at in range(1, len(argv), 3):
         key, path, node = argv[at], path_of(argv[at + 1]), parse(argv[at + 2])
         document = changed.get(key)
         if document is None:
             # All changes are made in copies, so that an error in a later one changes nothing.
             stored = write_document(ctx, key)
-            if stored is not None:
-                document = JsonValue(copy_of(stored.root))
-            elif path.is_root():
-                document = JsonValue(None)
-        document = document or _new_document(ctx, path)
+            document = None if stored is None else JsonValue(copy_of(stored.root))
         if path.is_root():
+            document = document or JsonValue(None)
             document.replace(node)
-        elif not _write(ctx, document, path, b"", node, len(argv[at + 2])):
-            continue
-        changed[key] = document
+            replays[key].add(b"JSON.SET", [], [argv[at + 2]])
+        else:
+            document = _write(ctx, [b"JSON.SET", *argv[at : at + 3]], document, path, b"", node, of_mset=replays[key])
+        if document is not None:
+            changed[key] = document
     for key, document in changed.items():
         edited(ctx, key, document, b"json.mset")
+        replays[key].record(ctx, document)
     return OK
 
 
@@ -364,8 +364,8 @@ def json_merge(ctx: Context, argv: list[bytes]) -> object:
     elif document is None and path.is_root():
         document = JsonValue(patch)
     else:
-        document = document or _new_document(ctx, path)
-        if not _write(ctx, document, path, b"", patch, len(argv[3]), merges=True):
+        document = _write(ctx, argv, document, path, b"", patch, merges=True)
+        if document is None:
             return None
     edited(ctx, key, document, b"json.merge")
     return OK

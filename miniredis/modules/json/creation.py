@@ -1,15 +1,49 @@
-"""Creates the objects that are missing on a path, if json-auto-create-deep-paths is set."""
+"""Creates the objects that are missing on a path, if json-auto-create-deep-paths is set.
+
+A write whose path meets a missing object does other things with that setting than without it.  Its record must not
+depend on the setting, so it is replayed place by place, with paths that exist.
+"""
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 from miniredis.modules.api import Context
+from miniredis.modules.json.packing import Keys
 from miniredis.modules.json.path import Path
-from miniredis.modules.json.query import Match, Names, Walk
-from miniredis.modules.json.text import Json
+from miniredis.modules.json.path_parser import LONGEST_PATH
+from miniredis.modules.json.query import Match, Walk
+from miniredis.modules.json.text import Json, serialize
 from miniredis.modules.json.value import JsonValue
 from miniredis.modules.json_directives import CREATES_PATHS
+
+
+class PlaceReplay:
+    """Collects a command for each changed place of one document, in the order of the changes."""
+
+    def __init__(self, key: bytes) -> None:
+        self._key = key
+        #: None if the whole document is replayed.
+        self._commands: list[list[bytes]] | None = []
+
+    def add(self, name: bytes, keys: Keys, arguments: list[bytes]) -> None:
+        """Servers differ in how a path escapes a name, so such a name is not used."""
+        if self._commands is not None:
+            path = b"$" + b"".join([b"[%b]" % serialize(key) for key in keys])
+            if b"\\" in path or "" in keys or len(path) >= LONGEST_PATH:
+                self._commands = None
+            else:
+                self._commands.append([name, self._key, path, *arguments])
+
+    def use_whole_document(self) -> None:
+        self._commands = None
+
+    def record(self, ctx: Context, document: JsonValue) -> None:
+        """Call this after the last change."""
+        if self._commands is None and ctx.effects.replaying:
+            ctx.replay_as([b"JSON.SET", self._key, b"$", serialize(document.root)])
+        for argv in self._commands or []:
+            ctx.replay_as(argv)
 
 
 class Missing(NamedTuple):
@@ -21,7 +55,13 @@ class Missing(NamedTuple):
     def depth(self) -> int:
         return len(self.owner.keys()) + len(self.names)
 
-    def create(self, document: JsonValue, value: Json) -> None:
+    def create(self, document: JsonValue, value: Json, replay: PlaceReplay | None) -> None:
+        self._put(document, value)
+        if replay is not None:
+            first = cast("dict[str, Json]", self.owner.node)[self.names[0]]
+            replay.add(b"JSON.SET", [*self.owner.keys(), self.names[0]], [serialize(first)])
+
+    def _put(self, document: JsonValue, value: Json) -> None:
         node = self.owner.node
         for name in self.names[:-1]:
             if not isinstance(node, dict):
@@ -40,26 +80,22 @@ class Missing(NamedTuple):
         return found
 
 
-def creates_paths(ctx: Context, path: Path | None = None) -> bool:
-    # A command is logged only if it changed something: if its one place is missing, the setting was on then.
-    if ctx.client.is_replaying and path is not None and path.is_static():
-        return True
-    return ctx.server.config.flag(CREATES_PATHS.name)
+def creates_paths(ctx: Context, is_needed: bool = False) -> bool:
+    """`is_needed`: the command would change nothing otherwise.
+
+    Releases up to 0.6 and Redis log such a write as it was received, but only if it has changed something.
+    """
+    return (is_needed and ctx.client.is_replaying) or ctx.server.config.flag(CREATES_PATHS.name)
 
 
-def names_at_end(path: Path) -> list[str]:
-    """The names with which the path ends: only these can be created."""
-    names: list[str] = []
-    for step in reversed(path.steps):
-        if not isinstance(step, Names) or len(step.names) != 1:
-            break
-        names.append(step.names[0])
-    return names[::-1]
+def replay_by_place(ctx: Context, key: bytes, path: Path, root: Json) -> PlaceReplay | None:
+    """None if a write to this path can be replayed as it was received."""
+    return PlaceReplay(key) if ctx.effects.replaying and path.lacks_last_names(root) else None
 
 
 def find_or_plan(path: Path, root: Json) -> list[Match | Missing]:
     """The nodes at the path and the places where one can be created, in document order."""
-    names = names_at_end(path)
+    names = path.last_names()
     places: list[Match | Missing] = []
     for match in Walk(root).find(path.steps[: len(path.steps) - len(names)], root):
         found = match

@@ -8,7 +8,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.keyspace.effects import NOTIFY_MODULE
-from miniredis.modules.json.creation import Missing, creates_paths, find_or_plan
+from miniredis.modules.json.creation import Missing, PlaceReplay, creates_paths, find_or_plan, replay_by_place
 from miniredis.modules.json.packing import MAX_PACKED_VALUES, Keys, pack
 from miniredis.modules.json.path import Path
 from miniredis.modules.json.sizes import dict_bytes
@@ -220,14 +220,21 @@ class Change:
     """
 
     def __init__(
-        self, ctx: Context, key: bytes, path: Path, kind: Kind, event: bytes, start: Callable[[], Json] | None = None
+        self,
+        ctx: Context,
+        argv: list[bytes],
+        path: Path,
+        kind: Kind,
+        event: bytes,
+        start: Callable[[], Json] | None = None,
     ) -> None:
         self._ctx = ctx
-        self._key = key
+        self._argv = argv
+        self._replay: PlaceReplay | None = None
         self._path = path
         self._kind = kind
         self._event = event
-        document = write_document(ctx, key)
+        document = write_document(ctx, argv[1])
         if document is None:
             raise no_document()
         self._document = document
@@ -243,8 +250,10 @@ class Change:
         self._draft = draft_of(ctx, document)
         root = self._draft.tree
         self.found = path.find(root, self._places)
-        if start is not None and creates_paths(ctx, path):
-            self._plan_creation(root, start)
+        if start is not None:
+            self._replay = replay_by_place(ctx, argv[1], path, root)
+            if creates_paths(ctx, is_needed=ctx.client.is_replaying and not self.places()):
+                self._plan_creation(root, start)
 
     def _plan_creation(self, root: Json, start: Callable[[], Json]) -> None:
         self.found, self._places = [], []
@@ -279,7 +288,7 @@ class Change:
         """
         replies: list[object] = []
         for place_to_create, value in self._missing:
-            place_to_create.create(self._draft, value)
+            place_to_create.create(self._draft, value, self._replay)
         has_changed = bool(self._missing)
         fits = self._kind.fits
         try:
@@ -292,6 +301,8 @@ class Change:
                     replies.append(change(place))
                     place.finish()
                     has_changed = True
+                    if self._replay is not None:
+                        self._replay.add(self._argv[0], self._places[number], self._argv[3:])
                 elif gone is not None:
                     replies.append(gone())
                 else:
@@ -300,7 +311,9 @@ class Change:
             # After an error the earlier changes remain, here and wherever the command is replayed.
             if has_changed:
                 self._document.take(self._draft)
-                edited(self._ctx, self._key, self._document, self._event)
+                edited(self._ctx, self._argv[1], self._document, self._event)
+                if self._replay is not None:
+                    self._replay.record(self._ctx, self._document)
         return replies
 
     def reply(self, replies: list[object]) -> object:

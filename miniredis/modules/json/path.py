@@ -64,15 +64,19 @@ class Path:
             for step in self.steps
         )
 
-    def find(self, root: Json, places: list[Keys] | None = None) -> list[Json]:
-        """All matching nodes, in document order; `places` must be empty, and gets the keys of each."""
+    def find(self, root: Json, places: list[Keys] | None = None, without_last: int = 0) -> list[Json]:
+        """All matching nodes, in document order; `places` must be empty, and gets the keys of each.
+
+        `without_last`: so many steps at the end of the path are left out.
+        """
         if self._plan is not None:
-            nodes = select(self._plan, root, FREE_OPERATIONS, places)
+            plan = self._plan[:-without_last] if without_last else self._plan
+            nodes = select(plan, root, FREE_OPERATIONS, places)
             if nodes is None:
-                nodes = select(self._plan, root, most_operations(root), places)
+                nodes = select(plan, root, most_operations(root), places)
             if nodes is not None:
                 return nodes
-        matches = Walk(root).find(self.steps, root)
+        matches = Walk(root).find(self.steps[: len(self.steps) - without_last], root)
         if places is not None:
             places += [match.keys() for match in matches]
         return [match.node for match in matches]
@@ -121,12 +125,34 @@ class Path:
         last = self.steps[-1]
         return last.names[0] if isinstance(last, Names) else None
 
+    def last_names(self) -> list[str]:
+        """The names with which the path ends."""
+        names: list[str] = []
+        for step in reversed(self._plan if self._plan is not None else list[object](self.steps)):
+            name = step.names[0] if isinstance(step, Names) and len(step.names) == 1 else step
+            if not isinstance(name, str):
+                break
+            names.append(name)
+        return names[::-1]
+
+    def lacks_last_names(self, root: Json) -> bool:
+        """Whether the path leads to an object that lacks the next of `last_names`."""
+        names = self.last_names()
+        for start in self.find(root, None, len(names)) if names else []:
+            node = start
+            for name in names:
+                if not isinstance(node, dict):
+                    break
+                if name not in node:
+                    return True
+                node = node[name]
+        return False
+
     def owners(self, root: Json) -> list[Keys]:
         """The keys of the node at a static path without its last step, if there is one."""
         places: list[Keys] = []
-        if self._plan is not None and select(self._plan[:-1], root, FREE_OPERATIONS, places) is not None:
-            return places
-        return [match.keys() for match in Walk(root).find(self.steps[:-1], root)]
+        self.find(root, places, without_last=1)
+        return places
 
     @property
     def steps(self) -> list[Step]:

@@ -73,7 +73,7 @@ def _put_result(place: Place, operation: Operation, operand: Json) -> object:
 
 def _calculate(ctx: Context, argv: list[bytes], operation: Operation, event: bytes) -> object:
     path = path_of(argv[2])
-    change = Change(ctx, argv[1], path, NUMBER, event, int if operation is Operation.ADD else None)
+    change = Change(ctx, argv, path, NUMBER, event, int if operation is Operation.ADD else None)
     if path.is_legacy and ctx.resp == 2:
         change.demand_one(path.full)
     operand = parse(argv[3], b"ERR ", is_whole=True) if change.places() else 0
@@ -133,7 +133,7 @@ def json_numpowby(ctx: Context, argv: list[bytes]) -> object:
 def json_strappend(ctx: Context, argv: list[bytes]) -> object:
     path = path_of(argv[2] if len(argv) > 3 else b".")
     text = argv[3] if len(argv) > 3 else argv[2]
-    change = Change(ctx, argv[1], path, STRING, b"json.strappend", str)
+    change = Change(ctx, argv, path, STRING, b"json.strappend", str)
     if path.is_legacy:
         change.demand_one(path.full)
     if not change.places():
@@ -191,7 +191,7 @@ def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
     if length:
         return length if path.is_legacy else [length]
     nodes = [parse(text) for text in argv[3:]]
-    change = Change(ctx, argv[1], path, ARRAY, b"json.arrappend", list)
+    change = Change(ctx, argv, path, ARRAY, b"json.arrappend", list)
     change.demand_depth(nodes)
     demand_room(ctx, change.places(), sum(len(text) for text in argv[3:]))
     if path.is_legacy:
@@ -209,7 +209,7 @@ def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
 )
 def json_toggle(ctx: Context, argv: list[bytes]) -> object:
     path = path_of(argv[2])
-    change = Change(ctx, argv[1], path, BOOLEAN, b"json.toggle")
+    change = Change(ctx, argv, path, BOOLEAN, b"json.toggle")
     if path.is_legacy:
         change.demand_one(path.full)
 

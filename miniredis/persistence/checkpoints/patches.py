@@ -96,7 +96,8 @@ class Patches(WriteListener):
                     find_for(session, self._engine.commands, argv).run(ctx, argv)
                 except (ReplyError, ValueError) as problem:
                     name = argv[0].decode("latin-1").upper()
-                    raise FormatError(f"a stored {name} for the key {shown_key(key)} fails: {problem}") from None
+                    cause = problem.message.decode(errors="replace") if isinstance(problem, ReplyError) else problem
+                    raise FormatError(f"a stored {name} for the key {shown_key(key)} fails: {cause}") from None
             value = ctx.db.table.get(key)
         finally:
             ctx.db.clear()

@@ -5,6 +5,8 @@ from random import Random
 
 import pytest
 
+from miniredis.persistence.loading import LoadError
+from miniredis.resp.encoder import encode_command
 from persistence.checkpoints.test_limits import MB, OK, VALUE, close, figure, store
 
 LIMIT = {"hot_memory": "1mb"}
@@ -84,6 +86,47 @@ def test_a_command_that_reads_undeclared_keys_writes_the_value(begin, small_page
     run(server, "CMS.MERGE k 1 other")
     server.checkpoint()
     assert begin("copy", **LIMIT).digest() == server.digest()
+
+
+USERS = json.dumps({"users": [{"name": text} for text in TEXTS]}).replace(" ", "")
+
+
+def stored_as(server, command):
+    """Add a command to the patch of the key `k`, as an earlier release or a defect would."""
+    paged = server.engine.keyspace.databases[0].table.backing.paged
+    paged.add_command(paged.by_key[b"k"], encode_command(command.encode().split()))
+    server.checkpoint()
+
+
+@pytest.mark.parametrize("others", [LIMIT, {"aof_checkpoints": "no"}])
+def test_a_patch_does_not_depend_on_the_settings_of_its_reader(begin, small_pages, others):
+    run(server := begin(**LIMIT), f"JSON.SET k $ {USERS}; JSON.SET k $.users[0].n 1")
+    server.checkpoint()
+    run(server, "JSON.NUMINCRBY k $.users[*].n 1")
+    server.checkpoint()
+    assert server.engine.keyspace.databases[0].table.backing.paged.recorded(b"k").patches
+    assert begin("copy", json_auto_create_deep_paths="yes", **others).digest() == server.digest()
+
+
+def test_a_patch_of_release_0_6_creates_the_paths_that_it_needs(begin, small_pages):
+    run(server := begin(**LIMIT), f"JSON.SET k $ {USERS}")
+    server.checkpoint()
+    run(server, "JSON.SET k $.visits 1")
+    stored_as(server, "json.set k $.users[*].prefs.mail true")
+    assert begin("copy", **LIMIT).client().run("JSON.GET k $.users[*].prefs.mail").count(b"true") == len(TEXTS)
+
+
+def test_a_patch_that_fails_is_damage(begin, small_pages):
+    run(server := begin(**LIMIT), f"HSET k {PAIRS}")
+    server.checkpoint()
+    run(server, "HSET k a b")
+    stored_as(server, "hincrby k a 1")
+    client = begin("copy", **LIMIT).client()
+    reply = client.run("HGET k a")
+    assert reply.startswith(b"-ERR") and b"a stored HINCRBY for the key 'k' fails: ERR hash value is not" in reply
+    assert client.run("DEL k") == b":1\r\n"
+    with pytest.raises(LoadError, match="a stored HINCRBY for the key 'k' fails"):
+        begin("copy", aof_checkpoints="no")
 
 
 def test_a_value_is_written_again_when_its_patches_have_paid_for_that(begin, small_pages):
