@@ -397,6 +397,82 @@ def test_no_folder_has_too_many_files() -> None:
     assert {str(folder): count for folder, count in counts.items() if count > MAX_FILES} == {}, "group by subject"
 
 
+#: What acts on behalf of all commands.  It asks their footprints and the records of their writes.
+MECHANISMS = ("dispatch/", "keyspace/", "persistence/", "replication/", "cluster/", "modules/search/ft/indexing/")
+#: These read the commands of stored files, whose writer may be an old release or another server.
+READERS_OF_LOGS = {
+    "dispatch/replay.py",
+    "keyspace/segments/assembly.py",
+    "keyspace/segments/text.py",
+    "persistence/checks/check_aof.py",
+    "persistence/history/timeline.py",
+}
+#: Options, values of directives and types that are spelt like a command; and a request that may have a password.
+OTHER_WORDS = {
+    "dispatch/acl/secrets.py": {b"migrate"},
+    "cluster/migration/moving.py": {b"copy", b"keys"},
+    "dispatch/clients/clients.py": {b"type"},
+    "dispatch/failed_writes.py": {b"set"},
+    "keyspace/field_expiry.py": {b"set"},
+    "replication/incoming.py": {b"swapdb", b"flushdb"},
+}
+
+
+def compared_words(tree: ast.AST) -> Iterator[tuple[int, bytes]]:
+    """The constants that are compared, matched or kept in a table.  A list is a command to send."""
+    for node in nodes_of(tree):
+        found: list[ast.AST | None] = []
+        if isinstance(node, ast.Compare):
+            sides = [node.left, *node.comparators]
+            found = [each for side in sides for each in (side.elts if isinstance(side, ast.List) else [side])]
+        elif isinstance(node, ast.MatchValue):
+            found = [node.value]
+        elif isinstance(node, ast.Set | ast.Tuple):
+            found = list(node.elts)
+        elif isinstance(node, ast.Dict):
+            found = list(node.keys)
+        elif isinstance(node, ast.Assign | ast.AnnAssign) and node.col_offset == 0:
+            found = [node.value]
+        elif isinstance(node, ast.Call) and re.search(r"(^(frozen)?set|swith)$", ast.unparse(node.func)):
+            found = list(ast.walk(node))
+        for each in found:
+            if isinstance(each, ast.Constant) and isinstance(each.value, bytes):
+                yield each.lineno, each.value.lower()
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "a == b'DEL'",
+        "A = (b'del', b'x')",
+        "A = {b'del': 1}",
+        "frozenset([b'del'])",
+        "a.startswith(b'del')",
+        "A = b'del'",
+    ],
+)
+def test_a_compared_name_is_found_in_any_form(text: str) -> None:
+    assert (1, b"del") in compared_words(ast.parse(text))
+
+
+def test_mechanisms_compare_no_names_of_commands_on_data() -> None:
+    from miniredis.commands.declaration import READONLY, WRITE
+
+    from oracle.side_effects import every_command
+
+    on_data = [each for each in every_command() if each.flags & (READONLY | WRITE) and each.group != "scripting"]
+    names = {each.full_name for each in on_data}
+    names |= {name.partition(b".")[0] + b"." for name in names}  # the prefixes of modules
+    wrong = [
+        f"{source.at(line)}: {word!r}"
+        for source in SOURCES
+        if (path := "/".join(source.parts)).startswith(MECHANISMS) and path not in READERS_OF_LOGS
+        for line, word in compared_words(source.tree)
+        if word in names and word not in OTHER_WORDS.get(path, ())
+    ]
+    assert not wrong, "declare it in the command's footprint:\n" + "\n".join(wrong)
+
+
 def name_words(name: str) -> set[str]:
     """The words of a name: the same for `EventHandler`, `event_handler` and `eventHandler`."""
     return {word.lower() for word in re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", name)}
