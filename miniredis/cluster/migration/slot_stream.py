@@ -38,9 +38,9 @@ from miniredis.keyspace.write_record import WriteRecord
 from miniredis.resp.bytework import mark_of_key
 
 #: The most credit that writers can save during the first snapshot.
-MAX_CREDIT_BYTES: Final = 4 << 20
+MAX_CREDIT_BYTES: int = 4 << 20
 #: Their credit when nothing waits to be sent.
-MIN_CREDIT_BYTES: Final = 32 << 10
+MIN_CREDIT_BYTES: int = 32 << 10
 #: With more unsent commands than this, writers get back only one byte in SMALL_SHARE.
 MAX_BUFFER_BYTES: Final = 16 << 20
 SMALL_SHARE: Final = 64
@@ -290,6 +290,7 @@ class Throttle(Rule):
 
     def hold(self, stream: SlotStream) -> None:
         if stream not in self._queues:
+            # rare: a move slows its writers
             self._queues[stream] = WaitQueue()
             self._admission.gates |= GATE_SLOT_EXPORT
 
