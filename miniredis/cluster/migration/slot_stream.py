@@ -168,6 +168,7 @@ class SlotStream(Batches):
             if mark_of_key(self.begun, change.key) and not (can_send and key_slot(change.key) in sent_slots):
                 self._make_stale(change.db_index, change.key)
         for call in calls if can_send else []:
+            # rare: a move sends a logged command
             self._send(call)
         for database, key in [] if can_send else places:
             self._make_stale(database.index, key)

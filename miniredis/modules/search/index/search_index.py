@@ -46,7 +46,7 @@ from miniredis.modules.search.index.vector import VectorField
 #: The details of a tag's posting: no positions.
 TAG_DETAIL: Final = make_detail(1, 1, [])
 #: Clean the postings only after at least this many deletions.
-MIN_GARBAGE: Final = 1000
+MIN_GARBAGE: int = 1000
 #: Or after deletions of documents with so many bytes in the index.
 MIN_GARBAGE_BYTES: Final = 1 << 20
 #: The terms that one deletion removes at most; cleaning removes any others.
