@@ -49,7 +49,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial waiting computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
-.PHONY: latest-compiled arm64 image mutants on-disk simulate help format-c
+.PHONY: latest-compiled arm64 image mutants plants on-disk simulate help format-c
 .PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked nightly-simulations
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
@@ -258,10 +258,17 @@ fuzz: $(TEST_VENV)/complete
 	@MINIREDIS_MIXED_SECONDS=$(SECONDS) PYTHONPATH=. $(PY) -m pytest --no-skips -q tests/oracle/datatypes/test_mixed.py
 
 ## mutants: change the rules in tests/mutants/rules.py one place at a time; each change must fail a test or have a reason
-mutants: $(CLIENT_METHODS)
+mutants: $(CLIENT_METHODS) $(TEST_VENV)/mutants
+	@PYTHONPATH=.:tests $(PY) -m mutants.run $(ARGS)
+
+## plants: how many planted bugs the simulation finds, then new seeds; hours, but a second call resumes; ARGS=--help
+plants: $(CLIENT_METHODS) $(TEST_VENV)/mutants build/compiled/installed
+	@PYTHONPATH=.:tests $(PY) -m mutants.power $(ARGS)
+
+$(TEST_VENV)/mutants: $(TEST_VENV)/installed
 	@$(PY) tests/requirements.py mutants > build/requirements-mutants.txt
 	@$(call pip,$(PY),install -r build/requirements-mutants.txt)
-	@PYTHONPATH=.:tests $(PY) -m mutants.run $(ARGS)
+	@touch $@
 
 ## soak: a mixed load for an hour, or SECONDS of it: flat memory, no unhandled error; then crowds of clients
 soak: SECONDS = 3600

@@ -11,7 +11,6 @@ from __future__ import annotations
 import gc
 import inspect
 import os
-import re
 import signal
 import sys
 import textwrap
@@ -20,41 +19,17 @@ from collections.abc import Iterator
 from contextlib import suppress
 from types import CodeType, FunctionType
 
-import parso
 import pytest
 from cosmic_ray.ast import ast_nodes, get_ast
 from cosmic_ray.mutating import mutate_code
-from cosmic_ray.operators.operator import Operator
-from cosmic_ray.operators.provider import OperatorProvider
 
+from mutants.operators import DropCheck, likely_mistakes
 from mutants.rules import REASONS, SUBJECTS
 
-#: Of the replacements of one operator by every other, only the likely mistakes: most of the rest are type errors.
-OPERATORS = re.compile(
-    r"AddNot|Replace(True|False|And|Or|Break|Continue)With.*|NumberReplacer|ZeroIterationForLoop|.*_Delete_(Not|USub)"
-    r"|.*_(Add_Sub|Sub_Add|Sub_BitAnd|Mul_FloorDiv|FloorDiv_Mul|BitAnd_BitOr|BitOr_BitAnd|LShift_RShift|RShift_LShift)"
-    r"|.*_(Eq_NotEq|NotEq_Eq|Is_IsNot|IsNot_Is|Lt_LtE|LtE_Lt|Gt_GtE|GtE_Gt|Lt_Gt|Gt_Lt|LtE_GtE|GtE_LtE)"
-)
 #: A mutant that computes for longer is taken for an endless loop.
 CPU_LIMIT_S = 30
 PASSED = 255
 EXPLAINED = {name for names in REASONS.values() for name in names}
-
-
-class DropCheck(Operator):
-    """Makes the condition of an `if` false, as if the check had been forgotten."""
-
-    def mutation_positions(self, node):
-        if node.type == "if_stmt":
-            yield node.children[1].start_pos, node.children[1].end_pos
-
-    def mutate(self, node, index):
-        node.children[1] = parso.parse(" False")
-        return node
-
-    @classmethod
-    def examples(cls):
-        return ()
 
 
 def code_of(source: str) -> CodeType:
@@ -65,9 +40,9 @@ def code_of(source: str) -> CodeType:
 def mutants_of(function: FunctionType) -> Iterator[tuple[str, CodeType]]:
     """Each mutant, named by its function and its changed line."""
     source = textwrap.dedent(inspect.getsource(function))
-    nodes, provider = list(ast_nodes(get_ast(source))), OperatorProvider()
+    nodes = list(ast_nodes(get_ast(source)))
     body_start = next(node.start_pos for node in nodes if node.type == "suite")
-    for operator in [DropCheck(), *(provider[name]() for name in provider if OPERATORS.fullmatch(name))]:
+    for operator in [DropCheck(), *likely_mistakes()]:
         starts = [start for node in nodes for start, _ in operator.mutation_positions(node)]
         for occurrence, start in enumerate(starts):
             if start < body_start:

@@ -55,7 +55,7 @@ class Settler(Client):
     """Fills and empties the slots that no other client uses, so that a range often has an empty one as it moves."""
 
     def pause_s(self) -> float:
-        return self.site.network.delay_s if self.site.is_moving else super().pause_s()
+        return max(self.site.network.delay_s, 0.002) if self.site.is_moving else super().pause_s()
 
     async def step(self) -> None:
         self.calls.tag = self.site.sparse_tags[int(self.name[-1]) % len(self.site.sparse_tags)]

@@ -28,7 +28,8 @@ class Aim:
     #: Most of the operations and mishaps, and the number of other kinds beside them.
     acts: str = ""
     other_acts: int = 1
-    #: The numbers of operations that a round may have.
+    #: The number of rounds, and the numbers of operations that each may have.
+    rounds: int = 2
     operations: tuple = (1, 3, 5)
     #: The share of the rounds with mishaps, and the time of full load at the beginning of each round.
     mishaps: float = 0.7
@@ -50,7 +51,7 @@ QUEUES = """RPUSH <queue> <many>; RPUSH <queue> <many>; LPUSH <queue> <many>; RP
     XDEL <stream> <id> <id>; XACK <stream> g <id> <id> <id>; XAUTOCLAIM <stream> g <consumer> 0 0 COUNT 3"""
 
 AIMS = {
-    "anything": Aim("single replicas cluster sentinels single group cluster sync-cluster"),
+    "anything": Aim("single replicas cluster sentinels single group cluster sync-cluster", rounds=3),
     "pages": Aim(
         "single single replicas",
         features="log hot-memory tiny",
@@ -85,12 +86,13 @@ AIMS = {
     "eviction": Aim(
         "single single replicas",
         features="maxmemory",
-        without="flushes hoard",
+        without="flushes hoard flood hot-memory",
         kinds="string",
-        settings="maxmemory=90000|120000; maxdisk=40000; maxmemory-policy=volatile-lru|volatile-ttl|volatile-lfu",
+        settings="maxmemory=70000|90000; maxdisk=0|40000; maxmemory-policy=volatile-lru|volatile-ttl|volatile-lfu",
         clients="Drill Drill Drill",
         calls="""SET <tenant> <job> PX <8000000|9000000>; SET <tenant> <job> PX 7000000; SET <tenant> <job> EX 9999
-            SET <tenant> <job> PX 6000000; PERSIST <tenant>; GETEX <tenant> PERSIST; GET <tenant>""",
+            SET <tenant> <job> PX 6000000; PERSIST <tenant>; PERSIST <tenant>; GET <tenant>
+            PEXPIRE <tenant> 9000000 & PEXPIRE <tenant> 9000000 & PEXPIRE <tenant> 9000000""",
         acts="try_policies try_policies try_policies restart kill",
         operations=(2, 3),
         mishaps=0.3,
@@ -116,10 +118,10 @@ AIMS = {
     ),
     "indexes": Aim(
         "single single replicas",
-        features="expiry transactions",
+        features="expiry transactions tiny",
         without=LIMITS,
         kinds="doc json",
-        constants=SLICED_SEARCHES,
+        constants=f"{SLICED_SEARCHES}; MIN_GARBAGE=8",
         clients="Drill Drill Librarian",
         calls=f"""HSET <doc> t <text> g <colour> n <small>; HSET <doc> t <text> g <colour> n <small>
             JSON.SET <json> $ <tree>; <RENAME|RENAMENX> <doc> <doc>; RENAME <doc> <doc>; RENAME <json> <json>
@@ -132,7 +134,7 @@ AIMS = {
     "promotions": Aim(
         "replicas",
         features="tiny",
-        without=f"{LIMITS} flushes",
+        without=f"{LIMITS} flushes hot-memory",
         kinds="doc",
         constants=SLICED_SEARCHES,
         clients="Librarian Drill Onlooker Onlooker",
@@ -171,7 +173,7 @@ AIMS = {
         constants=SMALL_PAGES,
         clients="Settler Settler",
         acts="reshard reshard reshard reshard break_connections kill fail_over_late",
-        operations=(4, 7),
+        operations=(5, 7),
         mishaps=0.3,
     ),
     "shards": Aim(

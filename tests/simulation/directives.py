@@ -110,6 +110,7 @@ persistence.loading.COMMANDS_A_STEP=5; persistence.index_files.MIN_CHANGES=4
 replication.primary_link.COMMANDS_AT_ONCE=3
 replication.incoming.KEYS_A_STEP=3; replication.primary.PIECE_BYTES=4096; modules.search.ft.searching.MATCHES_AT_ONCE=8
 modules.search.ft.searching.KEYS_AT_ONCE=2; modules.search.ft.searching.SHOWN_AT_ONCE=2
+modules.search.index.search_index.MIN_GARBAGE=8
 server.protocol.COMMANDS_A_TURN=3; cluster.migration.long_queues.LONG_BYTES=0
 cluster.migration.long_queues.REQUEST_COMMANDS=3; cluster.migration.slot_senders.REQUEST_COMMANDS=3
 cluster.migration.slot_stream.MAX_CREDIT_BYTES=200; cluster.migration.slot_stream.MIN_CREDIT_BYTES=200

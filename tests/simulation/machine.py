@@ -2,7 +2,7 @@
 
 import os
 import re
-from itertools import count
+from itertools import count, takewhile
 from pathlib import Path
 
 from twisted.internet.defer import Deferred, succeed
@@ -216,6 +216,10 @@ class Machine:
         with self.process.inspected():
             argv, session = words_of(command), self.engine.own_session(ClientConnection())
             return encode_reply(self.engine.commands.find(argv).code(session.context, argv), 2)
+
+    def has_logged(self, text: str, since_s: float) -> bool:
+        lines = takewhile(lambda line: line[0] >= since_s, reversed(self.world.story))
+        return any(who == f"{self} log" and text in what for _, who, what in lines)
 
     def reports(self) -> bytes:
         """What an operator can see of its jobs, its role and its cluster."""

@@ -9,6 +9,7 @@ from simulation.audit import unfinished_work
 from simulation.machine import PORT
 from simulation.mishaps import cut_off, machine_at
 from simulation.process import End
+from simulation.refusals import FIRST_BASE
 from simulation.resharding import drain, reshard
 from simulation.restores import restore_all, restore_one
 from simulation.world import OUTAGES, Cause
@@ -115,16 +116,16 @@ async def kill_clients(site, chance) -> None:
 
 async def restart(site, chance) -> None:
     machine = site.victim(chance)
-    stopped = machine.process if machine.is_ready else None
+    stopped, began_s = machine.process if machine.is_ready else None, site.world.now
     site.strike(Cause.RESTART, machine)
     if machine.is_ready and chance.random() < 0.5:
         machine.process.post(partial(machine.server.handle_signal, signal.SIGTERM))
     else:
         await machine.call("SHUTDOWN")
-    process = machine.process
+    process = stopped or machine.process
     if await site.world.until(lambda: "running" * process.is_alive, 11):
-        is_hindered = site.shard_had(machine, [Cause.DISK, Cause.NETWORK, Cause.STALL])
-        site.world.require(is_hindered or process is not stopped, f"No progress: {machine} does not stop")
+        is_hindered = machine.had([Cause.DISK, Cause.STALL]) or machine.has_logged(FIRST_BASE, began_s)
+        site.world.require(is_hindered or stopped is None, f"No progress: {machine} does not stop")
 
 
 async def hand_over(site, chance) -> None:

@@ -29,6 +29,8 @@ from simulation.story import shown, shown_difference
 RUNNERS = {b"exec", b"eval", b"evalsha", b"eval_ro", b"evalsha_ro", b"fcall", b"fcall_ro"}
 HINDRANCES = (b"OOM", b"TRYAGAIN")
 UNKNOWN = object()
+#: A timer up to this time is a pause between two slices of a job.
+MAX_PAUSE_S = 0.002
 
 
 @dataclass
@@ -88,7 +90,7 @@ class PlainEngine:
     def _call_later(self, delay_s: float, call) -> Timer:
         """Jobs run at once.  The server's timeouts count, so other timers never fire."""
         timer = Timer(0, call)
-        if delay_s == 0:
+        if delay_s <= MAX_PAUSE_S:
             self._timers.append(timer)
         return timer
 

@@ -21,9 +21,9 @@ def _many_times(self, method, *arguments):
     return [method(self, *arguments) for _ in range(40)][0]
 
 
-def _stale_index(self, method, effects, client_id) -> None:
-    if client_id != 3:
-        method(self, effects, client_id)
+def _stale_index(self, method, record, client) -> None:
+    if client.id % 4 != 3:
+        method(self, record, client)
 
 
 def _padded(self, method) -> bytes:
@@ -83,7 +83,7 @@ BUGS = {
     "greedy-eviction": {"keyspace.eviction:Eviction.evict_one": _many_times},
     "no-eviction": {"dispatch.memory_limit:MemoryLimit.is_exceeded": _nothing},
     "padded-log": {"dispatch.log_buffer:LogBuffer.take": _padded},
-    "stale-index": {"modules.search.ft.indexing.key_listener:KeyListener.on_effects": _stale_index},
+    "stale-index": {"modules.search.ft.indexing.key_listener:KeyListener.on_write": _stale_index},
     "unlocked-searches": {
         "dispatch.postponing.read_locks:ReadLock.queue_for": _nothing,
         "modules.search.ft.indexing.indexer:IndexLock.version": lambda self, method: 0,
@@ -124,7 +124,7 @@ CHANGES = {
         )
     ],
     "unsent-empty-slots": [Change("slot_stream.py", "self.begun[slot] = 1", "self.begun[slot] = 1 if batch else 0")],
-    "overwritten-documents": [Change("indexer.py", "index.remove(new)\n", "pass\n")],
+    "overwritten-documents": [Change("indexer.py", "index.remove(new)", "pass")],
     "empty-takeover": [
         Change(
             "replication.py",
@@ -155,6 +155,10 @@ CHANGES = {
         Change("shares.py", "wanted & (world.whole | world.leaving | order.rest & world.coming)", "wanted")
     ],
     "twice-moved-keys": [Change("gathering.py", "self._skipped += keys", "pass")],
+    "replayed-under-other-settings": [
+        Change("creation.py", "return (is_needed and ctx.client.is_replaying) or ctx", "return ctx"),
+        Change("creation.py", "for argv in self._commands or []:", "for argv in []:"),
+    ],
     "unlimited-scripts": [
         Change("largest.py", "self._backing, self.key = backing, key", "pass"),
     ],

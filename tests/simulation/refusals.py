@@ -9,6 +9,8 @@ from simulation.excuses import Case, excuse_for, proves
 from simulation.wire import Error
 from simulation.world import OUTAGES, Cause
 
+#: As Redis, a server refuses to stop before a log that was turned on, or begun anew, has its base.
+FIRST_BASE = "Writing initial AOF, can't exit"
 #: For each pattern of errors: one of what the reports must have.  `ID` stands for the ID of a node in the command.
 SHOWN_STATES = {
     b"Background save already": b"rdb_bgsave_in_progress:1",
@@ -46,9 +48,15 @@ def _server_shows_no_such_thing(case: Case) -> bool:
     return bool(case.request.reports) and not _is_shown(case, ABSENT_STATES)
 
 
-@proves(rb"^ERR$|Can't execute an AOF|Errors trying to SHUTDOWN|config: it could not be|could not be kept on disk")
+@proves(rb"^ERR$|Can't execute an AOF|Unable to turn on AOF|config: it could not be|could not be kept on disk")
 def _file_could_not_be_written(case: Case) -> bool:
     return case.on_machine(Cause.DISK) and case.machine.disk.refused_s >= case.site.audited_s
+
+
+@proves(rb"Errors trying to SHUTDOWN")
+def _stop_would_lose_data(case: Case) -> bool:
+    is_new_log = case.machine.has_logged(FIRST_BASE, case.since_s) and case.in_shard(*OUTAGES, Cause.STORAGE)
+    return is_new_log or _file_could_not_be_written(case)
 
 
 @proves(rb"No backup to seal: its state is failed|Can't (seal|start) the backup")
@@ -58,8 +66,7 @@ def _backup_was_disturbed(case: Case) -> bool:
 
 @proves(rb"^INPROG")
 def _sentinels_were_failing_over(case: Case) -> bool:
-    lines = [text for time_s, who, text in case.site.world.story if who == f"{case.machine} log"]
-    return any("+try-failover" in text for text in lines) and case.in_shard(*OUTAGES)
+    return case.machine.has_logged("+try-failover", case.site.audited_s) and case.in_shard(*OUTAGES)
 
 
 @proves(

@@ -3,6 +3,7 @@
 import argparse
 import fcntl
 import gc
+import math
 import os
 import pickle
 import resource
@@ -26,10 +27,11 @@ from simulation.calls import KINDS
 from simulation.disk import posix
 from simulation.marks import Marks
 from simulation.plan import FEATURES, Plan
+from simulation.source import PLANT
 from simulation.world import World
 
 #: A seed that needs more CPU time is in an endless loop.
-MAX_CPU_S = 400
+MAX_CPU_S, MAX_PLANTED_CPU_S = 400, 100
 
 
 def seeds_in(text: str) -> list[int]:
@@ -67,6 +69,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--aims", type=aims_in, default=[], help=f"only these aims, of {','.join(AIMS)}")
     parser.add_argument("--workers", type=int, default=1)
     parser.add_argument("--minutes", type=float, help="begin no seed after this time")
+    parser.add_argument("--cpu-s", type=float, default=math.inf, help="the same for the CPU time of the seeds")
     parser.add_argument("--keep-going", action="store_true", help="go on after a failure")
     parser.add_argument("--story", action="store_true", help="print the whole story of a failure")
     parser.add_argument("--digests", action="store_true", help="print the digest of each seed")
@@ -96,25 +99,26 @@ class Run:
         if self.pid == 0:
             try:
                 with open(self._result, "wb") as file, branches_recorded(options.coverage, seed):
-                    pickle.dump(self._run(simulate, options.story), file)
+                    pickle.dump(self._run(simulate, options), file)
             finally:
                 posix._exit(0)
 
-    def _run(self, simulate, tells_all: bool) -> tuple:
+    def _run(self, simulate, options: argparse.Namespace) -> tuple:
         world = World(self.seed, self._folder)
+        most_s = MAX_PLANTED_CPU_S if options.plant or options.change else MAX_CPU_S
 
         def give_up(number, frame) -> None:
-            world.fail(f"The run takes over {MAX_CPU_S} s\n{''.join(traceback.format_stack(frame))}")
+            world.fail(f"The run takes over {most_s} s\n{''.join(traceback.format_stack(frame))}")
             raise KeyboardInterrupt
 
         signal.signal(signal.SIGPROF, give_up)
-        signal.setitimer(signal.ITIMER_PROF, MAX_CPU_S, 1)
+        signal.setitimer(signal.ITIMER_PROF, most_s, 1)
         try:
             simulate(world)
         except BaseException:
             world.fail(traceback.format_exc())
         world.process = None
-        lines = story.lines_of(world, tells_all) if world.failure else []
+        lines = story.lines_of(world, options.story) if world.failure else []
         return world.failure, lines, world.counts, world.digest.digest()
 
     def result(self, status: int) -> tuple:
@@ -152,6 +156,10 @@ def branches_recorded(path: str | None, seed: int):
     recorder.save()
 
 
+def cpu_s() -> float:
+    return os.times().children_user + os.times().children_system
+
+
 def results(simulate, options: argparse.Namespace, marks: Marks):
     """Each seed with its result, as they end."""
     waiting, running = deque(options.seeds), {}
@@ -164,7 +172,7 @@ def results(simulate, options: argparse.Namespace, marks: Marks):
         pid, status = os.wait()
         run = running.pop(pid)
         result = run.result(status)
-        if time.monotonic() > deadline or (result[0] and not options.keep_going):
+        if time.monotonic() > deadline or cpu_s() > options.cpu_s or (result[0] and not options.keep_going):
             waiting.clear()
             further.clear()
         marks.add(result[2])
@@ -213,8 +221,9 @@ def main() -> int:
     if options.profile not in profiles.PROTOCOLS and len(digests) > 1:
         print(*marks.lines(), sep="\n")
     form = "compiled" if is_compiled() else "interpreted"
-    cpu_s = os.times().children_user + os.times().children_system
-    print(f"{cpu_s:.0f} s of CPU time, {totals['commands'] / max(cpu_s, 0.01):.0f} commands a second, {form}")
+    if options.change or options.plant in planted.CHANGES:
+        print(f"The plant has run {marks.times[PLANT]} times")
+    print(f"{cpu_s():.0f} s of CPU time, {totals['commands'] / max(cpu_s(), 0.01):.0f} commands a second, {form}")
     digest = sha1(b"".join(digests[seed] for seed in sorted(digests))).hexdigest()[:16]
     print(f"{len(digests)} seeds, {failures} failed, {totals['commands']} commands, digest {digest}")
     return int(failures > 0 or (options.all_marks is not None and bool(marks.missed())))

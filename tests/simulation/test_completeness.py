@@ -8,8 +8,13 @@ from pkgutil import resolve_name
 import pytest
 
 from miniredis.testing.memory import MemoryServer
-from simulation import directives, planted, templates
-from simulation.calls import KINDS, is_excused, repertoire
+from mutants.subjects import SUBJECTS
+from simulation import backups, directives, marks, mishaps, operations, planted, scan, source, templates
+from simulation.aims import AIMS
+from simulation.calls import KINDS, POOLS, is_excused, repertoire
+from simulation.findings import FINDINGS
+from simulation.plan import FEATURES
+from tools.compiler.selection import compiled_modules
 
 #: These send commands that they name in their own code.
 SENDERS = ("backups", "clients", "connection", "installations", "operations", "resharding")
@@ -61,3 +66,45 @@ def test_the_constants_and_methods_that_a_run_replaces_exist():
     for path, values in directives.CONSTANTS.items():
         assert resolve_name(f"miniredis.{path}") > int(values[0])
     assert all(callable(resolve_name(f"miniredis.{path}")) for bug in planted.BUGS.values() for path in bug)
+
+
+def test_compiled_code_does_not_inline_the_constants():
+    compiled = compiled_modules()
+    for module, _, name in (f"miniredis.{path}".rpartition(".") for path in directives.CONSTANTS):
+        assert module not in compiled or f"\n{name}: int =" in Path(resolve_name(module).__file__).read_text()
+
+
+@pytest.mark.parametrize("bug", planted.CHANGES)
+def test_each_plant_has_its_place(bug):
+    for change in planted.CHANGES[bug]:
+        assert source.PLANT in repr(_constants_of(source.code_of(change.path(), [change])))
+
+
+def _constants_of(code) -> list:
+    return [_constants_of(each) if isinstance(each, type(code)) else each for each in code.co_consts]
+
+
+def test_each_plant_has_seeds_that_look_for_it():
+    assert FINDINGS.keys() == planted.BUGS.keys() | planted.CHANGES.keys()
+    for patterns, aims in SUBJECTS.values():
+        assert {*aims.split(",")} <= AIMS.keys()
+        assert [pattern for pattern in patterns.split() if not any(source.PACKAGE.glob(pattern))] == []
+
+
+def test_each_mark_has_a_name_of_its_own():
+    found = source.marks_in_source()
+    assert [name for name, times in found.items() if times > 1 or name in marks.OWN] == []
+    assert "a page is thawed" in found
+
+
+def test_aims_name_only_what_exists():
+    constants = {path.rpartition(".")[2] for path in directives.CONSTANTS}
+    for aim in AIMS.values():
+        assert {*aim.features.split(), *aim.without.split()} <= {*FEATURES, "hoard"}
+        assert {*aim.kinds.split()} <= {*KINDS}
+        assert directives.table(aim.constants).keys() <= constants
+        assert all(any(hasattr(each, act) for each in (backups, mishaps, operations)) for act in aim.acts.split())
+
+
+def test_the_scan_knows_each_query():
+    assert {*POOLS["query"]} <= scan.QUERIES.keys()

@@ -9,7 +9,7 @@ from twisted.logger import globalLogBeginner
 from miniredis.engine_commands.config_commands import NOT_REWRITTEN
 from miniredis.persistence.history.keeper import NO_HISTORY
 from miniredis.persistence.snapshots import SNAPSHOT
-from simulation import refusals, source, system  # noqa: F401 (it registers its proofs)
+from simulation import source, system
 from simulation.aimed_clients import clients_of
 from simulation.audit import audit
 from simulation.calls import KINDS, repertoire
@@ -21,7 +21,6 @@ from simulation.process import Ended
 from simulation.restores import OldFolders
 from simulation.world import Cause
 
-ROUNDS = 3
 #: The problems of a failed command, which nothing but the operator tries again.
 REMEDIES = [(NOT_REWRITTEN, "CONFIG REWRITE"), (SNAPSHOT, "BGSAVE")]
 
@@ -78,7 +77,7 @@ async def _story(site, acts) -> None:
     operations, mishaps = (
         _some_of(each, acts, site.plan.aim, chance) for each in (operations_of(site), mishaps_of(site))
     )
-    for _ in range(ROUNDS):
+    for _ in range(site.plan.aim.rounds):
         await site.define()
         site.begin_round(has_mishaps=chance.random() < site.plan.aim.mishaps)
         await site.keep_busy(site.plan.aim.load_s - 0.2)

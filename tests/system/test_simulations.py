@@ -16,13 +16,14 @@ from datetime import date
 import pytest
 
 from budget import nightly_except
+from simulation.findings import FINDINGS
 
 from system.conftest import ROOT, program
 
 #: For a profile and whether it runs compiled: the number of fixed seeds, and that of a night.
 SEEDS = {
-    ("whole", True): (32, 400),
-    ("whole", False): (8, 160),
+    ("whole", True): (24, 400),
+    ("whole", False): (12, 160),
     ("gossip", True): (50, 1000),
     ("histories", True): (50, 1000),
     ("votes", True): (50, 1000),
@@ -30,26 +31,9 @@ SEEDS = {
     ("handovers", True): (15, 540),
 }
 FIRST_FIXED = 1000  # the interpreted tests of the protocols have those from 0 on
-#: For each planted bug: a profile that finds it with the features and acts that it needs, and what it may say.
-FINDINGS = {
-    "unlogged-pops": ("single", "lost data on disk|log of m1 differs|never was|not whole"),
-    "no-sync": ("single", "lost data on disk|exits without a fault"),
-    "unreplicated-pops": ("replicas", "never was|replica m. differs|unexpected error"),
-    "unconfirmed-replies": ("group", "no replica has|acknowledged write is lost"),
-    "lost-wake-up": ("single", "does not answer"),
-    "greedy-eviction": ("single", "evicts more than it must"),
-    "no-eviction": ("single", "above max"),
-    "padded-log": ("single log", "has written"),
-    "stale-index": ("single doc doc", "Wrong reply"),
-    "unlocked-searches": ("single", "Wrong reply"),
-    "waiting-times-out": ("single doc doc tiny", "Wrong reply|Timeout"),
-    "unlocked-rows": ("single doc doc tiny", "Wrong reply"),
-    "unmoved-acks": ("cluster stream stream --acts=reshard", "never was|acknowledged write is lost"),
-    "orphaned-slots": ("cluster --acts=reshard,fail_over_late", "No progress"),
-    "deleted-only-copies": ("cluster log --acts=reshard,restore_all", "only copies"),
-    "forgotten-documents": ("single doc doc hot-memory --acts=fail_late_in_start", "Wrong reply"),
-    "failed-by-cancel": ("single hot-memory tiny", "MISCONF"),
-}
+FIRST_MARKED = 1200
+#: The further seeds that may run until each mark is reached, since any change of the code changes what a seed reaches.
+FURTHER = 36
 
 pytestmark = pytest.mark.timeout(3000)  # all other tests go first
 
@@ -76,11 +60,26 @@ def run_seeds(profile: str, first: int, seeds: int, is_compiled: bool = True) ->
     return done.stdout.splitlines()[-1]
 
 
-@pytest.mark.parametrize(("profile", "is_compiled"), SEEDS)
-def test_fixed_seeds_keep_the_rules(profile, is_compiled, count) -> None:
-    seeds, _ = SEEDS[profile, is_compiled]
-    run_seeds(profile, FIRST_FIXED, seeds, is_compiled)
+@pytest.mark.parametrize("profile", [profile for profile, is_compiled in SEEDS if is_compiled])
+def test_fixed_seeds_keep_the_rules(profile, count) -> None:
+    seeds, _ = SEEDS[profile, True]
+    run_seeds(profile, FIRST_FIXED, seeds)
     count("seeds", seeds)
+
+
+def test_fixed_seeds_reach_each_mark(count) -> None:
+    """They run interpreted, since the marks of compiled modules do not count."""
+    last = FIRST_MARKED + SEEDS["whole", False][0] - 1
+    done = simulate(f"{FIRST_MARKED}-{last}", "whole", f"--all-marks={FURTHER}", is_compiled=False)
+    assert done.returncode == 0, done.stdout[-20000:]
+    assert re.search(r"^(\d+) of \1 marks were reached", done.stdout, re.MULTILINE)
+    count("seeds", int(done.stdout.splitlines()[-1].split()[0]))
+
+
+def test_a_mark_that_is_not_reached_fails_the_run() -> None:
+    done = simulate("1", "single", "--aims=eviction", "--acts=kill", "--all-marks=1", is_compiled=False)
+    assert done.returncode == 1
+    assert re.search(r"Never reached: .*a page is thawed.*\n.*\n2 seeds, 0 failed", done.stdout), done.stdout
 
 
 @pytest.mark.parametrize(
@@ -95,15 +94,15 @@ def test_a_seed_repeats_exactly_in_any_order(profile: str, last: int) -> None:
     assert len(set(first)) == last
 
 
-@pytest.mark.parametrize("bug", nightly_except(FINDINGS, "unlogged-pops", "stale-index"))
+@pytest.mark.parametrize("bug", nightly_except(FINDINGS, "evicted-after-persist", "unlogged-pops"))
 def test_a_planted_bug_is_found(bug: str) -> None:
-    plan, finding = FINDINGS[bug]
-    profile, *features = plan.split()
-    done = simulate("1-1000", profile, "--plant", bug, "--minutes", "30", "--having", *features, is_compiled=False)
+    choice, finding = FINDINGS[bug]
+    done = simulate("1-1000", "whole", "--plant", bug, "--minutes", "30", *choice.split(), is_compiled=False)
     assert done.returncode == 1
     assert re.search(rf"Seed \d+ fails.*({finding})", done.stdout), done.stdout
-    further = shlex.quote(" ".join([f"--plant={bug}", *[each for each in features if each.startswith("--")]]))
-    assert re.search(rf"To repeat it: make simulate SEEDS=\d+ PROFILE={profile} ARGS={further}\n", done.stdout)
+    [command] = re.findall("To repeat it: (make simulate SEEDS=.*)", done.stdout)
+    words = [word for part in shlex.split(command) for word in part.removeprefix("ARGS=").split()]
+    assert {f"--plant={bug}", *[each for each in choice.split() if each.startswith(("--aims", "--acts"))]} <= {*words}
 
 
 def test_a_member_is_replaced_during_a_blackout() -> None:
