@@ -116,9 +116,8 @@ class Measurement:
                 first, spent_s, failed = first + BATCH, spent_s + result["cpu_s"], failed + len(result["failures"])
                 for _, text, command in result["failures"]:
                     print(f"FAILS: {command}\n    {text}", flush=True)
-            lines.append(
-                f"{failed} of {first - start} new seeds have failed in {spent_s} s, {'compiled' if number else 'interpreted'}"
-            )
+            build = "compiled" if number else "interpreted"
+            lines.append(f"{failed} of {first - start} new seeds have failed in {spent_s} s, {build}")
         return "\n".join(lines)
 
     def take(self, step: str) -> str:

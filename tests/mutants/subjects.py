@@ -14,6 +14,9 @@ SUBJECTS = {
     "indexing": ("modules/search/ft/indexing/*.py", "indexes,indexes,shards"),
 }
 #: These files are outside of the simulation: programs, reports, and the protocols of other servers and releases.
-LEFT_OUT = ["*/checks/*", "*/history/*", "*/stats/*", "*/info.py", "*/diagnosis.py", "*/remedies.py", "*/upgrades.py", "*/other_readers.py", "*/redis_fetch.py", "*/valkey_import.py", "*/target_format.py"]
+LEFT_OUT = [
+    *("checks/*", "history/*", "stats/*", "info.py", "diagnosis.py", "remedies.py", "upgrades.py", "other_readers.py"),
+    *("redis_fetch.py", "valkey_import.py", "target_format.py"),
+]
 #: For each reason: plants as the run prints them.  The next ones of the same seed take their places.
 HARMLESS: dict[str, list[str]] = {}

@@ -34,7 +34,7 @@ class Onlooker(Drill):
 
 
 class Loyalist(Drill):
-    """While two servers take themselves for the primary, it writes to the newer one, and reads that key from the older."""
+    """While two servers act as the primary, it writes to the newer one, and reads that key from the older."""
 
     def pause_s(self) -> float:
         return self.chance.uniform(0.02, 0.1)

@@ -21,7 +21,7 @@ class Aim:
     settings: str = ""
     shared: str = ""
     constants: str = ""
-    #: Classes of aimed_clients.py.  A `Drill` sends `calls` to a primary, and an `Onlooker` sends `reads` to any server.
+    #: Classes of aimed_clients.py.  A `Drill` sends `calls` to a primary, an `Onlooker` `reads` to any server.
     clients: str = ""
     calls: str = ""
     reads: str = ""
@@ -38,6 +38,7 @@ class Aim:
 
 SMALL_PAGES = "PAGED_BYTES=400|2000; MIN_UNSAVED_BYTES=4096; READ_BYTES=0; LONG_BYTES=0"
 SLICED_SEARCHES = "MATCHES_AT_ONCE=8; KEYS_AT_ONCE=2; SHOWN_AT_ONCE=2"
+LATE_SNAPSHOTS = "repl-diskless-sync=yes; repl-diskless-sync-delay=0|1|1; repl-diskless-sync-max-replicas=0"
 LIMITS = "maxmemory maxdisk hoard flood"
 SEARCHES = """FT.SEARCH docs <query> NOCONTENT LIMIT 0 999; FT.SEARCH docs * NOCONTENT LIMIT 0 999
     FT.SEARCH docs <query> SORTBY n RETURN 2 g n LIMIT 0 999
@@ -103,12 +104,13 @@ AIMS = {
         features="log hot-memory scripts transactions tiny maxmemory maxdisk small-disk",
         without="flushes hoard flood save-points events",
         kinds="queue",
-        settings="""hot-memory=20000; maxmemory=120000|0; maxdisk=0|150000|600000; maxmemory-policy=noeviction
+        settings="""hot-memory=20000; maxmemory=80000|80000|0; maxdisk=0|0|150000; maxmemory-policy=noeviction
             aof-history-seconds=0; rdbcompression=no""",
         constants=SMALL_PAGES,
         clients="Drill Drill Drill",
         calls="""RPUSH <queue> <job> <job>; RPUSH <queue> <job>; XADD <stream> * f <job>; LPOP <queue>
-            EVAL & HSET {a}jobs <serial> <job> & RPUSH <queue> <serial>; EVAL & HSET {a}jobs <serial> <job>
+            EVAL & HSET {a}jobs <serial> <job> & RPUSH <queue> <serial>
+            EVAL & HSET {a}jobs <serial> <job> <serial> <job>
             MULTI & HSET {a}jobs <serial> <job> & RPUSH <queue> <serial> & EXEC; LMOVE <queue> <queue> LEFT RIGHT
             EVAL & LPOP <queue> & HSET <hash> <field> <small>; HSET <hash> <field> <small>""",
         acts="work_off work_off restart kill",
@@ -162,6 +164,7 @@ AIMS = {
         "group group sync-cluster",
         without=f"{LIMITS} hot-memory",
         kinds="string",
+        settings=LATE_SNAPSHOTS,
         clients="Loyalist Loyalist",
         acts="depose depose usurp replace_replica hand_over kill",
         mishaps=0.3,
@@ -180,10 +183,11 @@ AIMS = {
         "cluster",
         without=f"{LIMITS} flushes hot-memory",
         kinds="doc json ts",
+        settings=LATE_SNAPSHOTS,
         clients="Drill Onlooker Onlooker",
         calls="HSET <doc> t <text> g <colour> n <small>",
         reads=SEARCHES,
-        acts="reshard reshard reshard drain replace_replica usurp kill partition",
+        acts="reshard reshard reshard drain drain replace_replica usurp kill partition",
         operations=(3, 5),
         mishaps=0.3,
     ),

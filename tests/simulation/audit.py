@@ -112,7 +112,7 @@ async def _compare_log(site, machine) -> None:
 
 
 def _check_definitions(site) -> None:
-    """The nodes of a cluster give each other their indexes, so one is gone only if it was flushed or all have lost it."""
+    """The nodes of a cluster give each other their indexes, so one is gone only after a flush or a loss of data."""
     may_be_lost = site.flushed_s >= site.audited_s or Loss.ANY in site.ledger.allowed_losses.values()
     for name in site.indexes if site.is_cluster and not may_be_lost else ():
         site.world.require(site.machines[0].has_index(name), f"The cluster has lost the index {name}")

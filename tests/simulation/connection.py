@@ -28,7 +28,7 @@ class Request:
     argv: list[bytes]
     sent_s: float
     has_run: bool = False
-    #: As it ran: whether it has waited for other nodes, whether its reply was made in pieces, and whether the log was on.
+    #: As it ran: whether it waited for other nodes, its reply was made in pieces, and the log was on.
     is_spread: bool = False
     is_drawn: bool = False
     had_log: bool = False

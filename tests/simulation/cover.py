@@ -1,7 +1,7 @@
 """Checks the replies of queries that ask all shards of a cluster, one by one.
 
-Each shard answers for a moment of its own while the query runs.  A replica answers for an older one, but that lies after
-the last audit.  So each key counts with one of the states that it has had in that time, wherever its slot has moved.
+Each shard answers for a moment of its own while the query runs.  A replica answers for an older one, but after the
+last audit.  So each key counts with one of the states that it has had in that time, wherever its slot has moved.
 """
 
 import re

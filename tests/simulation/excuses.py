@@ -1,7 +1,7 @@
 """Proofs of the errors that the plain engine does not give.  An error without a proof fails the run.
 
 A proof shows that the server was in the state that the error names while the request was on its way (conditions.py).
-Where only a fault leads to that state, it also shows a mishap or an operation on the machines that the state depends on.
+Where only a fault leads to that state, it also shows a mishap or an operation on the machines that it depends on.
 No error is excused by the name of its command.  refusals.py has the proofs for the commands of the operator.
 """
 

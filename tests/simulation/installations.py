@@ -222,6 +222,11 @@ class Site:
         text = await self.world.until(problem, seconds)
         self.world.require(not text, f"No progress in {seconds} s: {text}")
 
+    async def calms_down(self) -> bool:
+        """Wait for the end of the mishaps, and briefly for health; whether the installation has it."""
+        await self.demand(lambda: "the mishaps do not end" * self.has_mishaps)
+        return not await self.world.until(self.problem, 3)
+
     async def insist(self, machine: Machine, *words):
         """Repeat a command until it succeeds."""
         began = self.world.now
@@ -338,7 +343,7 @@ class ClusterSite(Site):
     async def set_up(self) -> None:
         self.settings |= {"cluster-enabled": "yes", "cluster-databases": str(self.plan.databases)}
         shapes = [(2, 2), (1, 1, 2)] if self.is_synchronous else [(0, 0), (1, 1), (1, 0, 0), (1, 1, 1)]
-        shape = self.chance.choice(shapes)
+        shape = self.chance.choice([(0, 0, 0), (1, 0, 0)] if "drain" in self.plan.aim.acts else shapes)
         self.machines = [self.new_machine() for _ in range(len(shape) + sum(shape))]
         await self.start_all(self.machines)
         primaries, replicas = self.machines[: len(shape)], self.machines[len(shape) :]

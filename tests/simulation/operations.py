@@ -43,7 +43,7 @@ async def try_policies(site, chance) -> None:
 async def work_off(site, chance) -> None:
     """However full a server is, its queues can be emptied."""
     calls = ["LTRIM {a}queue:0 1 0", "LTRIM {a}queue:1 1 0", "XTRIM {a}stream:0 MAXLEN 0", "DEL {a}jobs"]
-    await site.primary_of(site.area_of((0, b"{a}"))).call_all(chance.sample(calls, 3))
+    await site.primary_of(site.area_of((0, b"{a}"))).call_all(chance.sample(calls, 2))
 
 
 async def change_replies(site, chance) -> None:
@@ -52,8 +52,7 @@ async def change_replies(site, chance) -> None:
     As in Redis, a log or a replica repeats a command under the settings that it has then.  So the operator first lets
     the replicas catch up, and has the logs rewritten.
     """
-    await site.demand(lambda: "the mishaps do not end" * site.has_mishaps)
-    if await site.world.until(site.problem, 3):
+    if not await site.calms_down():
         return
     await site.pause_clients()
     await site.demand(lambda: unfinished_work(site), 30)
@@ -192,9 +191,11 @@ async def _promote(site, chance, machine, way: str, repairs: bool = True) -> Non
 
 async def replace_replica(site, chance) -> None:
     """A replica comes back without its data and its identity: on a new disk, or after CLUSTER RESET."""
-    machine = site.victim(chance)
-    primary = site.followed_by(machine)
-    if primary is None or site.had(Cause) or site.has_mishaps:
+    if site.had([Cause.DISK, Cause.STALL]) or not await site.calms_down():
+        return
+    replicas = [each for each in site.machines if site.followed_by(each)]
+    machine = chance.choice(replicas) if replicas and site.survives_any_crash() else site.victim(chance)
+    if (primary := site.followed_by(machine)) is None:
         return
     site.strike(Cause.RESTART, machine)
     old_id = site.id_of(machine) if site.is_cluster else ""
@@ -215,6 +216,7 @@ async def replace_replica(site, chance) -> None:
         await site.introduce(machine)
         await site.insist(machine, "CLUSTER", "REPLICATE", site.id_of(primary))
         if site.is_synchronous and chance.random() < 0.8:
+            await site.world.sleep(chance.choice([0, 0.1]))
             site.strike(Cause.FAILOVER, machine)  # refused, unless the snapshot has come already
             await machine.call("CLUSTER", "FAILOVER", chance.choice(["TAKEOVER", "TAKEOVER", "FORCE"]))
         await machine.call("CLUSTER", "SAVECONFIG")

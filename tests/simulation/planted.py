@@ -119,8 +119,8 @@ CHANGES = {
     "deposed-reads": [
         Change(
             "reply_barrier.py",
-            "                raise ReplyError(self.refusal)\n            session.connection.has_used_data = True",
-            "                raise ReplyError(self.refusal)\n            session.connection.has_used_data |= not command.flags & READONLY",
+            "has_used_data = True\n        elif self.ping_refusal",
+            "has_used_data |= not command.flags & READONLY\n        elif self.ping_refusal",
         )
     ],
     "unsent-empty-slots": [Change("slot_stream.py", "self.begun[slot] = 1", "self.begun[slot] = 1 if batch else 0")],

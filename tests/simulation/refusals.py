@@ -15,7 +15,7 @@ FIRST_BASE = "Writing initial AOF, can't exit"
 SHOWN_STATES = {
     b"Background save already": b"rdb_bgsave_in_progress:1",
     b"rewriting already in progress": b"aof_rewrite_in_progress:1",
-    b"Another child process": b"aof_rewrite_in_progress:1|snapshotting|wait_bgsave|send_bulk|current_fork_perc:(?!0.00)",
+    b"Another child process": b"aof_rewrite_in_progress:1|snapshotting|wait_bgsave|send_bulk",
     b"No backup to (abort|clean up): its state is": b"state\r\n(.*\r\n)?(idle|sealed|failed)",
     b"No backup to seal: its state is": b"state\r\n(.*\r\n)?(idle|pending|snapshotting)",
     b"You should send CLUSTER FAILOVER to a replica": b"myself,master",
@@ -28,7 +28,7 @@ SHOWN_STATES = {
 #: For each pattern of errors: one of what the reports must lack.
 ABSENT_STATES = {
     b"Unknown node|don't know about node": b"\nID \\S+ (?!handshake)",
-    b"No migrations ongoing": b"EXPORT(?:(?!EXPORT|IMPORT)[\\s\\S])*?\nstate\r\n(.*\r\n)?(?!success|failed|cancelled)[a-z]",
+    b"No migrations ongoing": rb"EXPORT(?:(?!EXPORT|IMPORT)[\s\S])*?\nstate\r\n.*\n(?!success|failed|cancelled)",
 }
 
 

@@ -32,7 +32,7 @@ async def reshard(site, chance) -> None:
 
 async def drain(site, chance) -> None:
     """A primary gives away all its slots, and its shard joins that of the target."""
-    if len({machine.shard for machine in site.machines}) > 2 and not site.had(OUTAGES) and not site.has_mishaps:
+    if len({machine.shard for machine in site.machines}) > 2 and await site.calms_down():
         await site.configure({"cluster-allow-replica-migration": "yes", "cluster-migration-barrier": "99"})
         source = site.primary_of(chance.choice(site.areas))
         await _move(site, chance, source, {*range(SLOTS)}, chance.choice([_by_source, _by_target]))

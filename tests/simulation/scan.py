@@ -1,6 +1,6 @@
 """Answers the queries of the clients by a plain scan of the documents.  It shares no code with the server's indexes.
 
-A key may have had several states while a query ran.  It must be in the reply if all of them match, and may be if any does.
+A key may have had several states while a query ran.  It must be in the reply if all match, and may be if any does.
 """
 
 import json
