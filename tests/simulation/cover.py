@@ -1,7 +1,7 @@
 """Checks the replies of queries that ask all shards of a cluster, one by one.
 
-Each shard answers for a moment of its own while the query runs.  A replica answers for an older one, but after the
-last audit.  So each key counts with one of the states that it has had in that time, wherever its slot has moved.
+Each shard answers for a moment of its own while the query runs.  A replica answers for an older one, but not older
+than what all replicas had.  So each key counts with one of its states in that time, wherever its slot has moved.
 """
 
 import re
@@ -40,8 +40,9 @@ class Cover:
     def __init__(self, connection, request, database: int) -> None:
         self.site, self.world, self.machine = connection.site, connection.world, connection.machine
         self.connection, self.request, self.database = connection, request, database
-        self._began_s, self._first = self.world.now, self.site.ledger.number if self.machine.is_primary else 0
-        self._has_new_index = self.site.has_new_index()
+        self._began_s, self._first = self.world.now, self.site.ledger.number
+        self._replicated = self.site.replicated_number
+        self._has_new_index, self._is_of_replica = self.site.has_new_index(), not self.machine.is_primary
 
     def check(self) -> None:
         if scan.is_judged(self.request.argv):
@@ -76,7 +77,8 @@ class Cover:
         if any(map(self._is_unknown, site.areas)):
             self.world.counts["queries after a loss"] += 1
             return
-        first = 0 if site.had(OUTAGES, site.audited_s) else self._first
+        is_of_primaries = not site.had(OUTAGES, site.audited_s) and not self._is_of_replica
+        first = self._first if is_of_primaries else self._replicated
         lacking = {area for area in site.areas if self._may_lack(area)}
         states = {
             place[1]: site.ledger.states_since(place, first) + [ABSENT] * (site.area_of(place) in lacking)

@@ -52,6 +52,8 @@ class Site:
         self.successor = self.resetting = None
         #: For each area, the machines that have been its primary since the last audit.
         self.holders: dict[int, set] = {area: set() for area in self.areas}
+        #: In a cluster: the number of the ledger up to which all replicas have the changes.
+        self.replicated_number = 0
         #: The usual indexes that were there at the beginning of the round.
         self.indexes: list[bytes] = []
         #: The last audit, flush, change of directives and change of an index; and when nodes had different indexes.
@@ -346,6 +348,7 @@ class ClusterSite(Site):
         shape = self.chance.choice([(0, 0, 0), (1, 0, 0)] if "drain" in self.plan.aim.acts else shapes)
         self.machines = [self.new_machine() for _ in range(len(shape) + sum(shape))]
         await self.start_all(self.machines)
+        self.world.spawn(self.follow_replicas())
         primaries, replicas = self.machines[: len(shape)], self.machines[len(shape) :]
         for number, machine in enumerate(primaries):
             machine.shard = number
@@ -358,6 +361,17 @@ class ClusterSite(Site):
             for _ in range(count):
                 replicas[-1].shard = primary.shard
                 await self.insist(replicas.pop(), "CLUSTER", "REPLICATE", self.id_of(primary))
+
+    async def follow_replicas(self) -> None:
+        """Advance `replicated_number`.  After a promotion, the newest state of a key in the ledger may be a lost one."""
+        while True:
+            number, offsets = self.ledger.number, {each: each.offset() for each in self.primaries()}
+            await self.world.sleep(0.1)
+            has_lost = any(self.ledger.allowed_losses.values()) or any(
+                each.promoted_s > self.audited_s for each in self.machines
+            )
+            if not has_lost and all(each.has_all_of(offsets) for each in self.machines):
+                self.replicated_number = number
 
     async def introduce(self, machine: Machine) -> None:
         for other in self.machines:

@@ -207,6 +207,13 @@ class Machine:
     def offset(self) -> int:
         return self.service.replication.replication.offset()
 
+    def has_all_of(self, offsets: dict) -> bool:
+        """Whether it is one of these primaries, or follows one and has reached its offset."""
+        primary = self.site.followed_by(self)
+        if primary is None:
+            return self.is_primary and self in offsets
+        return self.service.replication.replication.is_link_up() and self.offset() >= offsets.get(primary, STILL)
+
     def count_figures(self) -> None:
         figures = self.info("stats", "persistence")
         self.world.counts.update({name: int(figures.get(name, 0)) for name in COUNTED})
