@@ -85,6 +85,7 @@ class Footprint:
         stores_any_type: bool = False,
         pushes: bool = False,
         trims: CallTest = never,
+        ranks: bool = False,
         cut: Cut | None = None,
         is_common: CallTest | None = None,
     ) -> None:
@@ -118,6 +119,8 @@ class Footprint:
         #: Whether it lengthens a list or a stream; and whether a call also limits that length.
         self.pushes = pushes
         self.trims = trims
+        #: Whether its last argument gets a score in the sorted set that is its key.
+        self.ranks = ranks
 
         # Its logged form.
         #: By default a call is stored as a patch only as a whole, and only if it has one key.

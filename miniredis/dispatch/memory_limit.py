@@ -141,7 +141,7 @@ class MemoryLimit(Rule):
         self._ceiling: int = ANY_BYTES
         #: Whether memory was short before the running request.  Scripts go by that, since they must not evict.
         self.was_full = False
-        self.producers = Producers()
+        self.producers = Producers(clients)
         self._modifications = ModifiedKeys(keyspace)
 
     def set_limit(self, limit: int) -> None:

@@ -1,7 +1,11 @@
 """Tells producers from consumers, so that a server that is short of room can stop the producers first.
 
-A *producer* is a request that adds to a list or a stream, and removes nothing.  All other writes may be the bookkeeping
-of a worker.  The connection tells nothing: workers register before their first job, and use several connections.
+A *producer* is a request that lengthens a queue, and removes nothing.  All other writes may be the bookkeeping of a
+worker.  The connection tells nothing: workers register before their first job, and use several connections.
+
+A queue is a list or a stream that exists: a new one may be a result.  Or it is a *schedule*, a sorted set of jobs that
+each have a key with their name.  Workers keep such sets too, of their running jobs.  But each worker has a connection,
+so only a schedule outnumbers the clients.
 
 The declarations say what a command or a transaction will do.  A script shows that only when it runs, and must not be
 stopped halfway.  So it is judged by an earlier call of the same *shape*: one call passes, and the next is refused.
@@ -14,6 +18,8 @@ from enum import Enum
 from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, WRITE, Command
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.postponing.footprint import Call
 from miniredis.formats.crc64 import crc64
 
@@ -21,6 +27,10 @@ from miniredis.formats.crc64 import crc64
 MAX_SHAPES: Final = 1024
 #: A longer argument of a script is data, and not the name of an operation.
 MAX_VERB_BYTES: Final = 24
+#: A schedule has so many more members than the server has clients: some workers have ended, or run several jobs.
+MIN_SCHEDULE: Final = 16
+#: Only so many of the keys that a request creates are searched for a job; a bulk of jobs is known by its last ones.
+MAX_NEW_KEYS: Final = 8
 QUEUE_GROUPS: Final = ("list", "stream", "sorted_set")
 
 
@@ -57,6 +67,21 @@ def _removes(call: Call) -> bool:
     return may_remove and any(call.db.table.contains(key) for key in call.named_keys())
 
 
+def _new_keys(call: Call) -> list[bytes]:
+    keys = call.named_keys() if call.command.flags & DENYOOM else []
+    return [key for key in keys if not call.db.table.contains(key)]
+
+
+def _lengthens(call: Call) -> bool:
+    return call.command.footprint.pushes and not _new_keys(call)
+
+
+def _sorted_set_of(call: Call) -> SortedSet | None:
+    """The existing sorted set in which a call gives its last argument a score."""
+    value = call.db.table.get(call.argv[1]) if call.command.footprint.ranks else None
+    return value if isinstance(value, SortedSet) else None
+
+
 def _shape_of(argv: list[bytes]) -> int:
     """The script, the number of its arguments, and those that may select an operation: words and single characters."""
     shape = crc64(argv[1], len(argv))
@@ -70,7 +95,8 @@ def _shape_of(argv: list[bytes]) -> int:
 class Producers:
     """The roles of the scripts of one server."""
 
-    def __init__(self) -> None:
+    def __init__(self, clients: ClientTable) -> None:
+        self._clients = clients
         self._roles: dict[int, Role] = {}
         #: Whether producers were refused before the running request.  Scripts are watched only then.
         self.is_short = False
@@ -84,9 +110,21 @@ class Producers:
 
     def is_producer(self, calls: list[Call]) -> bool:
         """Whether a request with these commands lengthens a queue, and removes nothing."""
-        if not any(call.command.footprint.pushes or self._role_of(call) is Role.PRODUCER for call in calls):
+        if any(_removes(call) or self._role_of(call) in (Role.REMOVER, Role.CONSUMER) for call in calls):
             return False
-        return not any(_removes(call) or self._role_of(call) in (Role.REMOVER, Role.CONSUMER) for call in calls)
+        if any(_lengthens(call) or self._role_of(call) is Role.PRODUCER for call in calls):
+            return True
+        keys = [key for call in calls for key in _new_keys(call)]
+        return any(self.schedules(call, keys) for call in calls)
+
+    def schedules(self, call: Call, new_keys: list[bytes]) -> bool:
+        """Whether a call adds a job to a schedule, and that job has one of these keys."""
+        if not call.command.footprint.ranks or not any(call.argv[-1] in key for key in new_keys[-MAX_NEW_KEYS:]):
+            return False
+        members = _sorted_set_of(call)
+        if members is None or members.size() < len(self._clients.sessions) + MIN_SCHEDULE:
+            return False
+        return members.score(call.argv[-1]) is None
 
     def has_adding_script(self, calls: list[Call]) -> bool:
         """Redis lets a script add anything after its first write.  That is safe only for a script that consumes."""
@@ -109,8 +147,10 @@ class ScriptWatch:
         self._is_notable = False
         #: Whether its first write needed no room; None before that write.
         self._began_freely: bool | None = None
-        self._adds_key = False
+        self._new_keys: list[bytes] = []
         self._adds_entry = False
+        #: The member whose score it has last changed.
+        self._rescored: bytes | None = None
         self._role = Role.WRITER
 
     def note(self, call: Call) -> None:
@@ -122,13 +162,20 @@ class ScriptWatch:
             self._become(Role.CONSUMER if command.group in QUEUE_GROUPS else Role.REMOVER)
         elif command.flags & DENYOOM:
             self._is_notable = self._is_notable or self._began_freely
-            self._adds_key = self._adds_key or not all(call.db.table.contains(key) for key in call.named_keys())
-            if command.footprint.pushes:
+            self._new_keys = self._new_keys[-MAX_NEW_KEYS:] + _new_keys(call)
+            members = _sorted_set_of(call)
+            if members is not None:
+                self._rescored = None if members.score(call.argv[-1]) is None else call.argv[-1]
+                if self._producers.schedules(call, self._new_keys):
+                    self._become(Role.PRODUCER)
+            elif command.footprint.pushes and call.argv[-1] == self._rescored:
+                self._become(Role.CONSUMER)  # a job is due, and goes from its schedule to the workers
+            elif _lengthens(call):
                 # Workers report their progress to a stream that they keep short.  A new job also needs a key.
                 if not command.footprint.trims(call.argv):
                     self._become(Role.PRODUCER)
                 self._adds_entry = True
-            if self._adds_entry and self._adds_key:
+            if self._adds_entry and self._new_keys:
                 self._become(Role.PRODUCER)
         # Any other script is stopped at its first write, and may only read next time.
         self._is_notable = self._is_notable or self._role in (Role.PRODUCER, Role.CONSUMER)

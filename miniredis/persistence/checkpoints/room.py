@@ -378,7 +378,7 @@ class Room(RoomPolicy):
                 refusal = self.shortage()
             if not refusal.startswith(b"OOM"):  # a failed checkpoint is a problem of its own
                 return False
-            cause = f"Requests that only add to a list or a stream are refused: {refusal.decode()}"
+            cause = f"Requests that only add to a queue are refused: {refusal.decode()}"
         self._engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause)
         return True
 

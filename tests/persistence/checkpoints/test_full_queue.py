@@ -183,7 +183,7 @@ def put_in_list(name):
 
 def take_from_list(name):
     taken = [[b"MULTI"], [b"ZADD", b"times", b"1", name], [b"HSET", b"taken", name, VALUE], [b"EXEC"]]
-    return [[b"RPOP", b"jobs"], *taken, [b"SETEX", b"result" + name, b"9", b"1"], [b"HDEL", b"taken", name]]
+    return [[b"RPOP", b"jobs"], *taken, [b"LPUSH", b"result" + name, b"1"], [b"HDEL", b"taken", name]]
 
 
 def put_in_key(name):
@@ -195,10 +195,31 @@ def take_from_key(name):
     return [[b"LMOVE", b"jobs", b"active", b"LEFT", b"RIGHT"], [b"HSET", name, b"state", b"begun"], *done]
 
 
+def put_in_schedule(name):
+    return [[b"MULTI"], [b"SET", name, VALUE], [b"ZADD", b"later", b"1", name], [b"EXEC"]]
+
+
+def take_from_schedule(name):
+    taken = [[b"MULTI"], [b"SET", b"lock" + name, b"1"], [b"ZADD", b"running", b"1", name], [b"EXEC"]]
+    done = [[b"MULTI"], [b"DEL", name, b"lock" + name], [b"ZREM", b"later", name], [b"EXEC"]]
+    return [[b"ZADD", b"running", b"1", b"other"], *taken, *done, [b"ZREM", b"running", name]]
+
+
+SCHEDULE = b"redis.call('SET', KEYS[1], ARGV[1]) return redis.call('ZADD', 'later', 1, KEYS[1])"
+#: A job that is due keeps its member until it is done.
+PROMOTE = b"redis.call('ZADD', 'later', 0, ARGV[1]) return redis.call('RPUSH', 'jobs', ARGV[1])"
+
+
+def take_when_due(name):
+    return [[b"EVAL", PROMOTE, b"0", name], [b"LPOP", b"jobs"], [b"ZREM", b"later", name], [b"DEL", name]]
+
+
 #: The requests of a producer and of a worker for the job with some name.
 QUEUES = {
     "list": (put_in_list, take_from_list),
     "keys": (put_in_key, take_from_key),
+    "schedule": (put_in_schedule, take_from_schedule),
+    "schedule of scripts": (lambda name: [[b"EVAL", SCHEDULE, b"1", name, VALUE]], take_when_due),
     "script": (
         lambda name: [[b"EVAL", BROKER, b"0", b"put", name, VALUE]],
         lambda _: [[b"EVAL", BROKER, b"0", b"take", b"j0", b"00"]],
@@ -207,7 +228,15 @@ QUEUES = {
 
 
 @pytest.mark.parametrize(
-    ("queue", "limit"), [("list", "disk"), ("list", "maxdisk"), ("keys", "disk"), ("script", "maxmemory")]
+    ("queue", "limit"),
+    [
+        ("list", "disk"),
+        ("list", "maxdisk"),
+        ("keys", "disk"),
+        ("script", "maxmemory"),
+        ("schedule", "maxdisk"),
+        ("schedule of scripts", "maxdisk"),
+    ],
 )
 def test_a_full_queue_is_worked_off_while_its_producer_keeps_trying(begin, tmp_path, queue, limit):
     disk, (put, take) = SmallDisk(tmp_path), QUEUES[queue]
