@@ -122,6 +122,15 @@ class Database:
             self.effects.notify(self.index, NOTIFY_KEY_MISS, b"keymiss", key)
         return None
 
+    def lookup_briefly(self, key: bytes) -> object:
+        """As `lookup`, for a command that reads very many keys: a value from the disk may leave memory again."""
+        backing = self.table.backing
+        is_cold = backing is not None and self.table.address(key) is not None
+        value = self.lookup(key)
+        if backing is not None and is_cold:
+            backing.take_back(key)
+        return value
+
     def lookup_all(self, words: list[bytes], first: int) -> list[object]:
         """The values of the keys words[first:], as `lookup` returns them."""
         found = self.table.find_unexpired(words, first, self._now())
@@ -368,6 +377,11 @@ class Database:
     def persist(self, key: bytes) -> bool:
         """Remove the expiry; True if there was one."""
         return self.table.set_expiry(key, -1)
+
+    def note_consumer_seen(self, key: bytes, group: bytes, consumer: bytes) -> None:
+        """That is no change of the stream, but it must not be lost when the stream leaves memory."""
+        if self.table.backing is not None:
+            self.table.backing.note_seen(key, group, consumer)
 
     def is_followed(self, key: bytes) -> bool:
         """Whether a search index may have the value at `key` as a document."""

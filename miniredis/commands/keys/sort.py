@@ -40,11 +40,7 @@ class _Pattern:
             return element
         if not self.has_star:
             return None
-        key, backing = self.prefix + element + self.suffix, ctx.db.table.backing
-        is_cold = backing is not None and ctx.db.table.address(key) is not None
-        value = ctx.db.lookup(key)
-        if backing is not None and is_cold:
-            backing.take_back(key)
+        value = ctx.db.lookup_briefly(self.prefix + element + self.suffix)
         if self.field:
             if not isinstance(value, HashValue) or 0 <= value.expiry_of(self.field) <= ctx.now_ms:
                 return None

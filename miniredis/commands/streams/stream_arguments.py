@@ -16,9 +16,12 @@ from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.streams.streams import (
     DROP_REFERENCES,
     KEEP_REFERENCES,
+    TRIM_ID,
+    TRIM_LENGTH,
+    TRIM_NOT,
     WHEN_ACKNOWLEDGED,
-    PartlyTrimmed,
     StreamValue,
+    Trim,
 )
 from miniredis.keyspace.effects import NOTIFY_STREAM
 from miniredis.resp.errors import ReplyError, error, invalid_stream_id, printed, syntax_error, wrong_type
@@ -127,23 +130,15 @@ class NumberedIds:
 
 # -- trimming
 
-TRIM_NOT: Final = 0
-TRIM_LENGTH: Final = 1
-TRIM_ID: Final = 2
-
 
 @mypyc_attr(acyclic=True, free_list_len=1)
-class Trimming:
+class Trimming(Trim):
     """The options MAXLEN, MINID and LIMIT, and KEEPREF, DELREF or ACKED."""
 
     def __init__(self) -> None:
-        self.strategy: int = TRIM_NOT
-        self.approximate: bool = False
-        self.border: int = 0  # a length or an ID
-        self.limit: int = 0
+        super().__init__()
+        self.references = NOT_GIVEN
         self.limit_given: bool = False
-        self.references: int = NOT_GIVEN
-        self._last_gone: int = 0  # the highest deleted ID: lower ones may still exist, because a group needs them
 
     def take(self, argv: list[bytes], index: int) -> int:
         """Parse one of the options at `index`; returns the index after it, or `index` if it is another option."""
@@ -198,27 +193,13 @@ class Trimming:
             entries = 100 * limits.stream_node_max_entries
             self.limit = min(entries if entries > 0 else 10_000, 1_000_000)
 
-    def apply(self, stream: StreamValue) -> int:
-        """Trim the stream; returns the number of deleted entries."""
-        if self.references > KEEP_REFERENCES:
-            by_length = self.strategy == TRIM_LENGTH
-            try:
-                gone, self._last_gone = stream.trim_with_groups(self.references, by_length, self.border, self.limit)
-            except PartlyTrimmed as result:
-                gone, self._last_gone = result.args
-                self.approximate = True
-            return gone
-        if self.strategy == TRIM_LENGTH:
-            return stream.trim_to_length(self.border, self.approximate, self.limit)
-        return stream.trim_to_id(self.border, self.approximate, self.limit)
-
     def replayed(self, stream: StreamValue) -> list[bytes]:
         """Options that repeat exactly the trimming that was just done."""
         if self.references > KEEP_REFERENCES:
             word = b"DELREF" if self.references == DROP_REFERENCES else b"ACKED"
             if self.strategy == TRIM_LENGTH:
                 return [b"MAXLEN", b"=", b"%d" % (stream.size() if self.approximate else self.border), word]
-            return [b"MINID", b"=", format_id(self._last_gone + 1 if self.approximate else self.border), word]
+            return [b"MINID", b"=", format_id(self.last_gone + 1 if self.approximate else self.border), word]
         if self.strategy == TRIM_LENGTH:
             return [b"MAXLEN", b"=", b"%d" % (stream.size() if self.approximate else self.border)]
         if not self.approximate:
@@ -268,9 +249,7 @@ def active_consumer(ctx: Context, key: bytes, group_name: bytes, group: Consumer
         ctx.notify(NOTIFY_STREAM, b"xgroup-createconsumer", key)
         ctx.replay_as([b"XGROUP", b"CREATECONSUMER", key, group_name, name])
     consumer.seen_ms = ctx.now_ms
-    backing = ctx.db.table.backing
-    if backing is not None:
-        backing.note_seen(key, group_name, name)
+    ctx.db.note_consumer_seen(key, group_name, name)
     return consumer
 
 

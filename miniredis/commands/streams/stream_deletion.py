@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import DELETE_KEY
 from miniredis.commands.streams.stream_arguments import NumberedIds, read_stream, write_stream
+from miniredis.datatypes.streams.stream_groups import ConsumerGroup
 from miniredis.datatypes.streams.streams import DROP_REFERENCES, WHEN_ACKNOWLEDGED, StreamValue
 from miniredis.keyspace.effects import NOTIFY_STREAM
 
@@ -23,11 +25,9 @@ STILL_REFERENCED: Final = 2
 class Deletion:
     """Deletes entries one by one and counts them."""
 
-    def __init__(self, stream: StreamValue, ids: NumberedIds) -> None:
+    def __init__(self, stream: StreamValue, references: int) -> None:
         self.stream: StreamValue = stream
-        self.references: int = ids.references
-        self.ids: list[int] = ids.parse()
-        stream.thaw_entries(self.ids)
+        self.references: int = references
         self.deleted: int = 0
         self.acknowledged: int = 0  # entries that were only removed from pending lists
 
@@ -43,6 +43,16 @@ class Deletion:
         if was_pending:
             self.acknowledged += 1
         return NOT_FOUND
+
+    def acknowledge(self, found: ConsumerGroup, entry_id: int) -> int:
+        """As `delete`, for an entry that is pending in this group."""
+        if not found.acknowledge(entry_id):
+            return NOT_FOUND
+        outcome = self.delete(entry_id)
+        if outcome != DELETED:
+            self.acknowledged += 1
+        # An entry that was deleted earlier is reported as deleted.
+        return STILL_REFERENCED if outcome == STILL_REFERENCED else DELETED
 
     def notify(self, ctx: Context, key: bytes) -> None:
         """Report the changes, if there were any."""
@@ -67,8 +77,8 @@ def xdelex(ctx: Context, argv: list[bytes]) -> object:
     ids = NumberedIds(argv, 2)
     if stream is None:
         return [NOT_FOUND] * len(ids.arguments)
-    deletion = Deletion(stream, ids)
-    replies: list[object] = [deletion.delete(entry_id) for entry_id in deletion.ids]
+    deletion = Deletion(stream, ids.references)
+    replies = stream.delete_all(ids.parse(), deletion.delete)
     deletion.notify(ctx, argv[1])
     return replies
 
@@ -88,16 +98,7 @@ def xackdel(ctx: Context, argv: list[bytes]) -> object:
     found = None if stream is None else stream.groups.get(argv[2])
     if stream is None or found is None:
         return [NOT_FOUND] * len(ids.arguments)
-    deletion = Deletion(stream, ids)
-    replies: list[object] = []
-    for entry_id in deletion.ids:
-        if found.acknowledge(entry_id):
-            outcome = deletion.delete(entry_id)
-            if outcome != DELETED:
-                deletion.acknowledged += 1
-            # An entry that was deleted earlier is reported as deleted.
-            replies.append(STILL_REFERENCED if outcome == STILL_REFERENCED else DELETED)
-        else:
-            replies.append(NOT_FOUND)
+    deletion = Deletion(stream, ids.references)
+    replies = stream.delete_all(ids.parse(), partial(deletion.acknowledge, found))
     deletion.notify(ctx, argv[1])
     return replies

@@ -407,7 +407,7 @@ def xclaim(ctx: Context, argv: list[bytes]) -> object:
         ids.append(entry_id)
         first_option += 1
     claim = Claim(ctx, argv, first_option)
-    entries = [stream.get(entry_id) for entry_id in ids]  # a read from the disk can fail, so all precede the changes
+    entries = [stream.get(entry_id) for entry_id in ids]  # all reads precede the first change
     ctx.replay_nothing()
     moved = claim.last_id > found.last_id
     if moved:
@@ -580,12 +580,11 @@ def xnack(ctx: Context, argv: list[bytes]) -> object:
     found = existing_group(stream, argv[1], argv[2])
     assert stream is not None
     release = Release(argv)
-    if release.force:
-        stream.thaw_entries(release.ids)
+    forced = {each for each in release.ids if stream.get(each) is not None} if release.force else set[int]()
     released = 0
     for entry_id in release.ids:
         pending = found.pending.get(entry_id)
-        if pending is None and not (release.force and stream.get(entry_id) is not None):
+        if pending is None and entry_id not in forced:
             continue
         found.release(entry_id, release.count_after(0 if pending is None else pending.deliveries))
         released += 1

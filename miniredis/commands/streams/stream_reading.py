@@ -28,7 +28,6 @@ from miniredis.datatypes.streams.stream_blocks import StreamEntry
 from miniredis.datatypes.streams.stream_groups import Consumer, ConsumerGroup, Pending
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import StreamValue
-from miniredis.datatypes.table import UnreadableValue
 from miniredis.resp.errors import (
     ReplyError,
     error,
@@ -317,7 +316,7 @@ class Reading:
             if self.of_group:
                 try:
                     self._read_for_group(ctx, key, stream, after, reply)
-                except UnreadableValue:
+                except ReplyError:
                     if reply.is_empty():  # otherwise the consumer must get what counts as delivered
                         raise
                     reply.end(shows_nothing=False)
@@ -329,8 +328,9 @@ class Reading:
 
     def _read_for_group(self, ctx: Context, key: bytes, stream: StreamValue, after: int, reply: ReadReply) -> None:
         found = stream.groups[self.group_name]
-        if stream.paging() is not None and after == NEW and self.consumer_name not in found.consumers:
-            stream.range(min(found.last_id + 1, MAX_ID), MAX_ID, reply.room())  # a failed read must create no consumer
+        # All reads precede the first change, which for a new consumer is its creation.
+        is_first = after == NEW and self.consumer_name not in found.consumers
+        unread = _unread(stream, found, reply.room()) if is_first else None
         consumer = active_consumer(ctx, key, self.group_name, found, self.consumer_name)
         if after != NEW:
             self.min_idle_ms = -1  # as in Redis, CLAIM applies only to the streams before this one
@@ -338,8 +338,9 @@ class Reading:
             return
         if self.min_idle_ms >= 0:
             self._claim(ctx, key, stream, found, consumer, reply)
-        if found.last_id < stream.last_id and reply.room() > 0:
-            self._give(ctx, key, stream, found, consumer, reply)
+        unread = _unread(stream, found, reply.room()) if unread is None else unread[: reply.room()]
+        if unread:
+            self._give(ctx, key, stream, found, consumer, reply.add(unread, self.min_idle_ms >= 0))
 
     def _history(
         self, ctx: Context, key: bytes, stream: StreamValue, found: ConsumerGroup, consumer: Consumer, after: int,
@@ -401,11 +402,11 @@ class Reading:
         replay_claim(ctx, key, self.group_name, found, self.consumer_name, pending.id, now_ms, pending.deliveries)
 
     def _give(
-        self, ctx: Context, key: bytes, stream: StreamValue, found: ConsumerGroup, consumer: Consumer, reply: ReadReply
-    ) -> None:
-        """Deliver the entries that the group has not received yet."""
+        self, ctx: Context, key: bytes, stream: StreamValue, found: ConsumerGroup, consumer: Consumer,
+        entries: list[StreamEntry],
+    ) -> None:  # fmt: skip
+        """Deliver entries that the group has not received yet."""
         now_ms = ctx.now_ms
-        entries = reply.add(stream.range(found.last_id + 1, MAX_ID, reply.room()), self.min_idle_ms >= 0)
         if not entries:
             return
         ctx.changed_quietly(key, 1)
@@ -445,16 +446,17 @@ class Reading:
         return max(wait_ms, SHORTEST_WAIT_MS)
 
 
+def _unread(stream: StreamValue, found: ConsumerGroup, count: int) -> list[StreamEntry]:
+    return stream.range(found.last_id + 1, MAX_ID, count) if found.last_id < stream.last_id and count > 0 else []
+
+
 def first_living(stream: StreamValue, found: ConsumerGroup, limit: int) -> Pending | None:
     """The pending entry with the longest idle time that still exists in the stream."""
     after = -1
     while batch := found.longest_idle(after, limit, BATCH):
         for pending in batch:
-            try:
-                if stream.get(pending.id) is not None:
-                    return pending
-            except UnreadableValue:
-                return pending  # its claim will report the error
+            if stream.may_have(pending.id):
+                return pending
         after = batch[-1].age_key
     return None
 

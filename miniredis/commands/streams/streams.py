@@ -12,7 +12,6 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.footprint import Footprint, WithoutOptions
 from miniredis.commands.key_specs import DELETE_KEY, READ_KEY, TEST_KEY, UPDATE_KEY
 from miniredis.commands.streams.stream_arguments import (
-    TRIM_NOT,
     Trimming,
     entry_replies,
     parse_end,
@@ -25,8 +24,7 @@ from miniredis.commands.streams.stream_arguments import (
 )
 from miniredis.datatypes.streams.stream_entries import encode_entries
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, format_id
-from miniredis.datatypes.streams.streams import EVERYTHING, KEEP_REFERENCES, StreamValue
-from miniredis.datatypes.table import UnreadableValue
+from miniredis.datatypes.streams.streams import EVERYTHING, KEEP_REFERENCES, TRIM_NOT, StreamValue
 from miniredis.formats.xxh3 import digest_fields
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.effects import NOTIFY_STREAM
@@ -168,18 +166,14 @@ def finish_addition(ctx: Context, stream: StreamValue, addition: Addition, argv:
     """Trim the stream, replay XADD with the final ID, and record the message of a producer."""
     key = argv[1]
     trimming = addition.trimming
-    trims = trimming.strategy != TRIM_NOT
-    try:
-        has_trimmed = trims and trimming.apply(stream) > 0
-    except UnreadableValue:  # old entries that cannot be read must not stop new ones
-        trims = has_trimmed = False
+    has_trimmed = stream.trim_if_possible(trimming) > 0
     if has_trimmed:
         ctx.notify(NOTIFY_STREAM, b"xtrim", key)
     producer = addition.producer
     if ctx.effects.replaying and (addition.entry_id < 0 or not addition.seq_given or addition.first_field > 3):
         # A replica that lacks DELREF and ACKED must still get the entry.
         trims_apart = trimming.references > KEEP_REFERENCES
-        options = trimming.replayed(stream) if trims and not trims_apart else []
+        options = trimming.replayed(stream) if trimming.strategy != TRIM_NOT and not trims_apart else []
         ctx.replay_as([b"XADD", key, *options, format_id(entry_id), *argv[addition.first_field :]])
         if trims_apart and has_trimmed:
             ctx.replay_as([b"XTRIM", key, *trimming.replayed(stream)])
@@ -231,7 +225,7 @@ def xtrim(ctx: Context, argv: list[bytes]) -> object:
     stream = write_stream(ctx, key)
     if stream is None:
         return 0
-    deleted = trimming.apply(stream)
+    deleted = stream.trim(trimming)
     if deleted > 0:
         ctx.changed(NOTIFY_STREAM, b"xtrim", key)
         ctx.dirty(deleted - 1)
@@ -255,12 +249,7 @@ def xdel(ctx: Context, argv: list[bytes]) -> object:
     stream = write_stream(ctx, key)
     if stream is None:
         return 0
-    ids = [parse_strict_id(argument) for argument in argv[2:]]
-    stream.thaw_entries(ids)
-    deleted = 0
-    for entry_id in ids:
-        if stream.delete(entry_id):
-            deleted += 1
+    deleted = stream.delete_all([parse_strict_id(argument) for argument in argv[2:]]).count(1)
     if deleted > 0:
         ctx.changed(NOTIFY_STREAM, b"xdel", key)
         ctx.dirty(deleted - 1)

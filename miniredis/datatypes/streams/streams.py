@@ -8,6 +8,7 @@ datatypes/paging.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
@@ -38,9 +39,24 @@ KEEP_REFERENCES: Final = 0  # they stay pending
 DROP_REFERENCES: Final = 1  # they are acknowledged
 WHEN_ACKNOWLEDGED: Final = 2  # only entries that all groups have read and acknowledged are deleted
 
+TRIM_NOT: Final = 0
+TRIM_LENGTH: Final = 1
+TRIM_ID: Final = 2
 
-class PartlyTrimmed(Exception):
-    """A trim has ended at a page that cannot be read.  Its arguments are the result up to there."""
+
+@mypyc_attr(acyclic=True)
+class Trim:
+    """What to trim.  `StreamValue.trim` changes it if that could not all be done."""
+
+    def __init__(self) -> None:
+        self.strategy: int = TRIM_NOT
+        #: Whether it may end before the border.
+        self.approximate: bool = False
+        self.border: int = 0  # a length or an ID
+        self.limit: int = 0
+        self.references: int = KEEP_REFERENCES
+        #: The highest deleted ID, unless references are kept.  Lower ones may still exist, because a group needs them.
+        self.last_gone: int = 0
 
 
 @mypyc_attr(acyclic=True)
@@ -334,7 +350,7 @@ class StreamValue(Queue):
         read_ahead(self._blocks, place, 1)
         self._thaw(place, 0)
 
-    def thaw_entries(self, entry_ids: list[int]) -> None:
+    def _thaw_entries(self, entry_ids: list[int]) -> None:
         """After this, `get` and `delete` cannot fail for these IDs."""
         if self._paging is not None:
             for entry_id in entry_ids:
@@ -395,6 +411,13 @@ class StreamValue(Queue):
         found = self.range(entry_id, entry_id, 1)
         return found[0] if found else None
 
+    def may_have(self, entry_id: int) -> bool:
+        """Whether the entry exists, or cannot be read."""
+        try:
+            return self.get(entry_id) is not None
+        except UnreadableValue:
+            return True
+
     def last_living_id(self) -> int:
         """The ID of the last entry that is not deleted; 0 when there is none."""
         found = self.reverse_range(0, MAX_ID, 1)
@@ -405,7 +428,7 @@ class StreamValue(Queue):
     def delete(self, entry_id: int) -> bool:
         """Delete an entry as XDEL does, and update `max_deleted_id`; False if it does not exist."""
         if self._paging is not None:
-            self.thaw_entries([entry_id])
+            self._thaw_entries([entry_id])
         place = self._place_after(entry_id) - 1
         if place < 0 or not self._blocks.at(place).mark_deleted(entry_id):
             return False
@@ -416,6 +439,30 @@ class StreamValue(Queue):
         if self._length == 0 or entry_id == self.first_id:
             self.find_first()
         return True
+
+    def delete_all(self, entry_ids: list[int], delete: Callable[[int], int] | None = None) -> list[int]:
+        """Delete entries, and return 1 or 0 for each; or let `delete` do that, and return its results.
+
+        Nothing has changed if that raises an error.
+        """
+        self._thaw_entries(entry_ids)
+        return [int(self.delete(each)) if delete is None else delete(each) for each in entry_ids]
+
+    def trim(self, trim: Trim) -> int:
+        """Returns the number of deleted entries."""
+        if trim.references > KEEP_REFERENCES:
+            return self._trim_with_groups(trim)
+        if trim.strategy == TRIM_LENGTH:
+            return self.trim_to_length(trim.border, trim.approximate, trim.limit)
+        return self.trim_to_id(trim.border, trim.approximate, trim.limit)
+
+    def trim_if_possible(self, trim: Trim) -> int:
+        """As `trim`, after an addition: old entries that cannot be read must not stop new ones."""
+        try:
+            return 0 if trim.strategy == TRIM_NOT else self.trim(trim)
+        except UnreadableValue:
+            trim.strategy = TRIM_NOT
+            return 0
 
     def trim_to_length(self, max_length: int, approximate: bool, limit: int) -> int:
         """Delete the oldest entries until `max_length` are left, and return the number deleted.
@@ -467,13 +514,10 @@ class StreamValue(Queue):
         self._drop_first(whole, gone)
         return gone
 
-    def trim_with_groups(self, references: int, by_length: bool, border: int, limit: int) -> tuple[int, int]:
-        """Trim exactly to a length or an ID, with DROP_REFERENCES or WHEN_ACKNOWLEDGED.
-
-        Returns the number of deleted entries and the highest ID among them.  Raises PartlyTrimmed.
-        """
+    def _trim_with_groups(self, trim: Trim) -> int:
+        """Trim exactly to a length or an ID, with DROP_REFERENCES or WHEN_ACKNOWLEDGED."""
+        references, by_length, border, limit = trim.references, trim.strategy == TRIM_LENGTH, trim.border, trim.limit
         gone = 0
-        last_gone = 0
         place = 0
         stop = False
         last_id = MAX_ID if by_length else border - 1
@@ -489,8 +533,7 @@ class StreamValue(Queue):
                 except UnreadableValue:
                     if gone == 0:
                         raise
-                    self.find_first()
-                    raise PartlyTrimmed(gone, last_gone) from None
+                    trim.approximate = stop = True
                 continue
             if limit > 0 and gone + block.count > limit:
                 break
@@ -505,14 +548,14 @@ class StreamValue(Queue):
                 block.mark_place_deleted(offset)
                 self._length -= 1
                 gone += 1
-                last_gone = entry_id
+                trim.last_gone = entry_id
             if block.count == 0:
                 self._remove_block(place)
             else:
                 place += 1
         if gone > 0:
             self.find_first()
-        return gone, last_gone
+        return gone
 
     def _thaw_deletable(self, place: int, last_id: int, references: int) -> int:
         """Thaw a stub's first block that is empty or has an entry to delete; return its place, or the next one."""

@@ -129,6 +129,9 @@ def test_empty_producer_and_message_ids_are_refused(client: CommandClient) -> No
     assert client(b"XIDMPRECORD", b"k", b"p", b"", b"1-1") == b"-ERR idempotent ID must be non-empty\r\n"
 
 
+LIMITS = "XCFGSET k IDMP-DURATION 100 IDMP-MAXSIZE 100"
+
+
 def test_messages_are_replicated_as_xadd_and_xidmprecord(
     server: CommandServer, client: CommandClient, clock: ServerClock
 ) -> None:
@@ -139,6 +142,7 @@ def test_messages_are_replicated_as_xadd_and_xidmprecord(
     client.run("XCFGSET k IDMP-DURATION 100")
     assert [b" ".join(words).decode() for words in recorder.replayed] == [
         f"XADD k MAXLEN = 1 {ms}-0 f v",
+        LIMITS,
         f"XIDMPRECORD k p m {ms}-0",
     ]
     twin = replay(CommandServer(), recorder.replayed)
@@ -158,6 +162,6 @@ def test_a_replica_adds_only_entries_with_the_ids_of_its_primary(
     follower.run("XADD k IDMP p unknown * f v")
     assert client.run("XLEN k") == b":1\r\n"
     assert client.run("XADD k IDMP p m * f v") == f"${len(now)}\r\n{now}\r\n".encode()
-    assert recorder.take() == [f"XADD k {now} f v", f"XIDMPRECORD k p m {now}"]
+    assert recorder.take() == [f"XADD k {now} f v", LIMITS, f"XIDMPRECORD k p m {now}"]
     follower.run("XIDMPRECORD k p m 3-3")  # the message of an entry that has been deleted
     assert follower.run("XLEN k") == b":1\r\n"
