@@ -110,11 +110,11 @@ def bgrewriteaof(ctx: Context, argv: list[bytes]) -> object:
     if persistence.rewriter.is_shown():
         raise error(b"Background append only file rewriting already in progress")
     if persistence.log is not None and (persistence.checkpoints.is_on() or persistence.rewriter.is_running()):
-        persistence.rewriter.is_scheduled = persistence.rewriter.wants_compaction = True
-        persistence.checkpoints.wake()
+        persistence.rewriter.schedule()
+        persistence.checkpoints.request_compaction()
         return Status(b"Background append only file rewriting " + (b"started" if ctx.may_block else b"scheduled"))
     if persistence.has_child() or not ctx.may_block:
-        persistence.rewriter.is_scheduled = True
+        persistence.rewriter.schedule()
         return Status(b"Background append only file rewriting scheduled")
     if not persistence.rewriter.begin():
         raise error(b"Can't execute an AOF background rewriting. Please check the server logs for more information.")

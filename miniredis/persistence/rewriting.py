@@ -87,8 +87,6 @@ class Rewriter:
         self._is_cancelled = False
         self._blocks = False
         self.is_scheduled = False
-        #: Whether BGREWRITEAOF waits for a checkpoint.
-        self.wants_compaction = False
         #: The number of changes that could not be logged, and how many of them the base contains.
         self._gaps = 0
         self._gaps_in_base = 0
@@ -103,8 +101,7 @@ class Rewriter:
         writers = self.snapshots.writers
         self._task = Task(self.engine, lambda work, done: writers.in_thread(work, done), live.in_thread, self._ended)
         live.on_sync_error = self.schedule
-        self.checkpoints.advance = self.advance
-        self.checkpoints.finish_writing = self._finish_segments
+        self.checkpoints.drive_by(self.advance, self._finish_segments)
         self.engine.storage.on_unlogged_change.append(self._note_gap)
         self.engine.storage.on_flush_all.append(self._forget_delay)
 
@@ -112,7 +109,7 @@ class Rewriter:
 
     def _checkpoint(self) -> Iterator[object]:
         checkpoints = self.checkpoints
-        if self.wants_compaction:
+        if checkpoints.wants_compaction:
             yield from self._recode()
         tail = yield from self._begin_tail(follows_segments=True)
 
@@ -123,8 +120,7 @@ class Rewriter:
         self.phase = Phase.WRITING
         yield from writer.write_segments()
         segments = yield from writer.write_base(self._temporary)
-        checkpoints.note_written()
-        checkpoints.lacks_files = False
+        checkpoints.note_written(is_checkpoint=True)
         self.last_copied_bytes = writer.copied_bytes()
 
         self.phase = Phase.WRITTEN
@@ -132,10 +128,10 @@ class Rewriter:
         yield from self._pause()
 
         is_first = self.live.is_writing_first_base()
-        yield from self._commit_base(base, segments, tail, gaps, continues=not self.wants_compaction)
-        checkpoints.checkpoints += 1
-        if is_first or (self.wants_compaction and not self.is_scheduled):
-            checkpoints.compacts_up_to = segments[-1].sequence if segments else 0
+        yield from self._commit_base(base, segments, tail, gaps, continues=not checkpoints.wants_compaction)
+        checkpoints.note_committed()
+        if is_first or (checkpoints.wants_compaction and not self.is_scheduled):
+            checkpoints.compact(segments)
             self._count_rewrite()
 
         yield from self._delete_replaced()
@@ -162,6 +158,7 @@ class Rewriter:
             raise OSError(errno.EIO, child.message)
 
         yield from self._commit_base(base, [], tail, gaps, continues=False)
+        self.checkpoints.end_compaction()
         self._count_rewrite()
 
         yield from self._delete_replaced()
@@ -177,7 +174,7 @@ class Rewriter:
     def _spill(self) -> Iterator[object]:
         self._writer = self.checkpoints.begin()
         yield from self._writer.write_segments()
-        self.checkpoints.note_written()
+        self.checkpoints.note_written(is_checkpoint=False)
 
     # -- their steps
 
@@ -351,7 +348,6 @@ class Rewriter:
             raise OSError(errno.EINTR, "it was cancelled")
 
     def _count_rewrite(self) -> None:
-        self.wants_compaction = False
         self.rewrites += 1
         self.engine.log("notice", f"{self.last_copied_bytes >> 20} MB of memory were copied for the rewrite")
         self.engine.log("notice", "Background AOF rewrite finished successfully")
@@ -425,7 +421,7 @@ class Rewriter:
         is_held = checkpoints.holds_files(tail)
         is_needed = self._needs_base(log) or (not is_held and checkpoints.is_due(tail))
         is_due = self.is_scheduled or (is_needed and may_try)
-        may_merge = log.has_base and (not is_held or checkpoints.compacts_up_to >= 0)
+        may_merge = log.has_base and (not is_held or checkpoints.is_compacting())
         if may_merge and (not is_due or checkpoints.prefers_merge()) and (merge := checkpoints.next_merge()):
             self._start(Operation.MERGE, Phase.WRITING, self._merge(merge))
         elif is_due:
@@ -474,7 +470,7 @@ class Rewriter:
 
     def finish_checkpoints(self) -> None:
         """Write the checkpoint and the merges that a folder should get when it is closed, and block meanwhile."""
-        self.checkpoints.is_closing = True
+        self.checkpoints.begin_closing()
         if self.operation is not Operation.REWRITE and self._may_write():
             self.finish()  # it may fail for keys that were deleted since, so the next one gets its own chance
         self._forget_delay()
@@ -488,7 +484,7 @@ class Rewriter:
     def cancel(self) -> None:
         """This is no failure.  The segments that are complete stay in use, and the next checkpoint lists them."""
         self.settle()
-        self.wants_compaction, self.checkpoints.compacts_up_to = False, -1
+        self.checkpoints.end_compaction()
         self._is_cancelled = self.is_running()
         if self._writer is not None:
             self._writer.close()
@@ -529,11 +525,9 @@ class Rewriter:
         text = (problem.strerror if isinstance(problem, OSError) else None) or f"{type(problem).__name__}: {problem}"
         if not checkpoints.room.explains(problem):
             self.engine.problems.enter(REWRITE, "", f"{FAILURES.get(phase, 'Background AOF rewrite failed')}: {text}")
-        checkpoints.room.on_write_error(problem)
-        self.last_ok = self.wants_compaction = False
+        checkpoints.note_failed(problem, text, is_unwritten=phase in (Phase.NEW_TAIL, Phase.WRITING))
+        self.last_ok = False
         self.last_duration_s = self._now_s() - self._began_s
-        if checkpoints.room.has_limits() and phase in (Phase.NEW_TAIL, Phase.WRITING):
-            checkpoints.failure = text
         self._failed_s = self._now_s()
         self.failures += 1
 
@@ -544,7 +538,7 @@ class Rewriter:
 
     def is_shown(self) -> bool:
         """Whether clients see a rewrite in progress.  Checkpoints and merges count only if somebody may wait."""
-        if self.wants_compaction or self.checkpoints.compacts_up_to >= 0 or self.operation is Operation.REWRITE:
+        if self.checkpoints.wants_compaction or self.checkpoints.is_compacting() or self.operation is Operation.REWRITE:
             return True
         is_awaited = self.live.is_writing_first_base() or self.engine.config.int("auto-aof-rewrite-percentage") == 0
         return is_awaited and self.operation in (Operation.CHECKPOINT, Operation.MERGE)

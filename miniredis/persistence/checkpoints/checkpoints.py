@@ -117,17 +117,15 @@ def _may_get_blocks(partial: Queue) -> bool:
 
 
 class Checkpoints:
-    """Decides when one server writes segments.  rewriting.py runs the operations."""
+    """Decides when one server writes segments.  rewriting.py runs the operations, and reports how they end."""
 
     def __init__(self, snapshots: Snapshots, files: AofFiles) -> None:
         self._engine: Engine = snapshots.engine
         engine = self._engine
         self._snapshots = snapshots
         self._files = files
-        #: Called when there may be something to do.
-        self.advance: Callable[[], None] = lambda: None
-        #: Blocks until no operation is writing segments.
-        self.finish_writing: Callable[[], None] = lambda: None
+        self._advance: Callable[[], None] = lambda: None
+        self._finish_writing: Callable[[], None] = lambda: None
         self.store = SegmentStore(engine.keyspace)
         self.store.paged_bytes = PAGED_BYTES
         self.store.monotonic_ns = engine.time.monotonic_ns
@@ -141,8 +139,9 @@ class Checkpoints:
         self._job = engine.scheduler.job("a checkpoint")
         #: Set after the last close.
         self.is_closing = False
-        #: For BGREWRITEAOF: the segments up to this number are to lose all their waste; -1 for none.
-        self.compacts_up_to = -1
+        #: BGREWRITEAOF first waits for a checkpoint.  Then the segments up to a number lose all their waste; -1: none.
+        self.wants_compaction = False
+        self._compacts_up_to = -1
         #: Whether segments wait for a checkpoint to put them back.
         self.lacks_files = False
         self.checkpoints = 0
@@ -162,6 +161,10 @@ class Checkpoints:
         self._saved_uses = 0
         self._loaded_ms = 0
         self.damage = Damage(self.store, engine.problems)
+
+    def drive_by(self, advance: Callable[[], None], finish_writing: Callable[[], None]) -> None:
+        """`advance` is called when there may be something to do; `finish_writing` blocks while segments are written."""
+        self._advance, self._finish_writing = advance, finish_writing
 
     # -- settings
 
@@ -194,7 +197,7 @@ class Checkpoints:
     # -- periodic work
 
     def wake(self) -> None:
-        self._job.start(lambda end_ns: self.advance())
+        self._job.start(lambda end_ns: self._advance())
 
     def review(self, is_busy: bool) -> None:
         """Measure, cool, delete what is unused, and let writers go on.  `is_busy`: a rewrite or a merge is running."""
@@ -329,10 +332,41 @@ class Checkpoints:
         self.room.note_new_tail()
         return CheckpointWriter(self._snapshots, self._files, self.segments, self._form(self._engine.keyspace))
 
-    def note_written(self) -> None:
+    def note_written(self, is_checkpoint: bool) -> None:
+        self.lacks_files = self.lacks_files and not is_checkpoint
         self.room.note_checkpoint()
         self.note_spilled(None)
         self._merges_until = 3 * self.segments.written_bytes - 2 * self._written_before + 1
+
+    def note_committed(self) -> None:
+        self.checkpoints += 1
+
+    def note_failed(self, problem: Exception, cause: str, is_unwritten: bool) -> None:
+        """A checkpoint or rewrite has failed; `is_unwritten`: before the changed values were on disk."""
+        self.room.on_write_error(problem)
+        self.wants_compaction = False
+        if is_unwritten and self.room.has_limits():
+            self.failure = cause
+
+    def begin_closing(self) -> None:
+        self.is_closing = True
+
+    # -- BGREWRITEAOF
+
+    def request_compaction(self) -> None:
+        self.wants_compaction = True
+        self.wake()
+
+    def compact(self, segments: list[ManifestEntry]) -> None:
+        """The awaited files are in place, with these segments.  Merges now remove their waste."""
+        self.wants_compaction = False
+        self._compacts_up_to = segments[-1].sequence if segments else 0
+
+    def is_compacting(self) -> bool:
+        return self._compacts_up_to >= 0
+
+    def end_compaction(self) -> None:
+        self.wants_compaction, self._compacts_up_to = False, -1
 
     # -- spills
 
@@ -348,7 +382,7 @@ class Checkpoints:
         """Move the changed values of a keyspace to disk, and block meanwhile.  If that fails, they stay in memory."""
         if self._engine.keyspace.now_ms < self._retry_ms:
             return
-        self.finish_writing()
+        self._finish_writing()
         form = self._form(keyspace)
         view = KeyspaceView(form, lambda: False, 0)
 
@@ -398,13 +432,13 @@ class Checkpoints:
             is_short = self.room.wants_no_waste(self.is_closing)
             size = min(segment_bytes(self.store.data_bytes()), self.room.reserve.room_for_merge())
             for table, backing in self.store.sets():
-                if merged := merging.choose(backing, size, is_short, self.compacts_up_to):
+                if merged := merging.choose(backing, size, is_short, self._compacts_up_to):
                     return self._merge_steps(table, backing, merged)
             self.room.needs_reserve = False
             if all(each.is_committed or each.is_replaced for each in self.store.segments.values()):
                 is_short = self.room.reserve.is_spent or self.room.is_disk_short()
                 self._overrides_hold = self._overrides_hold and is_short
-        self.compacts_up_to = -1
+        self._compacts_up_to = -1
         return None
 
     def _merge_steps(self, table: Table, backing: SegmentSet, merged: list[Segment]) -> Merge:
