@@ -9,10 +9,9 @@ import errno
 import os
 import re
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, suppress
-from typing import BinaryIO, Final
+from contextlib import ExitStack, contextmanager, suppress
+from typing import Final
 
-from miniredis import operating_system
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import Directives, Folder
@@ -37,21 +36,38 @@ _INCREMENT: Final = re.compile(rf"\.(\d+){re.escape(names.INCREMENT)}\Z")
 _SEGMENT: Final = re.compile(names.SEGMENT_OR_SWAPS)
 
 
-def copy_in_steps(disk: Disk, source: str, target: str, size: int) -> Iterator[None]:
-    """Copy the first `size` bytes of a file and sync them.  No file is open between the steps."""
-    disk.close(disk.open_new(target))
-    for offset in range(0, size, STEP_BYTES):
-        wanted = min(STEP_BYTES, size - offset)
-        part = disk.read_part(source, offset, wanted)
-        if len(part) != wanted:
+def copy_in_steps(
+    disk: Disk, source: str | int, target: str, size: int = -1, is_lasting: bool = True
+) -> Iterator[None]:
+    """Copy a file or an open descriptor, or its first `size` bytes.  This opens no file for longer than a step.
+
+    A lasting copy is synced in each step.  Any other is for its owner alone.
+    """
+    _remove(disk, target)  # an earlier attempt may have linked it to the source
+    disk.close(disk.open_new(target) if is_lasting else disk.open_private(target))
+    offset = 0
+    while offset != size:
+        wanted = STEP_BYTES if size < 0 else min(STEP_BYTES, size - offset)
+        part = (
+            disk.read_part(source, offset, wanted) if isinstance(source, str) else disk.read_at(source, offset, wanted)
+        )
+        if len(part) < wanted and size >= 0:
             raise OSError(0, "The file has become shorter", source)
         descriptor = disk.open_append(target)
         try:
             disk.write_all(descriptor, part)
-            disk.sync(descriptor)
+            if is_lasting:
+                disk.sync(descriptor)
         finally:
             disk.close(descriptor)
+        offset += len(part)
+        size = offset if len(part) < wanted else size
         yield
+
+
+def _remove(disk: Disk, path: str) -> None:
+    if os.path.lexists(path):
+        disk.unlink(path)
 
 
 def take_file(disk: Disk, source: str, target: str, links: bool, size: int = -1) -> None:
@@ -59,12 +75,9 @@ def take_file(disk: Disk, source: str, target: str, links: bool, size: int = -1)
     if source.endswith(names.SEGMENT):
         with suppress(FileNotFoundError):
             take_file(disk, source + names.KEY_LIST, target + names.KEY_LIST, links)
-    if disk.exists(target):
-        disk.unlink(target)  # an earlier attempt may have linked it to the source
-    if links and _link(disk, source, target, may_refer=False):
-        return
-    for _ in copy_in_steps(disk, source, target, disk.size(source) if size < 0 else size):
-        pass
+    if not links or not _link(disk, source, target, may_refer=False):
+        for _ in copy_in_steps(disk, source, target, disk.size(source) if size < 0 else size):
+            pass
 
 
 def keep_line_ends(disk: Disk, log_folder: str) -> None:
@@ -90,27 +103,26 @@ def exists(path: str) -> bool:
     return True
 
 
-def take_moment(source: str, target: str, directives: Directives, may_refer: bool) -> None:
+def take_moment(disk: Disk, source: str, target: str, directives: Directives, may_refer: bool) -> None:
     """Give `target` what a start would load, while another process may be writing `source`.  Nothing is synced."""
-    if not any(_take_files(source, target, directives, may_refer) for _ in range(MAX_ATTEMPTS)):
+    if not any(_take_files(disk, source, target, directives, may_refer) for _ in range(MAX_ATTEMPTS)):
         raise OSError(errno.EBUSY, "its files keep changing")
 
 
-def _take_files(source: str, target: str, directives: Directives, may_refer: bool) -> bool:
+def _take_files(disk: Disk, source: str, target: str, directives: Directives, may_refer: bool) -> bool:
     """False if a writer has replaced some meanwhile.  Segments stay for the next attempt, which is then quick."""
     snapshot, prefix, log = (file_name(directives, name) for name in names.FILE_NAMES)
     manifest_path = os.path.join(source, log, prefix + names.MANIFEST)
-    manifest = _read(manifest_path)
+    manifest = _read(disk, manifest_path)
     listed = set(_SEGMENT.findall(manifest.decode("latin-1")))
     files = [name for name in _log_files(source, log) if listed.issuperset(_SEGMENT.findall(name))]
     single = [snapshot + suffix for suffix in names.INDEX_SUFFIXES] + [prefix, snapshot]
     held = set(filter(_SEGMENT.search, _log_files(target, log))).intersection(files)
     for name in {*_log_files(target, log), *single} - held:
-        with suppress(FileNotFoundError):
-            operating_system.remove_file(os.path.join(target, name))
+        _remove(disk, os.path.join(target, name))
     has_log = b"\nfile " in b"\n" + manifest and word_of(directives, "appendonly").lower() != "no"
     is_enough = has_log and (RECORD_LINE in manifest or listed)  # an upgrade may need the snapshot
-    if is_enough and not is_written_without_log(_read(os.path.join(source, snapshot), AUX_BYTES)):
+    if is_enough and not is_written_without_log(_read(disk, os.path.join(source, snapshot), AUX_BYTES)):
         single.remove(snapshot)
     if files:
         os.makedirs(os.path.join(target, log), 0o700, exist_ok=True)
@@ -119,23 +131,22 @@ def _take_files(source: str, target: str, directives: Directives, may_refer: boo
         for name in [*(name for name in single if exists(os.path.join(source, name))), *files]:
             old, new = os.path.join(source, name), os.path.join(target, name)
             is_fixed = _SEGMENT.search(name) or name.endswith(names.BASES) or prefix != name in single
-            if name in held or (
-                is_fixed and os.path.getsize(old) >= LINK_FROM_BYTES and _link(Disk(), old, new, may_refer)
-            ):
+            if name in held or (is_fixed and disk.size(old) >= LINK_FROM_BYTES and _link(disk, old, new, may_refer)):
                 continue
             if _SEGMENT.search(name):  # there may be more than can be open
-                with open_to_read(old) as file:
-                    _copy_file(file, new)
+                with _opened(disk, old) as descriptor:
+                    _copy_open_file(disk, descriptor, new)
             else:
-                opened[new] = stack.enter_context(open_to_read(old))
-        if _read(manifest_path) == manifest:
-            for new, file in opened.items():
-                _copy_file(file, new)
+                opened[new] = stack.enter_context(_opened(disk, old))
+        if _read(disk, manifest_path) == manifest:
+            for new, descriptor in opened.items():
+                _copy_open_file(disk, descriptor, new)
             return True
     return False
 
 
 def _link(disk: Disk, old: str, new: str, may_refer: bool) -> bool:
+    _remove(disk, new)
     ways: list[Callable[[str, str], None]] = [disk.link, os.symlink] if may_refer else [disk.link]
     for link in ways:
         with suppress(OSError):
@@ -149,9 +160,9 @@ def has_broken_link(folder: str) -> bool:
     return not all(os.path.exists(os.path.join(at, name)) for at, _, files in os.walk(folder) for name in files)
 
 
-def _read(path: str, size: int = -1) -> bytes:
-    with suppress(FileNotFoundError), open_to_read(path) as file:
-        return file.read(size)
+def _read(disk: Disk, path: str, size: int = -1) -> bytes:
+    with suppress(FileNotFoundError):
+        return disk.read_file(path) if size < 0 else disk.read_part(path, 0, size)
     return b""
 
 
@@ -171,17 +182,17 @@ def _log_files(source: str, log: str) -> list[str]:
     return [os.path.join(log, name) for name in needed]
 
 
-def open_to_read(path: str) -> BinaryIO:
-    return open(operating_system.open_file(path, os.O_RDONLY), "rb")
+@contextmanager
+def _opened(disk: Disk, path: str) -> Iterator[int]:
+    descriptor = disk.open_read(path)
+    try:
+        yield descriptor
+    finally:
+        disk.close(descriptor)
 
 
-def parts_of(file: BinaryIO) -> Iterator[bytes]:
-    return iter(lambda: file.read(STEP_BYTES), b"")
-
-
-def _copy_file(file: BinaryIO, path: str) -> None:
-    """Write a new file for the owner alone.  It keeps its time, by which a log recognizes its snapshot."""
-    status = os.fstat(file.fileno())
-    with open(operating_system.open_file(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as copy:
-        copy.writelines(parts_of(file))
-    os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
+def _copy_open_file(disk: Disk, descriptor: int, path: str) -> None:
+    """The copy keeps the file's time, by which a log recognizes its snapshot."""
+    for _ in copy_in_steps(disk, descriptor, path, is_lasting=False):
+        pass
+    disk.copy_times(descriptor, path)

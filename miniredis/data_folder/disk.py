@@ -95,6 +95,11 @@ class Disk:
         """Create a hard link."""
         os.link(path, other)
 
+    def copy_times(self, descriptor: int, path: str) -> None:
+        """Give a file the times of an open one."""
+        status = os.fstat(descriptor)
+        os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
+
     def unlink(self, path: str) -> None:
         operating_system.remove_file(path)
 
@@ -264,15 +269,16 @@ class Disk:
         self.rename(temporary, path)
         self.sync_folder(os.path.dirname(path) or ".")
 
-    def read_file(self, path: str) -> bytes:
+    def parts_of(self, path: str) -> Iterator[bytes]:
         descriptor = self.open_read(path)
         try:
-            parts: list[bytes] = []
             while part := self.read(descriptor, 1 << 20):
-                parts.append(part)
-            return b"".join(parts)
+                yield part
         finally:
             self.close(descriptor)
+
+    def read_file(self, path: str) -> bytes:
+        return b"".join(self.parts_of(path))
 
     def read_part(self, path: str, offset: int, size: int) -> bytes:
         descriptor = self.open_read(path)

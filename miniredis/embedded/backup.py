@@ -16,7 +16,7 @@ import redis
 
 from miniredis import operating_system
 from miniredis.data_folder import names
-from miniredis.data_folder.copying import open_to_read, parts_of, pass_on_settings
+from miniredis.data_folder.copying import pass_on_settings
 from miniredis.data_folder.folder import LOG_FILE, Folder
 from miniredis.data_folder.names import INDEX_SUFFIXES, SNAPSHOT
 from miniredis.data_folder.settings import DamagedSettings, read_settings
@@ -56,8 +56,8 @@ def _copy_own_snapshot(client: Any, folder: Folder, target: str) -> None:
     with suppress(DamagedSettings):
         pass_on_settings(folder.disk, read_settings(folder), target)
     place = client.config_get("dir", "dbfilename")
-    with open_to_read(os.path.join(place["dir"], place["dbfilename"])) as snapshot:
-        folder.disk.replace(os.path.join(target, SNAPSHOT), parts_of(snapshot), is_private=True)
+    snapshot = folder.disk.parts_of(os.path.join(place["dir"], place["dbfilename"]))
+    folder.disk.replace(os.path.join(target, SNAPSHOT), snapshot, is_private=True)
     with suppress(PermissionError):
         folder.disk.sync_folder(os.path.dirname(target))
 

@@ -41,7 +41,7 @@ def copy_data(source: str, target: str, directives: Directives, may_refer: bool 
         with suppress(OSError):  # without it, a gap in the log is only reported
             if note := folder.read(SYNCED_NOTE):
                 Folder(target).write(SYNCED_NOTE, note)
-        take_moment(source, target, directives, may_refer)
+        take_moment(folder.disk, source, target, directives, may_refer)
     has_log = any(exists(os.path.join(target, name)) for name in (log, prefix))
     # With the log on, the server would copy the snapshot as its base.
     return {} if has_log or any(word_of(directives, name, "0") != "0" for name in LIMITS) else {"appendonly": [["no"]]}

@@ -110,17 +110,17 @@ def test_reading_sees_the_log_refuses_writes_and_changes_nothing(shared: minired
 def test_a_rewrite_during_the_copy_does_not_mix_files(
     shared: miniredis.Database, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    client, open_to_read = shared.client(), copying.open_to_read
+    client, open_read = shared.client(), disk.Disk.open_read
 
-    def rewrite_first(path: str) -> object:
+    def rewrite_first(self: disk.Disk, path: str) -> int:
         if not path.endswith(".incr.aof"):
-            return open_to_read(path)
+            return open_read(self, path)
         monkeypatch.undo()
         client.bgrewriteaof()
         eventually(lambda: not client.info("persistence")["aof_rewrite_in_progress"])
-        return open_to_read(path)
+        return open_read(self, path)
 
-    monkeypatch.setattr(copying, "open_to_read", rewrite_first)
+    monkeypatch.setattr(disk.Disk, "open_read", rewrite_first)
     copies.copy_data(shared.path, str(tmp_path), {})
     originals = {path.name for path in Path(shared.path, "appendonlydir").iterdir() if path.suffix != ".lock"}
     assert set(os.listdir(tmp_path / "appendonlydir")) == originals
