@@ -1,8 +1,8 @@
 """Write one large value in steps, as RDB data or as commands, for a snapshot, a checkpoint or a slot migration.
 
 Collections are frozen (datatypes/frozen.py), so commands may change them between the steps.  A long bitmap, and a
-stream with many pending entries, must not change while `is_live` is set.  The formats are those of the codecs;
-only the order of members and the compression of long strings may differ.
+stream with many pending entries, must not change while `is_live` is set.  This module only cuts a value
+into parts, which the codecs encode; the order of members and the compression of long strings may differ from theirs.
 """
 
 from __future__ import annotations
@@ -26,16 +26,21 @@ from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.streams.stream_blocks import StreamBlock
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.value import Collection, Value
-from miniredis.formats.codecs import array_codec, stream_codec
-from miniredis.formats.codecs.list_codec import CONTAINER_PACKED, CONTAINER_PLAIN
+from miniredis.formats.codecs import array_codec, list_codec, sorted_set_codec, stream_codec
+from miniredis.formats.codecs.item_codec import (
+    FOR_VALKEY,
+    PIECE_BYTES,
+    replay_members,
+    save_expiring,
+    save_expiring_head,
+)
 from miniredis.formats.dump import seal_payload
-from miniredis.formats.long_strings import STEP_BYTES, write_long_string, write_texts
-from miniredis.formats.member_expiry import expiry_command
+from miniredis.formats.long_strings import STEP_BYTES, StepSink, write_long_string, write_texts
+from miniredis.formats.member_expiry import save_expiries
 from miniredis.formats.rdb_file import EXTENSION, OPCODE_AUX
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.rdb_versions import VALKEY_RDB_VERSION
-from miniredis.formats.registry import ITEMS_PER_COMMAND, CommandSink, LargeValue, ValueRegistry
-from miniredis.resp.numbers import format_double
+from miniredis.formats.registry import CommandSink, LargeValue, ValueRegistry
 
 #: A collection with more elements, or more than STEP_BYTES of memory, is large.
 STEP_ELEMENTS: Final = 256
@@ -43,8 +48,6 @@ STEP_ELEMENTS: Final = 256
 MAX_COPIED_BYTES: Final = 2 << 20
 #: Likewise for the pending entries and the message IDs of a stream.
 MAX_COPIED_ENTRIES: Final = 2000
-#: The size of a command with a piece of a value, unless one element is larger.
-PIECE_BYTES: Final = 256 << 10
 
 
 def large_value(registry: ValueRegistry, value: object, version: int, held: HeldBytes) -> LargeValue | None:
@@ -107,18 +110,11 @@ def _append_pieces(key: bytes, text: bytes | bytearray, sink: CommandSink) -> It
         yield
 
 
-def _read_texts(table: FrozenTable, has_values: bool) -> list[bytes]:
-    """The next members, or fields and values alternating."""
-    texts = table.read(STEP_ELEMENTS)
-    return cast("list[bytes]", texts if has_values else texts[::2])
-
-
-def _with_times(members: list[bytes], times: FrozenExpiry | None) -> list[tuple[bytes, int]]:
+def _expiries(members: list[bytes], times: FrozenExpiry | None) -> dict[bytes, int]:
     """Those members that have an expiry, with it."""
     if times is None:
-        return []
-    pairs = [(member, times.get(member)) for member in members]
-    return [pair for pair in pairs if pair[1] >= 0]
+        return {}
+    return {member: at_ms for member in members if (at_ms := times.get(member)) >= 0}
 
 
 class _Members(LargeValue):
@@ -129,69 +125,39 @@ class _Members(LargeValue):
         self._table: FrozenTable = table
         self._times: FrozenExpiry | None = times
         self._is_for_valkey: bool = has_values and version >= VALKEY_RDB_VERSION
-        self._has_values: bool = has_values
         self._width: int = 2 if has_values else 1
 
+    def _read(self) -> list[bytes]:
+        """The next members, or fields and values alternating."""
+        texts = self._table.read(STEP_ELEMENTS)
+        return cast("list[bytes]", texts if self._width == 2 else texts[::2])
+
     def save(self, sink: RdbSink) -> Iterator[None]:
-        times = self._times
-        if times is not None and not self._is_for_valkey:
-            sink.write_milliseconds(times.earliest_ms)
+        return self._save_plain(sink) if self._times is None else self._save_expiring(self._times, StepSink(sink))
+
+    def _save_plain(self, sink: RdbSink) -> Iterator[None]:
         sink.write_length(self._table.size)
         while self._table.position < END:
-            texts = _read_texts(self._table, self._has_values)
-            if times is None:
-                yield from write_texts(texts, sink)
-            else:
-                yield from self._save_with_expiry(texts, times, sink)
+            yield from write_texts(self._read(), sink)
             yield
 
-    def _save_with_expiry(self, texts: list[bytes], times: FrozenExpiry, sink: RdbSink) -> Iterator[None]:
-        for at in range(0, len(texts), self._width):
-            at_ms = times.get(texts[at])
-            if not self._is_for_valkey:
-                sink.write_length(0 if at_ms < 0 else at_ms - times.earliest_ms + 1)
-            sink.write_string(texts[at])
-            if self._has_values and len(texts[at + 1]) > STEP_BYTES:
-                yield from write_long_string(texts[at + 1], sink)
-            elif self._has_values:
-                sink.write_string(texts[at + 1])
-            if self._is_for_valkey:
-                sink.write_milliseconds(at_ms)
-            if sink.size >= STEP_BYTES:
-                yield
+    def _save_expiring(self, times: FrozenExpiry, sink: StepSink) -> Iterator[None]:
+        earliest_ms = FOR_VALKEY if self._is_for_valkey else times.earliest_ms
+        save_expiring_head(self._table.size, earliest_ms, sink)
+        while self._table.position < END:
+            save_expiring(self._read(), self._width, times.get, earliest_ms, sink)
+            yield from sink.pass_on()
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
-        add = b"HMSET" if self._has_values else b"SADD"
-        expire = b"HPEXPIREAT" if self._has_values else b"SPEXPIREAT"
-        word = b"FIELDS" if self._has_values else b"MEMBERS"
         while self._table.position < END:
-            texts = _read_texts(self._table, self._has_values)
-            yield from _replay_in_groups([add, key], texts, self._width, sink)
-            for member, at_ms in _with_times(texts[:: self._width], self._times):
-                sink.command([expire, key, b"%d" % at_ms, word, b"1", member])
+            texts = self._read()
+            yield from replay_members(key, texts, self._width, _expiries(texts[:: self._width], self._times), sink)
             yield
 
     def close(self) -> None:
         self._table.close()
         if self._times is not None:
             self._times.close()
-
-
-def _replay_in_groups(head: list[bytes], texts: list[bytes], width: int, sink: CommandSink) -> Iterator[None]:
-    start = 0
-    while start < len(texts):
-        end = _end_of_group(texts, start, width)
-        sink.command(head + texts[start:end])
-        start = end
-        yield
-
-
-def _end_of_group(texts: list[bytes], start: int, width: int) -> int:
-    end, last, size = start, min(start + width * ITEMS_PER_COMMAND, len(texts)), 0
-    while end < last and size < PIECE_BYTES:
-        end += width
-        size += len(texts[end - 1])
-    return end
 
 
 class _SortedSet(LargeValue):
@@ -218,27 +184,21 @@ class _SortedSet(LargeValue):
 
     def save(self, sink: RdbSink) -> Iterator[None]:
         sink.write_length(self._scores.size)
+        steps = StepSink(sink)
         while not self._scores.is_read():
             encoded = self._scores.read_encoded(sink.compress, STEP_BYTES)
-            sink.write_bytes(encoded)
-            for member, score in [] if encoded else self._scores.read():
-                if sink.size + len(member) > STEP_BYTES:
-                    yield
-                    yield from write_long_string(member, sink)
-                else:
-                    sink.write_string(member)
-                sink.write_double(score)
-            yield
+            steps.write_bytes(encoded)
+            if not encoded:
+                sorted_set_codec.save_pairs(self._scores.read(), steps)
+            yield from steps.pass_on()
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
         for members in self._passes:
             members.close()
         while not self._scores.is_read():
             pairs = self._scores.read()
-            texts = [text for member, score in pairs for text in (format_double(score), member)]
-            yield from _replay_in_groups([b"ZADD", key], texts, 2, sink)
-            for member, at_ms in _with_times(texts[1::2], self._times):
-                sink.command(expiry_command(key, member, at_ms))
+            yield from sorted_set_codec.replay_pairs(key, pairs, sink)
+            sorted_set_codec.replay_expiries(key, _expiries([member for member, _ in pairs], self._times), sink)
             yield
 
     def close(self) -> None:
@@ -254,9 +214,7 @@ def _extension(members: FrozenScores, times: FrozenExpiry) -> Iterator[bytes]:
     sink = RdbSink(compress=False)
     sink.write_length(times.count)
     while not members.is_read():
-        for member, at_ms in _with_times([member for member, _ in members.read()], times):
-            sink.write_string(member)
-            sink.write_milliseconds(at_ms)
+        save_expiries(_expiries([member for member, _ in members.read()], times), sink)
         yield sink.take()
 
 
@@ -290,16 +248,16 @@ class _List(_Queue):
 
     def save(self, sink: RdbSink) -> Iterator[None]:
         sink.write_length(self._block_count)
+        steps = StepSink(sink)
         for block in self._blocks():
             if isinstance(block, Block):
-                sink.write_length(CONTAINER_PLAIN if block.plain else CONTAINER_PACKED)
-                yield from write_long_string(block.saved(self._compressor), sink)
-            yield
+                list_codec.save_node(block, self._compressor, steps)
+            yield from steps.pass_on()
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
         for block in self._blocks():
             if isinstance(block, Block):
-                yield from _replay_in_groups([b"RPUSH", key], block.elements(self._compressor), 1, sink)
+                yield from list_codec.replay_block(key, block, self._compressor, sink)
             else:
                 yield
 
@@ -323,11 +281,11 @@ class _Stream(_Queue):
         chunks.append(rest.take())
         self.is_live = False
         sink.write_length(self._block_count)
+        steps = StepSink(sink)
         for block in self._blocks():
             if isinstance(block, StreamBlock):
-                sink.write_string(block.master_id.to_bytes(stream_codec.ID_SIZE, "big"))
-                yield from write_long_string(stream_codec.encode_block(block), sink)
-            yield
+                stream_codec.save_node(block, steps)
+            yield from steps.pass_on()
         for chunk in chunks:
             sink.write_bytes(chunk)
             yield

@@ -34,6 +34,35 @@ def write_texts(texts: list[bytes], sink: RdbSink) -> Iterator[None]:
             yield
 
 
+class StepSink(RdbSink):
+    """Takes what a codec writes at once, and passes it on in steps.  Strings beyond one step are encoded only then."""
+
+    def __init__(self, sink: RdbSink) -> None:
+        super().__init__(sink.compress, sink.incompressible)
+        self._sink = sink
+        #: Each string follows the bytes that were written before it.
+        self._later: list[tuple[bytes, bytes]] = []
+        self._text_bytes: int = 0
+
+    def write_string(self, text: bytes) -> None:
+        self._text_bytes += len(text)
+        if self._text_bytes > STEP_BYTES:
+            self._later.append((self.take(), text))
+        else:
+            super().write_string(text)
+
+    def pass_on(self) -> Iterator[None]:
+        later, self._later, self._text_bytes = self._later, [], 0
+        for before, text in later:
+            self._sink.write_bytes(before)
+            if self._sink.size >= STEP_BYTES:
+                yield
+            yield from write_long_string(text, self._sink)
+        self._sink.write_bytes(self.take())
+        yield
+        self.compress = self._sink.compress  # a checkpoint ends a compression that saves little
+
+
 def write_module_items_in_steps(items: list[tuple[int, object]], sink: RdbSink) -> Iterator[None]:
     """As `write_module_items`."""
     for kind, item in items:

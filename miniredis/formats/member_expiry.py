@@ -36,10 +36,14 @@ def parse_expiry_command(argv: list[bytes]) -> tuple[bytes, int] | None:
 def encode_expiries(expiries: dict[bytes, int]) -> bytes:
     sink = RdbSink(compress=False)
     sink.write_length(len(expiries))
+    save_expiries(expiries, sink)
+    return sink.take()
+
+
+def save_expiries(expiries: dict[bytes, int], sink: RdbSink) -> None:
     for member, at_ms in expiries.items():
         sink.write_string(member)
         sink.write_milliseconds(at_ms)
-    return sink.take()
 
 
 def decode_expiries(extension: bytes) -> dict[bytes, int]:

@@ -288,7 +288,7 @@ class RdbSink:
 
     def __init__(self, compress: bool = True, incompressible: Incompressible | None = None) -> None:
         self._parts: list[bytes] = []
-        self._incompressible = incompressible
+        self.incompressible = incompressible
         self.compress: bool = compress
         self.size: int = 0  # approximate number of bytes not taken yet
 
@@ -338,7 +338,7 @@ class RdbSink:
             if number is not None and self._write_integer(number):
                 return
         elif length >= COMPRESS_FROM and self.compress:
-            packed = lzf.compress(text) if self._incompressible is None else self._incompressible.compress(text)
+            packed = lzf.compress(text) if self.incompressible is None else self.incompressible.compress(text)
             if packed is not None:
                 self._parts.append(b"\xc3")
                 self.write_length(len(packed))
@@ -351,7 +351,7 @@ class RdbSink:
 
     def write_strings(self, texts: list[bytes]) -> None:
         """Write several strings."""
-        may_skip = self.compress and self._incompressible is not None and self._incompressible.may_skip(texts)
+        may_skip = self.compress and self.incompressible is not None and self.incompressible.may_skip(texts)
         if encode_strings is not None and not may_skip:
             self.write_bytes(encode_strings(texts, self.compress))
             return

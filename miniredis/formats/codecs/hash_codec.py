@@ -17,6 +17,7 @@ from miniredis.datatypes.item_packs import (
 )
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.codecs import path_hash_codec
+from miniredis.formats.codecs.item_codec import at_once, replay_members, save_all_expiring
 from miniredis.formats.compact.listpack import ListpackReader, encode
 from miniredis.formats.compact.packed import PackedReader
 from miniredis.formats.compact.ziplist import ZiplistReader
@@ -26,7 +27,6 @@ from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.registry import (
     ENTRIES_AT_ONCE,
-    ITEMS_PER_COMMAND,
     VALKEY_RDB_VERSION,
     CommandSink,
     CountedLoader,
@@ -97,7 +97,7 @@ class HashCodec(ValueCodec):
             return
         items = value.items()
         if value.has_expiries():
-            _save_with_expiry(items, value.expiries(), sink)
+            save_all_expiring(items, 2, value.expiries(), for_valkey=False, sink=sink)
         elif value.encoding() == b"listpack":
             sink.write_string(encode(items))
         else:
@@ -110,16 +110,10 @@ class HashCodec(ValueCodec):
 
     def save_for_valkey(self, value: object, sink: RdbSink) -> None:
         assert isinstance(value, HashValue)
-        if not value.has_expiries():
+        if value.has_expiries():
+            save_all_expiring(value.items(), 2, value.expiries(), for_valkey=True, sink=sink)
+        else:
             self.save(value, sink)
-            return
-        items = value.items()
-        expiries = value.expiries()
-        sink.write_length(len(items) >> 1)
-        for index in range(0, len(items), 2):
-            sink.write_string(items[index])
-            sink.write_string(items[index + 1])
-            sink.write_milliseconds(expiries.get(items[index], -1))
 
     def extended(self, value: object, extension: bytes) -> object:
         assert isinstance(value, HashValue)
@@ -168,27 +162,11 @@ class HashCodec(ValueCodec):
 
     def replay(self, key: bytes, value: object, sink: CommandSink) -> None:
         assert isinstance(value, HashValue)
-        items = value.items()
-        for start in range(0, len(items), 2 * ITEMS_PER_COMMAND):
-            sink.command([b"HMSET", key, *items[start : start + 2 * ITEMS_PER_COMMAND]])
-        for field, expiry_ms in value.expiries().items():
-            sink.command([b"HPEXPIREAT", key, b"%d" % expiry_ms, b"FIELDS", b"1", field])
+        at_once(replay_members(key, value.items(), 2, value.expiries(), sink))
 
     def free_effort(self, value: object) -> int:
         assert isinstance(value, HashValue)
         return 1 if value.encoding() == b"listpack" else value.stored_size()
-
-
-def _save_with_expiry(items: list[bytes], expiries: dict[bytes, int], sink: RdbSink) -> None:
-    """Write the earliest expiry, then for each field 0 (no expiry) or its difference to the earliest plus 1."""
-    earliest = min(expiries.values())
-    sink.write_milliseconds(earliest)
-    sink.write_length(len(items) >> 1)
-    for index in range(0, len(items), 2):
-        expiry_ms = expiries.get(items[index], -1)
-        sink.write_length(0 if expiry_ms < 0 else expiry_ms - earliest + 1)
-        sink.write_string(items[index])
-        sink.write_string(items[index + 1])
 
 
 def _adopt(limits: EncodingLimits, stored: bytes | list[bytes]) -> bytes | None:

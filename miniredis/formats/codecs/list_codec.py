@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final, cast
 
+from miniredis.datatypes.compression import Compressor
 from miniredis.datatypes.flat_forms import FLAT_LIMIT, LIST_LISTPACK, FlatLoader, Opener
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.list_blocks import Block, fits_listpack
 from miniredis.datatypes.lists.list_packs import pack_adopt, pack_count
 from miniredis.datatypes.lists.lists import ListValue
+from miniredis.formats.codecs.item_codec import at_once, replay_items
 from miniredis.formats.compact.listpack import ListpackReader
 from miniredis.formats.compact.packed import BATCH, PackedReader
 from miniredis.formats.compact.ziplist import ZiplistReader
@@ -16,7 +19,6 @@ from miniredis.formats.digest import digest_mix
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.registry import (
-    ITEMS_PER_COMMAND,
     CommandSink,
     CountedLoader,
     PackedLoader,
@@ -52,10 +54,8 @@ class ListCodec(ValueCodec):
     def save(self, value: object, sink: RdbSink) -> None:
         assert isinstance(value, ListValue)
         sink.write_length(value.block_count())
-        for each in value.all_blocks():
-            block = cast(Block, each)
-            sink.write_length(CONTAINER_PLAIN if block.plain else CONTAINER_PACKED)
-            sink.write_string(block.saved(self._limits.list_compressor))
+        for block in value.all_blocks():
+            save_node(cast(Block, block), self._limits.list_compressor, sink)
 
     def flat_openers(self) -> dict[int, Opener]:
         return {LIST_LISTPACK: self._open_flat}
@@ -87,13 +87,20 @@ class ListCodec(ValueCodec):
     def replay(self, key: bytes, value: object, sink: CommandSink) -> None:
         assert isinstance(value, ListValue)
         for block in value.all_blocks():
-            entries = cast(Block, block).elements(self._limits.list_compressor)
-            for start in range(0, len(entries), ITEMS_PER_COMMAND):
-                sink.command([b"RPUSH", key, *entries[start : start + ITEMS_PER_COMMAND]])
+            at_once(replay_block(key, cast(Block, block), self._limits.list_compressor, sink))
 
     def free_effort(self, value: object) -> int:
         assert isinstance(value, ListValue)
         return value.block_count()
+
+
+def save_node(block: Block, compressor: Compressor | None, sink: RdbSink) -> None:
+    sink.write_length(CONTAINER_PLAIN if block.plain else CONTAINER_PACKED)
+    sink.write_string(block.saved(compressor))
+
+
+def replay_block(key: bytes, block: Block, compressor: Compressor | None, sink: CommandSink) -> Iterator[None]:
+    return replay_items([b"RPUSH", key], block.elements(compressor), 1, sink)
 
 
 class _ListLoader(CountedLoader):

@@ -10,6 +10,7 @@ from miniredis.datatypes.intsets import intset_adopt, intset_count
 from miniredis.datatypes.item_packs import CONVERTED_ENTRY_LIMIT, PACK_LIMIT, is_overfull, items_adopt
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.sets import SET_CONVERTED, SetValue
+from miniredis.formats.codecs.item_codec import at_once, replay_members, save_all_expiring
 from miniredis.formats.compact import intset
 from miniredis.formats.compact.listpack import ListpackReader
 from miniredis.formats.compact.packed import PackedReader
@@ -18,7 +19,6 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.registry import (
     ENTRIES_AT_ONCE,
-    ITEMS_PER_COMMAND,
     CommandSink,
     CountedLoader,
     PackedLoader,
@@ -58,7 +58,7 @@ class SetCodec(ValueCodec):
     def save(self, value: object, sink: RdbSink) -> None:
         assert isinstance(value, SetValue)
         if value.has_expiries():
-            _save_with_expiry(value.members(), value.expiries(), sink)
+            save_all_expiring(value.members(), 1, value.expiries(), for_valkey=False, sink=sink)
             return
         integers = value.intset()
         if integers is not None:
@@ -101,26 +101,11 @@ class SetCodec(ValueCodec):
 
     def replay(self, key: bytes, value: object, sink: CommandSink) -> None:
         assert isinstance(value, SetValue)
-        members = value.members()
-        for start in range(0, len(members), ITEMS_PER_COMMAND):
-            sink.command([b"SADD", key, *members[start : start + ITEMS_PER_COMMAND]])
-        for member, expiry_ms in value.expiries().items():
-            sink.command([b"SPEXPIREAT", key, b"%d" % expiry_ms, b"MEMBERS", b"1", member])
+        at_once(replay_members(key, value.members(), 1, value.expiries(), sink))
 
     def free_effort(self, value: object) -> int:
         assert isinstance(value, SetValue)
         return value.size() if value.encoding() == b"hashtable" else 1
-
-
-def _save_with_expiry(members: list[bytes], expiries: dict[bytes, int], sink: RdbSink) -> None:
-    """Write the earliest expiry, then for each member 0 (no expiry) or its difference to the earliest plus 1."""
-    earliest = min(expiries.values())
-    sink.write_milliseconds(earliest)
-    sink.write_length(len(members))
-    for member in members:
-        expiry_ms = expiries.get(member, -1)
-        sink.write_length(0 if expiry_ms < 0 else expiry_ms - earliest + 1)
-        sink.write_string(member)
 
 
 def _adopt(limits: EncodingLimits, stored: bytes | list[bytes]) -> bytes | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final, cast
 
 from miniredis.datatypes.flat_forms import SORTED_SET_LISTPACK, FlatLoader, Opener
@@ -9,6 +10,7 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.sorted_sets.expiring_sorted_sets import ExpiringSortedSet
 from miniredis.datatypes.sorted_sets.score_packs import scores_adopt
 from miniredis.datatypes.sorted_sets.sorted_sets import ADDED, SortedSet
+from miniredis.formats.codecs.item_codec import at_once, replay_items
 from miniredis.formats.compact.listpack import ListpackReader, encode
 from miniredis.formats.compact.packed import PackedReader
 from miniredis.formats.compact.ziplist import ZiplistReader
@@ -66,10 +68,7 @@ class SortedSetCodec(ValueCodec):
             sink.write_bytes(encoded)
             if stop == start:
                 stop = min(start + BATCH, size)
-                pairs = value.pairs(start, stop)
-                for at in range(0, len(pairs), 2):
-                    sink.write_string(cast(bytes, pairs[at]))
-                    sink.write_double(cast(float, pairs[at + 1]))
+                save_pairs(_pairs(value, start, stop), sink)
             start = stop
 
     def extension(self, value: object) -> bytes:
@@ -121,14 +120,8 @@ class SortedSetCodec(ValueCodec):
         value.show_hidden()
         size = value.size()
         for start in range(0, size, ITEMS_PER_COMMAND):
-            texts = _texts(value, start, min(start + ITEMS_PER_COMMAND, size))
-            command = [b"ZADD", key]
-            for index in range(0, len(texts), 2):
-                command.append(texts[index + 1])
-                command.append(texts[index])
-            sink.command(command)
-        for member, at_ms in value.expiries().items():
-            sink.command(expiry_command(key, member, at_ms))
+            at_once(replay_pairs(key, _pairs(value, start, min(start + ITEMS_PER_COMMAND, size)), sink))
+        replay_expiries(key, value.expiries(), sink)
 
     def free_effort(self, value: object) -> int:
         assert isinstance(value, SortedSet)
@@ -137,6 +130,27 @@ class SortedSetCodec(ValueCodec):
 
 def _adopt(limits: EncodingLimits, listpack: bytes) -> bytes | None:
     return scores_adopt(listpack, limits.zset_max_listpack_entries, limits.zset_max_listpack_value)
+
+
+def _pairs(value: SortedSet, start: int, stop: int) -> list[tuple[bytes, float]]:
+    flat = value.pairs(start, stop)
+    return [(cast(bytes, flat[at]), cast(float, flat[at + 1])) for at in range(0, len(flat), 2)]
+
+
+def save_pairs(pairs: list[tuple[bytes, float]], sink: RdbSink) -> None:
+    for member, score in pairs:
+        sink.write_string(member)
+        sink.write_double(score)
+
+
+def replay_pairs(key: bytes, pairs: list[tuple[bytes, float]], sink: CommandSink) -> Iterator[None]:
+    texts = [text for member, score in pairs for text in (format_double(score), member)]
+    return replay_items([b"ZADD", key], texts, 2, sink)
+
+
+def replay_expiries(key: bytes, expiries: dict[bytes, int], sink: CommandSink) -> None:
+    for member, at_ms in expiries.items():
+        sink.command(expiry_command(key, member, at_ms))
 
 
 def _texts(value: SortedSet, start: int, stop: int) -> list[bytes]:
