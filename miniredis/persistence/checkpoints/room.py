@@ -378,11 +378,14 @@ class Room(RoomPolicy):
                 refusal = self.shortage()
             if not refusal.startswith(b"OOM"):  # a failed checkpoint is a problem of its own
                 return False
-            cause = f"Requests that only add to a list or a stream are refused: {refusal.decode()}"
+            cause = f"Requests that only add to a queue are refused: {refusal.decode()}"
         self._engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause)
         return True
 
     # -- a full disk
+
+    def disk_refusal(self) -> bytes:
+        return self.gate.refusal
 
     def _has_reserve(self) -> bool:
         return not self.is_passive and (self.has_limits() or self._segment_bytes() >= RESERVING_BYTES)
