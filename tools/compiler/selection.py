@@ -65,7 +65,7 @@ ALL_HOT = """
     dispatch.postponing.* modules.search.index.scope modules.search.index.waiting_vectors replication.* server.*
     keyspace.segments.* keyspace.snapshot_forms keyspace.view persistence.checkpoints.gate persistence.checkpoints.room
     datatypes.paging.* datatypes.lists.paged_list
-    keyspace.slot_form keyspace.slot_view cluster.migration.slot_stream
+    keyspace.slot_form keyspace.slot_view keyspace.write_record cluster.migration.slot_stream
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 
 
