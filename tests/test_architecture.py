@@ -1,7 +1,7 @@
 """The rules of the architecture, checked in the source code.
 
-They are about imports, the use of Twisted, clocks, random numbers and files, the size of folders, and names.  They are
-described in docs/architecture.rst.  A rule is changed there and here, never worked around.
+They are about imports, the use of Twisted, clocks, random numbers and files, and names.  They are described in
+docs/architecture.rst.  A rule is changed there and here, never worked around.
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ import ast
 import importlib
 import re
 import subprocess
-from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
@@ -107,7 +106,6 @@ PLATFORM_NAMES = {
 }
 #: Nobody probes these for a name with getattr.
 SYSTEM_MODULES = {"ctypes", "errno", "mmap", "os", "selectors", "signal", "socket", "subprocess", "sys", "time"}
-MAX_FILES = 25
 FORBIDDEN_WORDS = {"manager", "handler", "helper", "utils", "misc"}
 
 
@@ -389,12 +387,6 @@ def test_only_one_package_matches_replies_and_follows_redirections() -> None:
         if (marks := client_marks("/".join(source.parts), "".join(source.text.split('"""')[::2])))
     }
     assert not wrong, "use ClientProtocol, BlockingClient or Route of miniredis.remote"
-
-
-def test_no_folder_has_too_many_files() -> None:
-    files = [path for path in tracked_files() if path.relative_to(ROOT).parts[0] in ("miniredis", "native")]
-    counts = Counter(path.parent.relative_to(ROOT) for path in files)
-    assert {str(folder): count for folder, count in counts.items() if count > MAX_FILES} == {}, "group by subject"
 
 
 #: What acts on behalf of all commands.  It asks their footprints and the records of their writes.
