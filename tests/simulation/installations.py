@@ -363,7 +363,7 @@ class ClusterSite(Site):
                 await self.insist(replicas.pop(), "CLUSTER", "REPLICATE", self.id_of(primary))
 
     async def follow_replicas(self) -> None:
-        """Advance `replicated_number`.  After a promotion, the newest state of a key in the ledger may be a lost one."""
+        """Advance `replicated_number`.  After a promotion, the newest state of a key may be a lost one."""
         while True:
             number, offsets = self.ledger.number, {each: each.offset() for each in self.primaries()}
             await self.world.sleep(0.1)

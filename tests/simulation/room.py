@@ -17,7 +17,7 @@ NAME_BYTES = 128
 LATE_BYTES = 1 << 16
 #: A shortage that was proved is not looked at again for this time.
 PROOF_S = 0.05
-#: These lengthen a queue.  Only requests with one of them may be refused while the reserve for consumers is left.
+#: These lengthen a queue.  Only requests with one, or with a ZADD, may be refused while the reserve is left.
 PRODUCERS = {b"LPUSH", b"RPUSH", b"LPUSHX", b"RPUSHX", b"LINSERT", b"XADD"}
 #: These work a queue off, and are never refused for lack of room.  With hot-memory neither are moves.
 CONSUMERS = set(b"LPOP RPOP BLPOP BRPOP LMPOP BLMPOP LREM LTRIM XREADGROUP XACK XDEL XTRIM HDEL DEL UNLINK".split())
@@ -83,7 +83,7 @@ class Room:
             words[0] in MOVES and "hot-memory" in self.machine.site.plan.features and b"disk" in error
         ):
             return False
-        if is_for_producers and not PRODUCERS & {*words}:
+        if is_for_producers and not {*PRODUCERS, b"ZADD"} & {*words}:
             return False
         if b"disk is full" in error:
             is_short = is_for_producers and disk.free_bytes() < DISK_MARGIN_BYTES + 3 * disk.used_bytes()
@@ -128,10 +128,11 @@ class Room:
             is_within = self.engine.memory.counted() <= config.int("maxmemory") + KEY_BYTES + slack
             self.world.require(is_within, f"{self.machine} adds data above maxmemory")
 
-    def check_producer(self, argv: list[bytes]) -> None:
-        """A command is about to run alone.  A producer must leave the last eighth of maxdisk to the consumers."""
+    def check_producer(self, argv: list[bytes], database) -> None:
+        """A command is about to run alone.  One that lengthens a queue must leave an eighth of maxdisk to consumers."""
         config = self.engine.config
-        if argv[0] in PRODUCERS and config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction":
+        is_producer = argv[0] in PRODUCERS and database.table.contains(argv[1])
+        if is_producer and config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction":
             data = int(self.machine.info("persistence").get("disk_data_bytes", 0))
             is_within = data <= config.int("maxdisk") * 7 // 8 + KEY_BYTES
             self.world.require(is_within, f"{self.machine} lets a producer use the reserve for consumers")
