@@ -3,7 +3,7 @@
 #: For each subject: patterns of its files, and the aims of the seeds that look for a bug in them.
 SUBJECTS = {
     "dispatch": ("dispatch/**/*.py", "anything,eviction,anything,promotions,anything,full-queues"),
-    "persistence": ("persistence/**/*.py", "anything,patches,anything,full-queues,pages"),
+    "persistence": ("persistence/**/*.py", "disks,patches,disks,anything,full-queues"),
     "segments": ("keyspace/segments/**/*.py", "patches,pages,full-queues,cold-replicas,anything"),
     "paging": ("datatypes/paging/*.py **/paged_list.py **/page_*.py **/sealing.py", "pages"),
     "replication": ("replication/**/*.py", "deposed,anything,promotions,cold-replicas"),

@@ -53,6 +53,16 @@ QUEUES = """RPUSH <queue> <many>; RPUSH <queue> <many>; LPUSH <queue> <many>; RP
 
 AIMS = {
     "anything": Aim("single replicas cluster sentinels single group cluster sync-cluster", rounds=3),
+    "disks": Aim(
+        "single single replicas",
+        features="log",
+        without="hoard flood",
+        acts="""save save back_up back_up switch_log restart restore_one
+            fail_rewrite fail_rewrite fail_disk fill_disk take_descriptors cut_power cut_power""",
+        rounds=3,
+        operations=(2, 3),
+        mishaps=0.9,
+    ),
     "pages": Aim(
         "single single replicas",
         features="log hot-memory tiny",
@@ -161,21 +171,23 @@ AIMS = {
         mishaps=0.9,
     ),
     "deposed": Aim(
-        "group group sync-cluster",
+        "sync-cluster group",
         without=f"{LIMITS} hot-memory",
         kinds="string",
         settings=LATE_SNAPSHOTS,
         clients="Loyalist Loyalist",
         acts="depose depose usurp replace_replica hand_over kill",
+        operations=(3, 4),
         mishaps=0.3,
     ),
     "moves": Aim(
         "cluster cluster sync-cluster",
+        features="tiny",
         without="hoard flushes",
         kinds="stream queue list",
-        constants=SMALL_PAGES,
+        constants=f"{SMALL_PAGES}; MAX_CREDIT_BYTES=200; MIN_CREDIT_BYTES=200",
         clients="Settler Settler",
-        acts="reshard reshard reshard reshard break_connections kill fail_over_late",
+        acts="reshard reshard reshard reshard reshard hand_over promote break_connections kill fail_over_late",
         operations=(5, 7),
         mishaps=0.3,
     ),
@@ -187,7 +199,7 @@ AIMS = {
         clients="Drill Onlooker Onlooker",
         calls="HSET <doc> t <text> g <colour> n <small>",
         reads=SEARCHES,
-        acts="reshard reshard reshard drain drain replace_replica usurp kill partition",
+        acts="reshard reshard reshard reshard drain replace_replica usurp kill partition",
         operations=(3, 5),
         mishaps=0.3,
     ),

@@ -28,6 +28,8 @@ AMPLIFICATION, BYTES_A_SECOND = 12, 2000
 #: Manifests are counted apart, since they outweigh the data of tiny checkpoints: one for so many bytes of changes.
 BYTES_A_MANIFEST = 200
 PAGE_ROWS = 7
+#: A node without room refuses the definitions of indexes.  The others offer them again within this time.
+RETRY_S = 2.5
 #: More open files than this, beside those of segments, are a leak.
 MAX_OPEN_FILES = 8
 
@@ -49,7 +51,7 @@ async def audit(site) -> dict:
     for query in [query for kind in sorted({*site.plan.kinds} & {*QUERIES}) for query in QUERIES[kind]]:
         for machine in site.machines:
             await machine.call(*query.split())  # the witness checks it
-    if site.is_cluster and site.machines[0].has_index(b"docs"):
+    if site.is_cluster and b"docs" in site.indexes:
         await _check_pages(site, site.chance.choice(site.machines), data)
     return data if is_stored else {}
 
@@ -73,7 +75,8 @@ def unfinished_work(site) -> str:
             return f"{machine} keeps expired keys"
         if excess := machine.witness.room.excess():
             return excess
-    if site.has_new_index() or (site.is_cluster and site.definitions_differ()):
+    is_full = any(each.witness.room.short_s > site.world.now - RETRY_S for each in site.primaries())
+    if site.has_new_index() or (site.is_cluster and not is_full and site.definitions_differ()):
         return "the indexes are not complete, or differ between the nodes"
     return next(filter(None, (client.audit() for client in site.clients)), "")
 
@@ -115,7 +118,9 @@ def _check_definitions(site) -> None:
     """The nodes of a cluster give each other their indexes, so one is gone only after a flush or a loss of data."""
     may_be_lost = site.flushed_s >= site.audited_s or Loss.ANY in site.ledger.allowed_losses.values()
     for name in site.indexes if site.is_cluster and not may_be_lost else ():
-        site.world.require(site.machines[0].has_index(name), f"The cluster has lost the index {name}")
+        site.world.require(
+            all(each.has_index(name) for each in site.primaries()), f"The cluster has lost the index {name}"
+        )
 
 
 async def _check_pages(site, machine, data: dict) -> None:

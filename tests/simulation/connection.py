@@ -104,6 +104,10 @@ class Connection(Protocol):
         is_drawn = any(request.is_drawn for request in self.requests[self._answered :])
         return is_drawn or any(b"SUBSCRIBE" in verb or verb == b"CLIENT TRACKING" for verb in verbs)
 
+    def was_broken_early(self) -> bool:
+        """Whether a mishap has reset it before its client knew that it was made."""
+        return self._connector.transport is not None and self._connector.transport.was_broken
+
     def time_out(self) -> None:
         self.has_timed_out = True
         self.close()

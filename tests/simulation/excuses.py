@@ -91,7 +91,9 @@ def excuse_for(error: Error, request, connection, machine) -> str:
 def _connection_was_ended(case: Case) -> bool:
     connection, machine = case.connection, case.machine
     if connection.process is None:  # it was never made
-        return case.was(lambda each: not each.is_running) or machine.process.is_stopping
+        return (
+            case.was(lambda each: not each.is_running) or machine.process.is_stopping or connection.was_broken_early()
+        )
     if not connection.process.is_alive or connection.process.is_stopping or connection.transport.was_broken:
         return True
     if connection.has_timed_out:

@@ -218,7 +218,8 @@ class Site:
         for kind, index in zip(("doc", "json"), templates.INDEXES, strict=True):
             if kind in self.plan.kinds and not self.primaries()[0].has_index(index.split()[1].encode()):
                 await self.primaries()[0].call(*index.split())
-        self.indexes = [name for name in (b"docs", b"trees") if self.primaries()[0].has_index(name)]
+        await self.world.sleep(0.05)
+        self.indexes = [name for name in (b"docs", b"trees") if all(each.has_index(name) for each in self.machines)]
 
     async def demand(self, problem, seconds: float = PATIENCE_S) -> None:
         text = await self.world.until(problem, seconds)

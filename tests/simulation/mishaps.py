@@ -153,6 +153,19 @@ async def fail_disk(site, chance) -> None:
     await _break_disk(site, chance, {chance.choice(["read", "write", "sync", "rename"]): chance.choice([0.1, 1])})
 
 
+async def fail_rewrite(site, chance) -> None:
+    """The disk fails or fills up at some step of a rewrite, a checkpoint or a snapshot."""
+    machine, kind = site.victim(chance), chance.choice(["write", "sync", "rename", "open", "full"])
+    site.strike(Cause.DISK, machine)
+    site.world.tell("operator", f"the disk of {machine} fails during a rewrite: {kind}")
+    machine.disk.failing, machine.disk.spared_calls = {kind: 1}, chance.randrange(5)
+    if kind == "full":
+        machine.disk.capacity = machine.disk.used_bytes() + chance.choice([500, 5000])
+    site.world.at(site.world.now + chance.choice([0.1, 0.4]), machine.disk.heal)
+    await machine.call(chance.choice(["BGREWRITEAOF"] * 3 + ["BGSAVE"]))
+    await site.world.sleep(0.4)
+
+
 async def fail_reads(site, chance) -> None:
     await _break_disk(site, chance, {"read": chance.choice([0.03, 0.2, 1])})
 
@@ -187,7 +200,7 @@ async def take_descriptors(site, chance) -> None:
 
 def mishaps_of(site) -> list:
     found = [kill, kill, cut_power, cut_power, break_connections, stall, stall_at_work, set_clock]
-    found += [slow_disk, fill_disk, fail_disk, fail_disk, take_descriptors]
+    found += [slow_disk, fill_disk, fail_disk, fail_disk, fail_rewrite, take_descriptors]
     found += [fail_reads, fail_reads, fail_late_in_start] * bool(site.plan.features & {"checkpoints", "hot-memory"})
     found += [fail_reads_of_replica] * ("hot-memory" in site.plan.features and len(site.machines) > 1)
     found += [fail_over_late] * (bool(site.sentinels) + 2 * site.is_cluster) * site.survives_any_crash()

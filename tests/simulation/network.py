@@ -69,7 +69,7 @@ class Connector:
 
     def __init__(self, network: Network, owner, address: tuple[str, int], factory, timeout_s: float) -> None:
         self.network, self.owner, self.address, self.factory = network, owner, address, factory
-        self.is_over = False
+        self.is_over, self.transport = False, None
         network.world.at(network.arrival(), self._knock)
         network.world.at(network.world.time() + timeout_s, owner.post, self.fail, error.TimeoutError())
 
@@ -85,7 +85,7 @@ class Connector:
         elif port is None:
             owner.post(self.fail, error.ConnectionRefusedError())
         else:
-            near = Transport(network, owner, network.new_address(owner))
+            near = self.transport = Transport(network, owner, network.new_address(owner))
             far = Transport(network, port.owner, port.getHost())
             near.other, far.other = far, near
             port.owner.post(far.begin, port.factory)

@@ -150,18 +150,28 @@ async def hand_over(site, chance) -> None:
 
 async def promote(site, chance) -> None:
     """A failover without the old primary."""
-    await _promote(site, chance, await machine_at(site, BAD_MOMENTS) or chance.choice(site.machines), "FORCE")
+    await _promote(site, chance, await _candidate(site, chance), "FORCE")
+
+
+async def _candidate(site, chance):
+    """A replica at a bad moment; or else any machine, mostly a replica."""
+    replicas = [each for each in site.machines if site.followed_by(each)]
+    return await machine_at(site, BAD_MOMENTS) or chance.choice(site.machines + 5 * replicas)
 
 
 async def usurp(site, chance) -> None:
     """A replica takes over without an election: while it loads a snapshot, is behind, or its primary moves a slot."""
     if not site.survives_any_crash() or chance.random() < 0.5:
-        machine = await machine_at(site, BAD_MOMENTS) or chance.choice(site.machines)
-        await _promote(site, chance, machine, "TAKEOVER")
+        await _promote(site, chance, await _candidate(site, chance), "TAKEOVER")
         return
     moving = site.world.spawn(reshard(site, chance))
     await site.world.sleep(site.network.delay_s * chance.uniform(5, 40))
-    await _promote(site, chance, chance.choice(site.machines), "TAKEOVER")
+    await _promote(
+        site,
+        chance,
+        chance.choice([each for each in site.machines if not each.is_primary] or site.machines),
+        "TAKEOVER",
+    )
     await moving
 
 

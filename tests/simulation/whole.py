@@ -1,6 +1,7 @@
 """One run of the whole server: rounds of load, operations and mishaps, each followed by recovery and an audit."""
 
 from importlib import import_module
+from itertools import islice
 from pkgutil import walk_packages
 
 from twisted.internet.defer import gatherResults
@@ -64,7 +65,13 @@ def _some_of(possible: list, names, aim, chance) -> list:
     by_name = {each.__name__: each for each in possible}
     aimed = [by_name[name] for name in aim.acts.split() if name in by_name]
     others = chance.sample(possible, aim.other_acts if aimed else len(possible) * 2 // 3)
-    return [each for each in possible if each.__name__ in names] or 2 * aimed + others
+    return [each for each in possible if each.__name__ in names] or aimed + others
+
+
+def _deck_of(acts: list, chance):
+    """Draws without putting back, so that even a short run has most of its acts."""
+    while True:
+        yield from chance.sample(acts, len(acts))
 
 
 async def _story(site, acts) -> None:
@@ -75,16 +82,17 @@ async def _story(site, acts) -> None:
     for coroutine in [_supervise(site), *[client.run() for client in site.clients]]:
         world.spawn(coroutine)
     operations, mishaps = (
-        _some_of(each, acts, site.plan.aim, chance) for each in (operations_of(site), mishaps_of(site))
+        _deck_of(_some_of(each, acts, site.plan.aim, chance), chance)
+        for each in (operations_of(site), mishaps_of(site))
     )
     for _ in range(site.plan.aim.rounds):
         await site.define()
         site.begin_round(has_mishaps=chance.random() < site.plan.aim.mishaps)
         await site.keep_busy(site.plan.aim.load_s - 0.2)
         await world.sleep(0.2)
-        chains = [chance.choices(operations, k=chance.choice(site.plan.aim.operations))]
+        chains = [list(islice(operations, chance.choice(site.plan.aim.operations)))]
         chains += [
-            chance.choices(mishaps, k=chance.choice([1, 2])) for _ in range(chance.choice([1, 2]) * site.has_mishaps)
+            list(islice(mishaps, chance.choice([1, 2]))) for _ in range(chance.choice([1, 2]) * site.has_mishaps)
         ]
         operator, *troubles = [world.spawn(_act(site, chance, chain)) for chain in chains]
         await gatherResults(troubles)

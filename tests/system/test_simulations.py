@@ -22,8 +22,8 @@ from system.conftest import ROOT, program
 
 #: For a profile and whether it runs compiled: the number of fixed seeds, and that of a night.
 SEEDS = {
-    ("whole", True): (24, 400),
-    ("whole", False): (12, 160),
+    ("whole", True): (20, 400),
+    ("whole", False): (13, 160),
     ("gossip", True): (50, 1000),
     ("histories", True): (50, 1000),
     ("votes", True): (50, 1000),
@@ -31,7 +31,7 @@ SEEDS = {
     ("handovers", True): (15, 540),
 }
 FIRST_FIXED = 1000  # the interpreted tests of the protocols have those from 0 on
-FIRST_MARKED = 1200
+FIRST_MARKED = 1300
 #: The further seeds that may run until each mark is reached, since any change of the code changes what a seed reaches.
 FURTHER = 36
 
