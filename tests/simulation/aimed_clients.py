@@ -17,8 +17,8 @@ class Drill(Worker):
         return [self.script(commands[1:])] if commands[0] == [b"EVAL"] else commands
 
     async def step(self) -> None:
-        self.calls.tag = self.calls.tag if self.site.is_cluster else "a"
         for _ in range(3):
+            self.calls.tag = self.site.busy_tag or self.chance.choice(self.site.tags) if self.site.is_cluster else "a"
             await self.follow(self.primary(), self.pipeline(self.plan.aim.calls))
 
 

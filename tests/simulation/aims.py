@@ -201,6 +201,7 @@ AIMS = {
         reads=SEARCHES,
         acts="reshard reshard reshard reshard drain replace_replica usurp kill partition",
         operations=(3, 5),
+        load_s=0.4,
         mishaps=0.3,
     ),
 }

@@ -8,7 +8,7 @@ No error is excused by the name of its command.  refusals.py has the proofs for 
 import re
 
 from miniredis.dispatch.gates import GATE_LOADING, GATE_STALE, GATE_WRITES_REFUSED
-from miniredis.keyspace.slots import COMING, LEAVING, OURS, UNSERVED
+from miniredis.keyspace.slots import COMING, COPYING, LEAVING, OURS, UNSERVED
 from simulation.wire import Error
 from simulation.world import OUTAGES, Cause
 
@@ -224,7 +224,11 @@ def _shard_did_not_answer(case: Case) -> bool:
 @proves(rb"^TRYAGAIN")
 def _owner_was_undecided(case: Case) -> bool:
     machines = case.site.machines if case.asks_shards() else [case.machine]
-    is_undecided = any(each.undecided for machine in machines for each in machine.conditions.since(case.since_s))
+    is_undecided = any(
+        each.undecided or COPYING in (each.slots or ())
+        for machine in machines
+        for each in machine.conditions.since(case.since_s)
+    )
     return is_undecided and case.anywhere(*OUTAGES, Cause.RESHARD)
 
 

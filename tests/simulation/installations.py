@@ -274,9 +274,9 @@ class Site:
         for machine in self.machines:
             machine.settings = {} if machine is primary else {"replicaof": f"{primary.host} {PORT}"}
 
-    async def repair(self) -> None:
+    async def repair(self, spared: Machine | None = None) -> None:
         """Do what the manual leaves to the operator."""
-        for machine in [] if self.sentinels else self.machines:
+        for machine in [] if self.sentinels else [each for each in self.machines if each is not spared]:
             if machine is self._primary and machine.is_ready and not machine.is_primary:
                 await machine.call("REPLICAOF", "NO", "ONE")
             elif machine is not self._primary and machine.is_ready and self.followed_by(machine) is not self._primary:

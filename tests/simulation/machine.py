@@ -231,7 +231,11 @@ class Machine:
     def reports(self) -> bytes:
         """What an operator can see of its jobs, its role and its cluster."""
         questions = ["INFO persistence replication", "BACKUP STATUS"]
-        questions += ["CLUSTER NODES", "CLUSTER GETSLOTMIGRATIONS"] * self.site.is_cluster
+        questions += [
+            "CLUSTER NODES",
+            "CLUSTER GETSLOTMIGRATIONS",
+            "CLUSTER MIGRATION STATUS ALL",
+        ] * self.site.is_cluster
         return b"".join(map(self.peek, questions))
 
     async def call(self, *words, database: int = 0):

@@ -172,7 +172,8 @@ async def fail_reads(site, chance) -> None:
 
 async def fail_reads_of_replica(site, chance) -> None:
     """Its stream stops at the first value that it cannot read, which may be in the middle of a transaction."""
-    for machine in [each for each in [site.victim(chance), site.victim(chance)] if site.followed_by(each)][:1]:
+    victims = [site.victim(chance) for _ in range(9)]
+    for machine in [each for each in victims if site.followed_by(each)][:1]:
         site.strike(Cause.DISK, machine)
         machine.disk.failing = {"read": 0.5}
         await site.world.sleep(0.2)

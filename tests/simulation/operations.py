@@ -37,7 +37,13 @@ async def try_policies(site, chance) -> None:
     policies = list(dict.fromkeys(directives.POLICIES))
     for policy in chance.sample(policies, len(policies)):
         await site.configure({"maxmemory-policy": policy})
-        await site.keep_busy(0.05)
+        before, end_s = _evictions(site), site.world.now + (0.05 if policy == "noeviction" else 0.25)
+        while _evictions(site) < before + 5 and site.world.now < end_s:
+            await site.keep_busy(0.05)
+
+
+def _evictions(site) -> int:
+    return sum(each.engine.keyspace.statistics.evicted for each in site.primaries())
 
 
 async def work_off(site, chance) -> None:
@@ -177,15 +183,17 @@ async def usurp(site, chance) -> None:
 
 async def depose(site, chance) -> None:
     """A primary is cut off and replaced, but its clients still reach it."""
-    old = site.primary_of(chance.choice(site.areas))
+    old = max(
+        map(site.primary_of, chance.sample(site.areas, len(site.areas))), key=lambda each: len(site.shard_of(each))
+    )
     if replicas := site.shard_of(old)[1:]:
         with cut_off(site, [old], is_both_ways=True):
-            await _promote(site, chance, chance.choice(replicas), chance.choice(["FORCE", "TAKEOVER"]), repairs=False)
+            await _promote(site, chance, chance.choice(replicas), chance.choice(["FORCE", "TAKEOVER"]), spared=old)
             await site.world.until(lambda: "" if any(each.is_primary for each in replicas) else "waiting", 3)
             await site.world.sleep(0.6)
 
 
-async def _promote(site, chance, machine, way: str, repairs: bool = True) -> None:
+async def _promote(site, chance, machine, way: str, spared=None) -> None:
     site.strike(Cause.FAILOVER, machine)
     if site.sentinels:
         await chance.choice(site.sentinels).call("SENTINEL", "FAILOVER", "main")
@@ -195,8 +203,7 @@ async def _promote(site, chance, machine, way: str, repairs: bool = True) -> Non
     elif await machine.call("REPLICAOF", "NO", "ONE") == b"OK":
         site.direct_to(machine)
         await site.world.sleep(chance.choice([0, 0.2]))
-        if repairs:
-            await site.repair()
+        await site.repair(spared)
 
 
 async def replace_replica(site, chance) -> None:

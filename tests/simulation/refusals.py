@@ -23,6 +23,7 @@ SHOWN_STATES = {
     b"not allowed while failing over|FAILOVER already in progress": b"master_failover_state:(?!no-failover)",
     b"Target node is not a|only replicate a master": b"ID \\S+ (myself,)?slave",
     b"Slot ranges in migrations overlap|already migrating|[Oo]verlapping": b"EXPORT|IMPORT|\\[\\d+-",
+    b"another ASM task": rb"\nstate\r\n.*\n(?!success|completed|failed|cancel)",
     b"never had its primary's data": b"master_link_status:down",
 }
 #: For each pattern of errors: one of what the reports must lack.

@@ -23,7 +23,7 @@ async def reshard(site, chance) -> None:
     slot = site.moved_slot = chance.choice([*tags, key_slot(b"a"), *[site.moved_slot] * 4])
     site.busy_tag = tags[slot]
     site.world.at(site.world.now + 30 * site.network.delay_s + 0.01, setattr, site, "busy_tag", "")
-    way, slots = chance.choice([_by_keys, _by_source, _by_source, _by_target]), {slot}
+    way, slots = chance.choice([_by_keys, _by_keys, _by_source, _by_source, _by_target]), {slot}
     if way is not _by_keys and chance.random() < 0.7:
         for middle in (slot, chance.choice(site.areas)):
             slots |= {*range(middle - NEIGHBOURS, middle + NEIGHBOURS)}
@@ -70,8 +70,8 @@ async def _move(site, chance, source, slots: set[int], way) -> None:
         await _see_through(site, areas, source, target, began_s)
         if len(slots) > 1 and site.owners_of(areas[0]) == [target]:
             world.reach("a range of slots moves")
-        if way is _by_target:  # it would try again for ever
-            await site.insist(target, "CLUSTER", "MIGRATION", "CANCEL", "ALL")
+    if way is _by_target:  # it would try again for ever
+        await site.insist(target, "CLUSTER", "MIGRATION", "CANCEL", "ALL")
     site.is_moving = False
 
 
