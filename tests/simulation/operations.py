@@ -218,7 +218,7 @@ async def replace_replica(site, chance) -> None:
     old_id = site.id_of(machine) if site.is_cluster else ""
     site.old_folders = None  # they may name the node that is now forgotten
     if site.is_cluster and chance.random() < 0.5:
-        site.resetting = machine
+        site.resetting, machine.is_behind = machine, True
         await site.insist(machine, "CLUSTER", "RESET", "HARD")
         site.resetting = None
     else:

@@ -159,6 +159,24 @@ CHANGES = {
         Change("creation.py", "return (is_needed and ctx.client.is_replaying) or ctx", "return ctx"),
         Change("creation.py", "for argv in self._commands or []:", "for argv in []:"),
     ],
+    "failing-searches": [
+        Change(
+            "shards.py",
+            "        return self.gather(SearchQuestion(",
+            "        raise ReplyError(b'NODEFINITIONS')\n        return self.gather(SearchQuestion(",
+        )
+    ],
+    "forgotten-scripts": [
+        Change(
+            "commands.py",
+            "script = runner.cache.get(argv[1])\n    if script is None:\n        raise no_script()\n    return runner.evaluate",
+            "script = runner.cache.get(argv[1])\n    if script is None or ctx.client.id % 2:\n        raise no_script()\n    return runner.evaluate",
+        )
+    ],
+    "unchecked-producers": [Change("room.py", "return SHORT_MAXDISK", 'return b""')],
+    "uncounted-fields": [
+        Change("hashes.py", "def memory(self) -> int:", "def memory(self) -> int:\n        return 100")
+    ],
     "unlimited-scripts": [
         Change("largest.py", "self._backing, self.key = backing, key", "pass"),
     ],

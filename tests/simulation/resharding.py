@@ -57,7 +57,7 @@ async def _move(site, chance, source, slots: set[int], way) -> None:
     site.strike(Cause.RESHARD, source, target)
     for machine in site.mates_of(source) if is_drain else ():
         site.strike(Cause.FAILOVER, machine)
-        machine.shard = target.shard
+        machine.shard, machine.is_behind = target.shard, True
     world.tell(
         "operator", f"moves the slots {_bounds(slots)} from {source} to {target}{way.__name__.replace('_', ' ')}"
     )
