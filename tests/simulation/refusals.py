@@ -29,7 +29,7 @@ SHOWN_STATES = {
 #: For each pattern of errors: one of what the reports must lack.
 ABSENT_STATES = {
     b"Unknown node|don't know about node": b"\nID \\S+ (?!handshake)",
-    b"No migrations ongoing": rb"EXPORT(?:(?!EXPORT|IMPORT)[\s\S])*?\nstate\r\n.*\n(?!success|failed|cancelled)",
+    b"No migrations ongoing": rb"\n(connecting|snapshotting|waiting-for-paused|failover-\w+)\r",
 }
 
 
