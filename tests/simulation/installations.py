@@ -165,7 +165,7 @@ class Site:
         self.world.counts["promotions"] += 1
         machine.promoted_s = self.world.now
         if machine is not self.successor or self.shard_had(machine, [Cause.NETWORK, Cause.STALL, Cause.RESTART]):
-            self.allow_loss(Loss.SINCE_AUDIT, machine)
+            self.allow_loss(Loss.ANY if machine.is_behind else Loss.SINCE_AUDIT, machine)
             self.ledger.missed_areas |= machine.arrived_areas
 
     def note_change(self, engine, place) -> None:

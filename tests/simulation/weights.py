@@ -42,7 +42,7 @@ def miscount(machine, states: dict, now_ms: int) -> str:
     for database in keyspace.databases:
         table = database.table
         total, parts = table.contents_memory(), sum(map(table.memory_of, table.keys()))
-        if not parts <= total <= parts + KEY_BYTES:
+        if not parts <= total <= parts + KEY_BYTES + ITEM_BYTES * table.size():  # the address of a cold key
             return f"{machine} counts {total} bytes for keys that have {parts} together"
     figures = machine.info("memory", "persistence")
     for name in ("used_memory", *["hot_bytes"] * bool(machine.engine.config.int("hot-memory"))):
