@@ -19,4 +19,9 @@ LEFT_OUT = [
     *("redis_fetch.py", "valkey_import.py", "target_format.py"),
 ]
 #: For each reason: plants as the run prints them.  The next ones of the same seed take their places.
-HARMLESS: dict[str, list[str]] = {}
+HARMLESS = {
+    "The script gets the same refusal in other words.": [
+        "routing.py: if refusal.message == ONLY_READS:  =>  if False:"
+    ],
+    "The rules after it merge an empty segment too, only later.": ["merging.py: if empty:  =>  if False:"],
+}
