@@ -9,6 +9,7 @@ from contextlib import suppress
 
 import pytest
 
+from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.sinks import LogSink
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
@@ -24,8 +25,6 @@ from miniredis.resp.numbers import format_double
 from miniredis.testing.memory import MemoryClient
 from modules.servers import call, serving
 from native_build import build_native
-
-from commands.recorded_replay import RecordedLog
 
 
 @pytest.fixture
@@ -159,20 +158,20 @@ def test_a_copy_of_a_vector_set_is_independent(client: MemoryClient) -> None:
 def test_copy_is_replicated_as_the_elements_of_the_set() -> None:
     """A copy is replicated as its content, since a replica may be Redis, which cannot COPY vector sets.
 
-    SELECT changes the database for this command only.
+    The log gets it in the database of the copy.
     """
     server, client = serving()
-    log = RecordedLog()
+    log = LogBuffer()
     server.engine.delivery.log_sinks.append(log)
     server.engine.delivery.refresh_listening()
     call(client, "VADD k VALUES 2 1 0 a")
     call(client, "PEXPIREAT k 99999999999999")
     for copy, database in (("COPY k twin", 0), ("COPY k twin DB 3", 3)):
-        log.commands = []
+        log.take()
         assert call(client, copy) == b":1\r\n"
         _, twin = serving()
-        for words in log.commands:
-            assert twin.call(*words) == b"+OK\r\n", words
+        twin.send(log.take())
+        assert set(twin.received().split()) == {b"+OK"}
         call(twin, f"SELECT {database}")
         call(client, f"SELECT {database}")
         assert call(twin, "DEBUG DIGEST-VALUE twin") == call(client, "DEBUG DIGEST-VALUE twin")
