@@ -52,9 +52,9 @@ def _open_after_ranking(self, method, *arguments):
     return None if self._readers and _reads_rows(self._readers[0]) else method(self, *arguments)
 
 
-def _without_groups(self, method, db_index, argv) -> None:
-    if argv[0] not in (b"XACK", b"XCLAIM", b"XREADGROUP") and argv[:2] != [b"XGROUP", b"SETID"]:
-        method(self, db_index, argv)
+def _without_groups(self, method, call) -> None:
+    if call.argv[0] not in (b"XACK", b"XCLAIM", b"XREADGROUP") and call.argv[:2] != [b"XGROUP", b"SETID"]:
+        method(self, call)
 
 
 def _as_waste(self, method, record, slots, owner):
@@ -96,7 +96,7 @@ BUGS = {
             lambda self, method, read, end_ns: _reads_rows(read) or method(self, read, end_ns)
         ),
     },
-    "unmoved-acks": {"cluster.migration.slot_stream:SlotStream.add": _without_groups},
+    "unmoved-acks": {"cluster.migration.slot_stream:SlotStream._send": _without_groups},
     "orphaned-slots": {"cluster.ownership.orphans:Orphans.tick": _nothing},
     "deleted-only-copies": {"cluster.ownership.ownership:Ownership._keeping": _as_waste},
     "forgotten-documents": {"modules.search.ft.indexing.deadlines:Deadlines.note_unread": _nothing},

@@ -3,7 +3,6 @@
 from collections import Counter
 
 from miniredis.commands.declaration import DENYOOM, WRITE
-from miniredis.dispatch.postponing.producers import is_move
 from simulation.weights import bounds_of
 from simulation.world import Cause
 
@@ -24,6 +23,10 @@ CONSUMERS = set(b"LPOP RPOP BLPOP BRPOP LMPOP BLMPOP LREM LTRIM XREADGROUP XACK 
 MOVES = {b"LMOVE", b"BLMOVE", b"RPOPLPUSH", b"BRPOPLPUSH"}
 #: A disk with more free space than this, beside three times its data, is not short.
 DISK_MARGIN_BYTES = 2 << 20
+
+
+def _is_move(command) -> bool:
+    return any("delete" in spec.flags for spec in command.key_specs)
 
 
 class Room:
@@ -117,7 +120,7 @@ class Room:
         """These commands are about to run."""
         config = self.engine.config
         self._is_adding = any(
-            each.flags & DENYOOM and not (config.int("hot-memory") and is_move(each)) for each in commands
+            each.flags & DENYOOM and not (config.int("hot-memory") and _is_move(each)) for each in commands
         )
         if not self._is_adding:
             return
