@@ -140,7 +140,7 @@ AIMS = {
             RENAME <string> <doc>; RENAME <doc> <string>; RENAME <json> <doc>; COPY <doc> <doc> REPLACE
             SET <doc> <value>; SET <string> <value>; <DEL|UNLINK|PERSIST> <doc>; PEXPIRE <doc> <30|1000>
             HSET <doc> n <word|1|2>; HSET <doc> t <essay>; FT.SEARCH trees <query> LIMIT 0 999; {SEARCHES}""",
-        acts="restart save kill fail_late_in_start set_clock",
+        acts="restart save kill fail_late_in_start set_clock stall_at_work",
         load_s=0.4,
     ),
     "promotions": Aim(
@@ -186,7 +186,9 @@ AIMS = {
         without="hoard flushes",
         kinds="stream queue list",
         constants=f"{SMALL_PAGES}; MAX_CREDIT_BYTES=200; MIN_CREDIT_BYTES=200",
-        clients="Settler Settler",
+        clients="Settler Settler Drill",
+        calls="""XADD <stream> MAXLEN 30 1-* f v; XGROUP CREATE <stream> g 0 MKSTREAM; XACK <stream> g <id> <id> <id>
+            XREADGROUP GROUP g <consumer> COUNT 2 STREAMS <stream> >; RPUSH <queue> <value>; LPOP <queue>""",
         acts="reshard reshard reshard reshard reshard hand_over promote break_connections kill fail_over_late",
         operations=(5, 7),
         mishaps=0.3,
