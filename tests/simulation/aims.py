@@ -114,7 +114,7 @@ AIMS = {
         features="log hot-memory scripts transactions tiny maxmemory maxdisk small-disk",
         without="flushes hoard flood save-points events",
         kinds="queue",
-        settings="""hot-memory=20000; maxmemory=80000|80000|0; maxdisk=0|60000; maxmemory-policy=noeviction
+        settings="""hot-memory=20000; maxmemory=80000|80000|0; maxdisk=0|40000; maxmemory-policy=noeviction
             aof-history-seconds=0; rdbcompression=no""",
         constants=SMALL_PAGES,
         clients="Drill Drill Drill",
