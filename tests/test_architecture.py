@@ -394,7 +394,7 @@ MECHANISMS = ("dispatch/", "keyspace/", "persistence/", "replication/", "cluster
 #: These read the commands of stored files, whose writer may be an old release or another server.
 READERS_OF_LOGS = {
     "dispatch/replay.py",
-    "keyspace/segments/assembly.py",
+    "keyspace/segments/pages/assembly.py",
     "keyspace/segments/text.py",
     "persistence/checks/check_aof.py",
     "persistence/history/timeline.py",

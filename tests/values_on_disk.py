@@ -9,7 +9,7 @@ from miniredis.dispatch.gates import GATE_DISK
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.output import Output
-from miniredis.keyspace.segments.paged_form import PagedForm
+from miniredis.keyspace.segments.pages.paged_form import PagedForm
 from miniredis.keyspace.segments.segment import SegmentFile
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.keyspace.view import KeyspaceView
@@ -86,7 +86,7 @@ class Cooling(Rule):
 
 
 def pytest_configure():
-    pytest.MonkeyPatch().setattr("miniredis.keyspace.segments.paged_keys.READ_BYTES", 0)
+    pytest.MonkeyPatch().setattr("miniredis.keyspace.segments.pages.paged_keys.READ_BYTES", 0)
     create = MemoryServer.__init__
 
     def create_with_segments(self, *arguments, **keywords):

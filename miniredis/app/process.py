@@ -34,11 +34,11 @@ from miniredis.app.services.ordered import OrderedService
 from miniredis.app.supervisor import Supervisor
 from miniredis.config.reader import ConfigError
 from miniredis.data_folder.folder import Folder
-from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.environment import is_failed_allocation
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.hooks import ShutdownRequest
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.postponing.pause import FOR_SHUTDOWN
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS, LockMode
 from miniredis.operating_system.allocator import Allocator, release_code_pages
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps

@@ -19,7 +19,7 @@ from miniredis.config.reader import ConfigError, Line
 from miniredis.dispatch.acl.acl import DEFAULT, PASSWORD_FILE, AccessControl, AclError
 from miniredis.dispatch.acl.acl_rules import RuleError
 from miniredis.dispatch.acl.acl_users import User
-from miniredis.dispatch.stats.problems import ProblemKind, Problems
+from miniredis.dispatch.problems import ProblemKind, Problems
 
 INHERIT: Final = b"inherit-passwords"
 FILE_IGNORED: Final = ProblemKind("password_file_ignored", "Give the user default the rule password-file=PATH there.")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.dispatch.clients.event_stream import EventStream
+from miniredis.dispatch.event_stream import EventStream
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOG_REQUESTS
 from miniredis.dispatch.stats.command_log import LARGE_REPLY, LARGE_REQUEST, SLOW

@@ -7,7 +7,7 @@ from typing import Final
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.protocol.elections import Obstacle
 from miniredis.cluster.protocol.node import NOADDR, ClusterNode
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.server.outgoing import CLOSED, remedy_for
 
 LINK_FAILING: Final = ProblemKind(

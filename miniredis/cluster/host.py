@@ -17,13 +17,13 @@ from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
 from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.cluster.protocol.view import ClusterView
 from miniredis.dispatch.clients.connection import ClientConnection
-from miniredis.dispatch.clients.pause import FOR_FAILOVER, FOR_SLOT_MIGRATION
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_HELD_KEYS, GATE_LOADING
+from miniredis.dispatch.postponing.pause import FOR_FAILOVER, FOR_SLOT_MIGRATION
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.dispatch.routing import Directory, Routing, cluster_down
-from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.formats.notes import Notes
 from miniredis.keyspace.slots import (
     COMING,

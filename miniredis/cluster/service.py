@@ -22,7 +22,7 @@ from miniredis.config.saved_text import NotText
 from miniredis.config.values import Refused
 from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.server.listener import ListenFailed, bind_addresses, skip_optional
 
 MIN_CONNECT_S: Final = 0.5

@@ -10,8 +10,8 @@ from typing import Final
 
 from miniredis.cluster.host import EngineEnvironment
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.calls import positions
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.postponing.footprint import positions
 from miniredis.dispatch.stats.hot_keys import reply_size
 from miniredis.keyspace.slots import SLOTS, key_slot
 from miniredis.resp.encoder import command_size

@@ -41,7 +41,7 @@ class Client:
         self.id = client_id
         self.name = b""
         self.user_name = b"default"
-        #: The server itself runs its commands; see dispatch/acl/own_commands.py.  Clients have IDs from 1 on.
+        #: The server itself runs its commands; see dispatch/own_commands.py.  Clients have IDs from 1 on.
         self.is_own = client_id == 0
         #: Its commands are replayed, from the primary or the AOF: they do not repeat checks that were made there.
         self.is_replaying = False

@@ -10,11 +10,11 @@ from collections.abc import Callable
 
 from mypy_extensions import i64
 
-from miniredis.dispatch.clients.event_stream import EventStream
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import WaitingClients
 from miniredis.dispatch.clients.watching import WatchedKeys
 from miniredis.dispatch.environment import TimeSource
+from miniredis.dispatch.event_stream import EventStream
 from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.sinks import EventSink, LogSink, WriteListener
 from miniredis.dispatch.stats.call_timer import CallTimer

@@ -20,14 +20,12 @@ from miniredis.commands.help import help_reply
 from miniredis.commands.key_specs import WRITE as WRITE_ACCESS
 from miniredis.config.config import Config
 from miniredis.dispatch.acl.acl import AccessControl
-from miniredis.dispatch.acl.own_commands import find_for
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.blocking import Blocking
 from miniredis.dispatch.clients.client_limits import ClientLimits
 from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.exec_conditions import has_conditions
-from miniredis.dispatch.clients.pause import Pause
 from miniredis.dispatch.clients.pubsub import KeyspaceNotifications, PubSub
 from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, QueuedCommand, Session
 from miniredis.dispatch.clients.tracking import Tracking
@@ -45,12 +43,15 @@ from miniredis.dispatch.gates import (
     GATE_SUBSCRIBED,
     GATE_TRACKING,
 )
-from miniredis.dispatch.held_keys import HeldKeys
 from miniredis.dispatch.hooks import ModuleList, ProcessHooks, ScriptHooks, StorageHooks
 from miniredis.dispatch.memory_limit import MemoryLimit
+from miniredis.dispatch.own_commands import find_for
 from miniredis.dispatch.parts import Parts
+from miniredis.dispatch.postponing.held_keys import HeldKeys
+from miniredis.dispatch.postponing.pause import Pause
 from miniredis.dispatch.postponing.queues import PostponedRequest, WaitQueue
 from miniredis.dispatch.postponing.read_locks import SlicedReads
+from miniredis.dispatch.problems import Problems
 from miniredis.dispatch.registry import CommandTable, find_within
 from miniredis.dispatch.replying import Replying
 from miniredis.dispatch.roles import ServerRole
@@ -60,7 +61,6 @@ from miniredis.dispatch.stats.call_timer import CallTimer
 from miniredis.dispatch.stats.command_log import LARGE_REQUEST, SmallRequests
 from miniredis.dispatch.stats.memory_usage import MemoryUsage
 from miniredis.dispatch.stats.monitors import Monitors
-from miniredis.dispatch.stats.problems import Problems
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.keyspace.effects import NOTIFY_FIELDS, NOTIFY_OVERWRITTEN, NOTIFY_TYPE_CHANGED
 from miniredis.keyspace.expiry import ActiveExpiry

@@ -23,11 +23,11 @@ from miniredis.commands.declaration import MODULE, NOSCRIPT, WRITE, Command
 from miniredis.commands.keys.serialization import replay_as_restore
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.calls import Call, Place
 from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.environment import EngineLog, is_failed_allocation
 from miniredis.dispatch.hooks import ProcessHooks, StorageHooks
-from miniredis.dispatch.postponing.footprint import Call, Place
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.keyspace.database import Database

@@ -9,8 +9,8 @@ from typing import Protocol
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.calls import Call
 from miniredis.dispatch.environment import EngineLog
-from miniredis.dispatch.postponing.footprint import Call
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.replies import MapReply
 

@@ -33,12 +33,12 @@ from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
-from miniredis.dispatch.postponing.producers import Producers, is_move
+from miniredis.dispatch.problems import ProblemKind
+from miniredis.dispatch.producers import Producers, is_move
 from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import WriteListener
 from miniredis.dispatch.stats.memory_usage import MemoryUsage
-from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.eviction import Candidate, Eviction

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.datatypes.table import UnavailableValue, UnreadableValue
-from miniredis.dispatch.acl.own_commands import begin_replay, look_up_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.own_commands import begin_replay, look_up_for
 from miniredis.formats.aof import COMMAND, AofReader
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE, with_default_arguments

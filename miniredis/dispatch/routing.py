@@ -13,12 +13,12 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.commands.declaration import ASKING, PUBSUB, WRITE, Command
 from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.calls import calls_of, calls_of_block, positions
 from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.exec_conditions import condition_keys
 from miniredis.dispatch.clients.session import QueuedCommand, Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_MULTI, GATE_SLOT_READS, GATE_SYNC
-from miniredis.dispatch.postponing.footprint import calls_of, calls_of_block, positions
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.slots import COMING, COPYING, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, key_slot

@@ -19,8 +19,8 @@ from miniredis.dispatch.acl.acl_users import (
     Selector,
 )
 from miniredis.dispatch.contexts import engine_of
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.dispatch.registry import with_subcommands
-from miniredis.dispatch.stats.problems import ProblemKind
 from miniredis.resp.errors import (
     ReplyError,
     error,

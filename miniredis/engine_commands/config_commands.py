@@ -13,7 +13,7 @@ from miniredis.config.values import Choice, Flag, Integer, Text
 from miniredis.dispatch.acl.protected_commands import is_local
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.replies import OK, MapReply
 

@@ -1,4 +1,4 @@
--- For Redis and Valkey: makes values of the pages that miniredis has written (keyspace/segments/heads.py).
+-- For Redis and Valkey: makes values of the pages that miniredis has written (keyspace/segments/pages/heads.py).
 -- ARGV: the hash of the pages, the hash of the heads, and the databases that have segments.
 local pages, heads, piece = ARGV[1], ARGV[2], ARGV[1] .. ':piece'
 -- It must raise no error, which would crash these servers.  But any call can fail: the script has the rights of the

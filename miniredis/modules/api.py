@@ -20,12 +20,12 @@ from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import DENYOOM, NOSCRIPT, CommandGroup
 from miniredis.commands.key_specs import READ
 from miniredis.config.directive import Directive
-from miniredis.dispatch.acl.own_commands import find_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import QueuedCommand, Session
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.own_commands import find_for
 from miniredis.dispatch.sinks import EventSink
 from miniredis.keyspace.effects import NOTIFY_MODULE, Effects
 from miniredis.modules.items import ItemReader, ItemWriter

@@ -20,6 +20,7 @@ from twisted.python.failure import Failure
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import MAY_REPLICATE, WRITE
+from miniredis.dispatch.calls import positions
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.contexts import engine_of, session_of
@@ -33,7 +34,6 @@ from miniredis.dispatch.gates import (
     GATE_PAUSED,
     GATE_TRACKING,
 )
-from miniredis.dispatch.postponing.footprint import positions
 from miniredis.dispatch.routing import Routing, ask_once
 from miniredis.keyspace.slots import COMING, key_slot
 from miniredis.modules.user_replies import NotAReply, to_reply

@@ -19,7 +19,7 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.hooks import IndexFile
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.side_files import content_end, footer
 from miniredis.persistence.file_step import FileStep

@@ -15,9 +15,9 @@ from typing import Final
 
 from miniredis.config.values import Refused
 from miniredis.data_folder.disk import InThread
-from miniredis.dispatch.clients.pause import FOR_FIRST_BASE
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.postponing.pause import FOR_FIRST_BASE
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.dispatch.write_refusals import LOG, refuse_writes
 from miniredis.formats.manifest import SEGMENT_SUFFIX, ManifestEntry
 from miniredis.persistence.aof_files import AofFiles, FilesInUse

@@ -29,7 +29,7 @@ from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import FirstReleaseScan, is_first_release_base
 from miniredis.formats.rdb_file import shown_key
-from miniredis.keyspace.segments.assembly import Assembly
+from miniredis.keyspace.segments.pages.assembly import Assembly
 from miniredis.keyspace.snapshot import LOADED, NEED_INPUT, SnapshotLoader
 from miniredis.persistence import remedies
 from miniredis.persistence.checkpoints.patches import Patches

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from miniredis.commands.declaration import PROMOTES, Command
+from miniredis.dispatch.calls import calls_of
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.postponing.footprint import calls_of
 from miniredis.dispatch.rules import Rule
 
 

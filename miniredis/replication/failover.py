@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.dispatch.clients.pause import FOR_FAILOVER
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.postponing.pause import FOR_FAILOVER
 from miniredis.dispatch.roles import FailoverState, ReplicaState
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.replication.history import History

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.dispatch.stats.problems import ProblemKind, Problems
+from miniredis.dispatch.problems import ProblemKind, Problems
 from miniredis.replication.interfaces import Storage
 
 # Of a replica.

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_HELD_KEYS
+from miniredis.dispatch.postponing.pause import FOR_SHUTDOWN
 from miniredis.dispatch.roles import ReplicaState
 from miniredis.replication.history import History
 from miniredis.replication.primary import Primary

@@ -16,12 +16,12 @@ from typing import Final
 
 from miniredis.commands.declaration import WRITE, Command
 from miniredis.datatypes.table import UnreadableValue
-from miniredis.dispatch.acl.own_commands import begin_replay, look_up_for
+from miniredis.dispatch.calls import Call, calls_of_block
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import REPLY_OFF, QueuedCommand, Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_DISK, GATE_READ_LOCKS, GATE_WRITES_REFUSED
-from miniredis.dispatch.postponing.footprint import Call, calls_of_block
+from miniredis.dispatch.own_commands import begin_replay, look_up_for
 from miniredis.dispatch.postponing.queues import PostponedRequest
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.first_release import with_default_arguments

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, MAY_REPLICATE, NOSCRIPT, STALE, WRITE, Command
-from miniredis.dispatch.acl.own_commands import find_for
+from miniredis.dispatch.calls import Call, positions
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import (
@@ -18,8 +18,8 @@ from miniredis.dispatch.gates import (
     GATE_STALE,
     GATE_WRITES_REFUSED,
 )
-from miniredis.dispatch.postponing.footprint import Call, positions
-from miniredis.dispatch.postponing.producers import ScriptWatch, is_move
+from miniredis.dispatch.own_commands import find_for
+from miniredis.dispatch.producers import ScriptWatch, is_move
 from miniredis.dispatch.routing import Routing, ask_once, read_from_replica, refusal_in_script
 from miniredis.keyspace.slots import COMING, key_slot
 from miniredis.keyspace.write_record import FOR_ALL

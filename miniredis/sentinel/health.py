@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from miniredis.dispatch.stats.problems import ProblemKind, Problems
+from miniredis.dispatch.problems import ProblemKind, Problems
 from miniredis.sentinel.failover import longest_link_down_ms
 from miniredis.sentinel.instances import Instance, Role
 from miniredis.sentinel.quorum import check_quorum

@@ -19,7 +19,7 @@ from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from miniredis import operating_system
-from miniredis.dispatch.stats.problems import ProblemKind, Problems
+from miniredis.dispatch.problems import ProblemKind, Problems
 from miniredis.private_names import accept_descriptor
 from miniredis.server.hub import HubReader
 from miniredis.server.protocol import session_factory

@@ -18,7 +18,7 @@ from OpenSSL import SSL
 from miniredis.dispatch.acl.protected_mode import PROTECTED, refusal_by_count
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.server.hub import HubReader
 from miniredis.server.hub_loop import READABLE, WRITABLE, HubConnection
 from miniredis.server.listener import Address, SessionPort

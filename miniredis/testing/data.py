@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping
 from typing import Any
 
-from miniredis.dispatch.acl.own_commands import find_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.own_commands import find_for
 from miniredis.resp.drawn import DrawnReply
 from miniredis.resp.encoder import append_reply
 from miniredis.resp.errors import ReplyError

@@ -15,9 +15,9 @@ from prometheus_client.registry import Collector, CollectorRegistry
 
 from miniredis import __version__
 from miniredis.config.structured import CLIENT_CLASSES
-from miniredis.dispatch.acl.own_commands import look_up_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.own_commands import look_up_for
 from miniredis.dispatch.stats.command_log import SLOW
 from miniredis.resp.replies import Verbatim
 from miniredis.web.figures import ProcessFigures, info_fields, subfields

@@ -16,8 +16,8 @@ from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.cluster.protocol.node import HANDSHAKE, NOADDR, ClusterNode
 from miniredis.config.config import Config
+from miniredis.dispatch.calls import positions
 from miniredis.dispatch.parts import Parts
-from miniredis.dispatch.postponing.footprint import positions
 from miniredis.dispatch.registry import CommandTable
 from miniredis.keyspace.slots import key_slot
 from miniredis.remote.redirections import Redirect, Route, parse_redirect

@@ -7,9 +7,9 @@ from miniredis.config.config import Config
 from miniredis.config.reader import read_lines
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.streams import StreamValue
-from miniredis.dispatch.acl.own_commands import begin_replay
+from miniredis.dispatch.calls import Call
 from miniredis.dispatch.clients.connection import ClientConnection
-from miniredis.dispatch.postponing.footprint import Call
+from miniredis.dispatch.own_commands import begin_replay
 from miniredis.dispatch.sinks import WriteListener
 from miniredis.formats.dump import dump_value
 from miniredis.keyspace.database import EXPIRE_IGNORE

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from miniredis.datatypes.table import Backing, Table, UnreadableValue
-from miniredis.keyspace.segments.paged_keys import PagedKeys
+from miniredis.keyspace.segments.pages.paged_keys import PagedKeys
 from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.testing.memory import MemoryServer
 

@@ -2,8 +2,8 @@
 
 import pytest
 
+from miniredis.dispatch.calls import calls_of
 from miniredis.dispatch.gates import GATE_CLUSTER
-from miniredis.dispatch.postponing.footprint import calls_of
 from miniredis.dispatch.routing import Directory, Routing, ask_once
 from miniredis.keyspace.slots import COMING, SLOTS
 from miniredis.testing.faults import TRUNCATE, FaultRule

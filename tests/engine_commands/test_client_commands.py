@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.dispatch.clients.pause import FOR_FAILOVER
+from miniredis.dispatch.postponing.pause import FOR_FAILOVER
 from miniredis.testing.memory import MemoryServer
 
 

@@ -1,7 +1,7 @@
 """Checks the limits of one server: they hold, and neither evict nor refuse more than they must."""
 
 from miniredis.commands.declaration import DENYOOM, WRITE
-from miniredis.dispatch.postponing.producers import is_move
+from miniredis.dispatch.producers import is_move
 
 #: What a key may take beside its value, in the keyspace and in indexes; and the clients' buffers, which come and go.
 KEY_BYTES = 6000

@@ -14,7 +14,7 @@ from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.acl.acl import DEFAULT
 from miniredis.dispatch.acl.acl_rules import RuleError
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 
 OVERRIDDEN: Final = ProblemKind(
     "password_overridden",

@@ -12,7 +12,7 @@ from typing import Final
 from cryptography import x509
 
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.server.listener import bind_addresses
 from miniredis.server.tls_facts import read_certificates
 from miniredis.server.tls_identity import describe_certificate, hosts_of, is_address, is_for_host

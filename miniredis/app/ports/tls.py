@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from miniredis.config.values import Refused
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.server.busy import BusyTurns
 from miniredis.server.endpoint import close_ports
 from miniredis.server.listener import Address, listen_tcp

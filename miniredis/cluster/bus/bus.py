@@ -31,7 +31,7 @@ from miniredis.cluster.bus.seal import HELLO, NONCE_BYTES, NotAuthentic, Seal
 from miniredis.cluster.protocol.messages import MAX_PUBLISHED, Message, Publish
 from miniredis.cluster.protocol.node import ClusterNode, Link
 from miniredis.cluster.protocol.participant import Participant
-from miniredis.dispatch.stats.problems import ProblemKind, Problems
+from miniredis.dispatch.problems import ProblemKind, Problems
 from miniredis.private_names import unsent_bytes
 from miniredis.server.endpoint import close_ports
 from miniredis.server.outgoing import OutgoingProtocol, Wrap, describe_failure, remedy_for, without_tls

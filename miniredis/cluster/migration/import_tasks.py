@@ -27,7 +27,7 @@ from miniredis.cluster.migration.target_format import QUESTIONS, kind_of
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.ranges import Ranges
 from miniredis.dispatch.environment import DelayedCall
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import ReplyError, error
 
 RETRY_S: Final = 1.0

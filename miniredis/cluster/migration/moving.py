@@ -1,8 +1,8 @@
 """MIGRATE: send keys to another server, then delete them here.
 
-Other clients are served meanwhile; the keys can be read but not written (dispatch/held_keys.py), so that no write is
-lost.  The local copies are deleted only after the other server has confirmed that it stored them.  Some values have a
-different format for some servers: then the other server is first asked for its version.
+Other clients are served meanwhile; the keys can be read but not written (dispatch/postponing/held_keys.py), so that no
+write is lost.  The local copies are deleted only after the other server has confirmed that it stored them.  Some values
+have a different format for some servers: then the other server is first asked for its version.
 """
 
 from __future__ import annotations

@@ -22,7 +22,7 @@ from miniredis.dispatch.acl.acl import NODE
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_ACL
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.replies import OK
 

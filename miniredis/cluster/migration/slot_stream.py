@@ -20,13 +20,13 @@ from miniredis.commands.context import Client
 from miniredis.commands.declaration import MODULE, PUBSUB, Command
 from miniredis.commands.footprint import FORK_VERSION
 from miniredis.datatypes.value import Value
-from miniredis.dispatch.acl.own_commands import look_up_for
+from miniredis.dispatch.calls import Call, Place, calls_of
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import ForklessSnapshot, forkless_snapshots
 from miniredis.dispatch.gates import GATE_SLOT_EXPORT
-from miniredis.dispatch.postponing.footprint import Call, Place, calls_of
+from miniredis.dispatch.own_commands import look_up_for
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import WriteListener

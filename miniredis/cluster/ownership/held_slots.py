@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.declaration import READONLY, WRITE, Command
+from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import PostponedRequest, WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.slots import key_slot

@@ -14,7 +14,7 @@ from miniredis.cluster.ownership.ownership import Ownership
 from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, format_mask, parse_record
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.ranges import mask_of, ranges_of
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import ReplyError
 
 RECORD_OPTION: Final = b"slot-record"

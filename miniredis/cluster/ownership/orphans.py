@@ -18,7 +18,7 @@ from miniredis.cluster.ownership.record import Kind, format_mask, parse_mask
 from miniredis.cluster.protocol.node import FAIL, NOADDR, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import error
 
 CENSUS_OPTION: Final = b"slot-census"

@@ -21,7 +21,7 @@ from miniredis.cluster.protocol.node import (
 )
 from miniredis.cluster.protocol.sending import Sender
 from miniredis.cluster.protocol.view import ClusterView
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 
 TICKS_A_SECOND = 10
 #: The number of random nodes of which the one with the oldest pong is pinged.

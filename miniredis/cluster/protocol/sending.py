@@ -28,7 +28,7 @@ from miniredis.cluster.protocol.node import (
     Link,
 )
 from miniredis.cluster.protocol.view import ClusterView
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 
 MESSAGE_DROPPED: Final = ProblemKind("cluster_message_dropped", "Publish shorter messages.", expiry_ms=60_000)
 

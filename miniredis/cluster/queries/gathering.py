@@ -28,7 +28,7 @@ from miniredis.cluster.protocol.ranges import mask_of
 from miniredis.cluster.queries.shared_links import TimedOut
 from miniredis.cluster.queries.shares import ALL_SLOTS, Order, Share, mask_in, reply_for
 from miniredis.dispatch.gates import GATE_BUSY
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import ReplyError
 
 #: Errors of a node that cannot answer now.  If no other node of its shard can, the first kind ends the query at once.

@@ -1,1 +1,1 @@
-"""Lists and streams whose blocks are partly on disk; keyspace/pages stores these."""
+"""Lists and streams whose blocks are partly on disk; keyspace/segments/pages stores these."""

@@ -9,7 +9,7 @@ from typing import Final
 
 from miniredis.dispatch.acl.protected_commands import is_loopback
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.encoder import encode_error
 
 TOO_MANY_CLIENTS: Final = b"ERR max number of clients reached"

@@ -14,7 +14,7 @@ from miniredis.config.config import Config
 from miniredis.dispatch.clients.clients import ClientTable, describe, memory_of, output_bytes
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.environment import EngineLog, TimeSource
-from miniredis.dispatch.stats.problems import ProblemKind, Problems
+from miniredis.dispatch.problems import ProblemKind, Problems
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.resp.decoder import BIG_ARGUMENT
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Client, Context
+from miniredis.dispatch.calls import Call
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_CLUSTER, GATE_TRACKING
-from miniredis.dispatch.postponing.footprint import Call
 from miniredis.dispatch.postponing.read_locks import ReadLock, SlicedRead, SlicedReads
 from miniredis.dispatch.sinks import WriteListener
 from miniredis.keyspace.write_record import WriteRecord

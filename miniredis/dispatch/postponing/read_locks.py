@@ -23,11 +23,11 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.declaration import WRITE, Command
 from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.environment import EngineLog, TimeSource
 from miniredis.dispatch.gates import GATE_LOADING, GATE_READ_LOCKS
-from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import PostponedRequest, WaitQueue
 from miniredis.dispatch.postponing.read_budget import ReadBudget
 from miniredis.dispatch.rules import Rule

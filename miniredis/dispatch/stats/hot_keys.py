@@ -13,10 +13,10 @@ from typing import Final
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.calls import positions
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.postponing.footprint import positions
 from miniredis.keyspace.slots import key_slot
 from miniredis.resp.drawn import DrawnReply
 from miniredis.resp.encoder import command_size, encode_reply

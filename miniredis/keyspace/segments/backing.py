@@ -16,7 +16,6 @@ from miniredis.keyspace.database import Database
 from miniredis.keyspace.effects import KeyStorage
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.expiries import Expiries, set_expiry
-from miniredis.keyspace.segments.heads import FoundPages, Head, RunPatch
 from miniredis.keyspace.segments.key_list import (
     CHANGED,
     DELETION,
@@ -34,8 +33,9 @@ from miniredis.keyspace.segments.key_list import (
     size_at,
     weight_at,
 )
-from miniredis.keyspace.segments.page_cache import PageCache
-from miniredis.keyspace.segments.paged_keys import PagedKeys
+from miniredis.keyspace.segments.pages.heads import FoundPages, Head, RunPatch
+from miniredis.keyspace.segments.pages.page_cache import PageCache
+from miniredis.keyspace.segments.pages.paged_keys import PagedKeys
 from miniredis.keyspace.segments.segment import (
     LOCATION,
     WHOLE_VALUE,

@@ -15,10 +15,10 @@ from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.rdb_versions import RDB_VERSION
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.segments.backing import TableBacking, stamp_flag
-from miniredis.keyspace.segments.heads import Head
 from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, FIRST_KIND, IS_RETIMING, Block, Entry, KeyList
 from miniredis.keyspace.segments.kinds import PLAIN
-from miniredis.keyspace.segments.page_format import NO_DATABASE
+from miniredis.keyspace.segments.pages.heads import Head
+from miniredis.keyspace.segments.pages.page_format import NO_DATABASE
 from miniredis.keyspace.segments.segment import (
     WHOLE_VALUE,
     WRONG_CHECKSUM,

@@ -13,10 +13,10 @@ from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.backing import Backings, TableBacking
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.largest import LargestValue
-from miniredis.keyspace.segments.page_segments import PageSegments
-from miniredis.keyspace.segments.paged_keys import PagedKeys
+from miniredis.keyspace.segments.pages.page_segments import PageSegments
+from miniredis.keyspace.segments.pages.paged_keys import PagedKeys
+from miniredis.keyspace.segments.pages.sealing import seal
 from miniredis.keyspace.segments.pinned import PinnedValues
-from miniredis.keyspace.segments.sealing import seal
 from miniredis.keyspace.segments.segment import Segment, SegmentFile
 from miniredis.keyspace.segments.segment_set import SegmentSet
 

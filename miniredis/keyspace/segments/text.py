@@ -35,7 +35,14 @@ from miniredis.keyspace.segments.key_list import (
     KeyListWriter,
 )
 from miniredis.keyspace.segments.kinds import PLAIN, Kind, kind_line
-from miniredis.keyspace.segments.page_format import BLOCKS, HEADS_KEY, NO_DATABASE, PAGES_KEY, decode_blocks, summary_of
+from miniredis.keyspace.segments.pages.page_format import (
+    BLOCKS,
+    HEADS_KEY,
+    NO_DATABASE,
+    PAGES_KEY,
+    decode_blocks,
+    summary_of,
+)
 
 #: A block is the work of one step, for all that reads a whole segment.
 BLOCK_BYTES: Final = 1 << 17

@@ -71,7 +71,7 @@ def _read(ctx: Context, argv: list[bytes], filters: list[LabelFilter]) -> list[t
 
 
 class LabelQuery:
-    """One command, parsed.  It replies from the series here, or the *rows* of all shards (timeseries_shards.py)."""
+    """One command, parsed.  It replies from the series here, or the *rows* of all shards (shards.py)."""
 
     def __init__(self, ctx: Context, argv: list[bytes]) -> None:
         self.ctx = ctx
@@ -254,7 +254,7 @@ def _set_reply(ctx: Context, members: list[bytes]) -> object:
 def _run(query: LabelQuery) -> object:
     if engine_of(query.ctx).role.mode != b"cluster":
         return query.reply()
-    from miniredis.modules.timeseries_shards import ask_shards  # only servers in cluster mode need this code
+    from miniredis.modules.timeseries.shards import ask_shards  # only servers in cluster mode need this code
 
     return ask_shards(query.ctx, query.argv, query.rows, query.joined, query.reply)
 
@@ -369,6 +369,6 @@ def _run_here(ctx: Context, argv: list[bytes], wants_rows: bool = True) -> objec
 def ts_shard(ctx: Context, argv: list[bytes]) -> object:
     if argv[1] != b"SLOTS" or engine_of(ctx).role.mode != b"cluster":
         return _run_here(ctx, argv[1:], wants_rows=False)
-    from miniredis.modules.timeseries_shards import answer_order
+    from miniredis.modules.timeseries.shards import answer_order
 
     return answer_order(ctx, argv, _run_here)

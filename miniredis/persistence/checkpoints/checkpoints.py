@@ -67,14 +67,14 @@ from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import forkless_snapshots
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.manifest import SWAPS_SUFFIX, ManifestEntry
 from miniredis.formats.rdb_versions import FORMS, VALKEY_RDB_VERSION
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments import merging, uses
 from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
 from miniredis.keyspace.segments.output import Output, segment_bytes
-from miniredis.keyspace.segments.paged_form import PagedForm
+from miniredis.keyspace.segments.pages.paged_form import PagedForm
 from miniredis.keyspace.segments.segment import Segment
 from miniredis.keyspace.segments.segment_set import SegmentSet
 from miniredis.keyspace.segments.store import PAGED_BYTES, SegmentStore, resident_bytes

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.dispatch.stats.problems import ProblemKind, Problems
+from miniredis.dispatch.problems import ProblemKind, Problems
 from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.segments.segment import FailedRead
 from miniredis.keyspace.segments.store import SegmentStore

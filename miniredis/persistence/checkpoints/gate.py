@@ -15,12 +15,12 @@ from miniredis.commands.declaration import DENYOOM, SCRIPT_RUNNER, WRITE, Comman
 from miniredis.datatypes.paging.queues import Queue, is_one_large_block
 from miniredis.datatypes.paging.stubs import Page
 from miniredis.datatypes.table import Table, UnreadableValue
+from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
-from miniredis.dispatch.postponing.footprint import Call, calls_of
-from miniredis.dispatch.postponing.producers import is_move
 from miniredis.dispatch.postponing.queues import WaitQueue
+from miniredis.dispatch.producers import is_move
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.segments.backing import TableBacking

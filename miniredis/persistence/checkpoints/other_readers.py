@@ -16,7 +16,7 @@ from miniredis.formats.crc64 import crc64
 from miniredis.formats.rdb_versions import RDB_VERSION, REDIS_7_2_RDB_VERSION, VALKEY_RDB_VERSION
 from miniredis.keyspace.segments.key_list import CHANGED, FIRST_KIND
 from miniredis.keyspace.segments.kinds import Kind
-from miniredis.keyspace.segments.page_format import HEADS_KEY, PAGES_KEY
+from miniredis.keyspace.segments.pages.page_format import HEADS_KEY, PAGES_KEY
 from miniredis.keyspace.segments.segment import Segment
 
 #: Valkey's module for filters has BF.EXISTS, but other types.

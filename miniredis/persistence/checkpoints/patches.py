@@ -2,7 +2,7 @@
 
 A patch has commands from the records of writes, which give the same result at any time and under any settings.  Each
 must name only its own key.  They all have succeeded once, so a failure means that the value is damaged.
-keyspace/segments/paged_keys.py keeps them until the next checkpoint.
+keyspace/segments/pages/paged_keys.py keeps them until the next checkpoint.
 """
 
 from __future__ import annotations
@@ -13,18 +13,18 @@ from miniredis.commands.context import Client, Context
 from miniredis.commands.declaration import Command
 from miniredis.commands.footprint import MAX_WORDS
 from miniredis.datatypes.value import Value
-from miniredis.dispatch.acl.own_commands import begin_replay, find_for, look_up_for
+from miniredis.dispatch.calls import positions
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.postponing.footprint import positions
+from miniredis.dispatch.own_commands import begin_replay, find_for, look_up_for
 from miniredis.dispatch.sinks import WriteListener
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import shown_key
 from miniredis.formats.rdb_versions import REDIS_7_2_RDB_VERSION
 from miniredis.keyspace.database import EXPIRE_IGNORE
 from miniredis.keyspace.keyspace import Keyspace
-from miniredis.keyspace.segments.paged_keys import PagedKey
+from miniredis.keyspace.segments.pages.paged_keys import PagedKey
 from miniredis.keyspace.segments.store import backing_of
 from miniredis.keyspace.write_record import WriteRecord
 from miniredis.resp.encoder import encode_command

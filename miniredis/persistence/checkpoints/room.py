@@ -14,7 +14,7 @@ Eviction cannot be undone, so keys are evicted only for what lasts and is known:
 Where nothing can be evicted, requests are refused in two stages, and always before their first write:
 
     short   Only a reserve is left of maxdisk, of maxmemory with hot-memory, or of the disk.  Producers are refused
-            (dispatch/postponing/producers.py), so that workers have room for their bookkeeping.
+            (dispatch/producers.py), so that workers have room for their bookkeeping.
     full    The limit is reached, or the file of reserve.py is spent.  All that adds data is refused, except moves and
             scripts that begin by consuming.
 
@@ -32,7 +32,7 @@ from miniredis.commands.declaration import Command
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_DISK, GATE_LOADING
 from miniredis.dispatch.memory_limit import DATA_LIMIT_ON_DISK, RoomPolicy
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats import lzf
 from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.database import Database

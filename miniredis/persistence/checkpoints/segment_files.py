@@ -14,10 +14,10 @@ from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import INCREMENT, SEGMENT_SUFFIX, Manifest, ManifestEntry
-from miniredis.keyspace.segments.heads import FoundPages
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.output import NewSegment, Output
-from miniredis.keyspace.segments.page_format import NO_DATABASE
+from miniredis.keyspace.segments.pages.heads import FoundPages
+from miniredis.keyspace.segments.pages.page_format import NO_DATABASE
 from miniredis.keyspace.segments.segment import Segment, SegmentFile, key_list_of
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.aof_files import AofFiles

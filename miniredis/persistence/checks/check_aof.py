@@ -30,7 +30,7 @@ from miniredis.formats.manifest import (
     parse_manifest,
 )
 from miniredis.keyspace.segments.key_list import KeyList
-from miniredis.keyspace.segments.page_format import NO_DATABASE
+from miniredis.keyspace.segments.pages.page_format import NO_DATABASE
 from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, run_program
 from miniredis.persistence.checks.segment_repair import (
     LOST_ELEMENT,

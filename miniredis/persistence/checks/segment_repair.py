@@ -16,7 +16,7 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.rdb_versions import RDB_VERSION
 from miniredis.keyspace.segments.key_list import IS_DELETION, Entry, KeyList
-from miniredis.keyspace.segments.page_format import NO_DATABASE, PAGES_KEY, parse_stub, save_blocks, summary_of
+from miniredis.keyspace.segments.pages.page_format import NO_DATABASE, PAGES_KEY, parse_stub, save_blocks, summary_of
 from miniredis.keyspace.segments.text import SegmentText, checksum_of
 
 _SELECT: Final = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n(\d{1,9})\r\n")

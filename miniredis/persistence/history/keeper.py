@@ -9,7 +9,7 @@ from typing import Final
 
 from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.manifest import Manifest
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.history.archive import Archive

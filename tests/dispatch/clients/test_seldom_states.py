@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from miniredis.dispatch.clients.pause import FOR_SLOT_MIGRATION
+from miniredis.dispatch.postponing.pause import FOR_SLOT_MIGRATION
 from miniredis.testing.memory import MemoryServer
 
 

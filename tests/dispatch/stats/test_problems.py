@@ -7,7 +7,7 @@ from twisted.internet.task import Clock
 from miniredis.app.upkeep import Upkeep
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.environment import TimeSource
-from miniredis.dispatch.stats.problems import ProblemKind, Problems
+from miniredis.dispatch.problems import ProblemKind, Problems
 
 from commands.conftest import CommandServer, ServerClock
 

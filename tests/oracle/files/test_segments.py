@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from miniredis.keyspace.segments.page_format import HEADS_KEY, PAGES_KEY
+from miniredis.keyspace.segments.pages.page_format import HEADS_KEY, PAGES_KEY
 from persistence.harness import FILL, DiskServer
 
 from oracle.servers import redis8_server, redis_server, reference_server, valkey_server

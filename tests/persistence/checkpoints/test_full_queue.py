@@ -6,7 +6,7 @@ from itertools import count
 import pytest
 
 from miniredis.commands.declaration import DENYOOM, NOSCRIPT, WRITE
-from miniredis.dispatch.postponing.producers import is_move
+from miniredis.dispatch.producers import is_move
 from persistence.checkpoints.test_changes import run
 from persistence.checkpoints.test_limits import MB, OK, VALUE, SmallDisk, figure, store
 from persistence.checkpoints.test_problems import listed as all_listed

@@ -16,7 +16,7 @@ from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.moving import NotConnected, NotSent
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.queries.gathering import answers
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.coordinator.requests import ANSWER_S, CHANGE, READ, ask_node, is_unknown
 from miniredis.modules.search.ft.coordinator.scopes import limit_to_node

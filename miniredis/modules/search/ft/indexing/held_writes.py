@@ -14,10 +14,10 @@ from collections import Counter
 from collections.abc import Callable
 
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_INDEXING
-from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.modules.search.index.long_documents import LONG

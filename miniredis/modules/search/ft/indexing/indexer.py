@@ -16,10 +16,10 @@ from struct import Struct
 from typing import Final
 
 from miniredis.datatypes.table import UnavailableValue, UnreadableValue
+from miniredis.dispatch.calls import Call
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.postponing.footprint import Call
 from miniredis.dispatch.postponing.read_locks import Phase, ReadLock
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.crc64 import crc64
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.keyspace.slots import key_slot

@@ -9,7 +9,7 @@ from typing import Final, cast
 
 from miniredis.datatypes.paging.queues import Queue
 from miniredis.datatypes.paging.stubs import Extent, QueueBlock, stub_for
-from miniredis.keyspace.segments.page_cache import PageCache
+from miniredis.keyspace.segments.pages.page_cache import PageCache
 
 #: A page is this part of its value, so that short queues read little and long ones have few stubs.
 VALUE_PART: Final = 1024

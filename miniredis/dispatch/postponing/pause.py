@@ -7,11 +7,11 @@ from typing import Final
 
 from miniredis.commands.declaration import MAY_REPLICATE, PUBSUB, Command
 from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.environment import DelayedCall, TimeSource
 from miniredis.dispatch.gates import GATE_PAUSED, GATE_REPLICA
 from miniredis.dispatch.hooks import ScriptHooks
-from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.keyspace import Keyspace

@@ -24,12 +24,12 @@ from miniredis.formats.registry import LargeValue
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
-from miniredis.keyspace.segments.heads import Head, stream_ids
 from miniredis.keyspace.segments.key_list import HAS_PAGES, Entry
 from miniredis.keyspace.segments.kinds import PLAIN, Kind, kind_line
 from miniredis.keyspace.segments.output import Output
-from miniredis.keyspace.segments.page_cache import NewPage
-from miniredis.keyspace.segments.page_format import PATCH, PAYLOAD, STRING, save_blocks, summary_of
+from miniredis.keyspace.segments.pages.heads import Head, stream_ids
+from miniredis.keyspace.segments.pages.page_cache import NewPage
+from miniredis.keyspace.segments.pages.page_format import PATCH, PAYLOAD, STRING, save_blocks, summary_of
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.keyspace.segments.text import checksum_of
 from miniredis.keyspace.snapshot_forms import SavedKey

@@ -12,7 +12,7 @@ from typing import Final
 from miniredis.datatypes.records import ColdValue
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
-from miniredis.keyspace.segments.heads import Head
+from miniredis.keyspace.segments.pages.heads import Head
 
 #: Patches may cost this part of the memory of their value.
 PATCHES_PART: Final = 2

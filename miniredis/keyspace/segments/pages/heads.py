@@ -21,8 +21,8 @@ from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats.dump import FOOTER_SIZE
 from miniredis.formats.registry import ValueRegistry
 from miniredis.keyspace.segments.kinds import PLAIN, Kind
-from miniredis.keyspace.segments.page_cache import PageCache
-from miniredis.keyspace.segments.page_format import (
+from miniredis.keyspace.segments.pages.page_cache import PageCache
+from miniredis.keyspace.segments.pages.page_format import (
     BLOCKS,
     PATCH,
     PAYLOAD,

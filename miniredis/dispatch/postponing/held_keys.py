@@ -12,10 +12,10 @@ from collections.abc import Callable
 from miniredis.commands.declaration import Command
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import WaitingClients
 from miniredis.dispatch.gates import GATE_HELD_KEYS
-from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database

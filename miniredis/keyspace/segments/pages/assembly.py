@@ -4,9 +4,16 @@ from __future__ import annotations
 
 from miniredis.datatypes.paging.queues import Queue
 from miniredis.keyspace.keyspace import Keyspace
-from miniredis.keyspace.segments.heads import FoundPages, RunPatch
-from miniredis.keyspace.segments.page_cache import NewPage, PageCache
-from miniredis.keyspace.segments.page_format import BLOCKS, HEADS_KEY, PAGES_KEY, decode_blocks, number_of, summary_of
+from miniredis.keyspace.segments.pages.heads import FoundPages, RunPatch
+from miniredis.keyspace.segments.pages.page_cache import NewPage, PageCache
+from miniredis.keyspace.segments.pages.page_format import (
+    BLOCKS,
+    HEADS_KEY,
+    PAGES_KEY,
+    decode_blocks,
+    number_of,
+    summary_of,
+)
 from miniredis.keyspace.segments.segment import ReadFailures
 from miniredis.keyspace.segments.text import head_entry, marker_of
 

@@ -11,7 +11,7 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.paging.stubs import Page, PageSource, QueueBlock
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.keyspace.segments.key_list import offset_at, size_at
-from miniredis.keyspace.segments.page_format import BLOCKS, decode_blocks
+from miniredis.keyspace.segments.pages.page_format import BLOCKS, decode_blocks
 from miniredis.keyspace.segments.segment import (
     LOCATION,
     WRONG_CHECKSUM,

@@ -11,7 +11,7 @@ from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.dispatch.admission import Admission
-from miniredis.dispatch.stats.problems import ProblemKind, Problems
+from miniredis.dispatch.problems import ProblemKind, Problems
 from miniredis.keyspace.database import Database, value_memory
 from miniredis.keyspace.effects import NOTIFY_HASH, NOTIFY_KEY_MISS, NOTIFY_SET, NOTIFY_STREAM, NOTIFY_ZSET, Event
 from miniredis.keyspace.keyspace import Keyspace

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 from miniredis.datatypes.table import Table
 from miniredis.formats.registry import ValueRegistry
-from miniredis.keyspace.segments.heads import FoundPages
 from miniredis.keyspace.segments.key_list import FIRST_KIND, KeyList
-from miniredis.keyspace.segments.page_cache import PageCache
-from miniredis.keyspace.segments.page_format import NO_DATABASE, number_of
+from miniredis.keyspace.segments.pages.heads import FoundPages
+from miniredis.keyspace.segments.pages.page_cache import PageCache
+from miniredis.keyspace.segments.pages.page_format import NO_DATABASE, number_of
 from miniredis.keyspace.segments.segment import Segment, record_of
 from miniredis.keyspace.segments.segment_set import SegmentSet
 

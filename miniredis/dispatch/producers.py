@@ -19,8 +19,8 @@ from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, WRITE, Command
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.dispatch.calls import Call
 from miniredis.dispatch.clients.clients import ClientTable
-from miniredis.dispatch.postponing.footprint import Call
 from miniredis.formats.crc64 import crc64
 
 #: The number of shapes that are remembered; the oldest is forgotten first.

@@ -1,0 +1,1 @@
+"""Large values as pages: their heads, patches, formats and cache."""
