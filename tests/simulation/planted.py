@@ -18,9 +18,9 @@ def _many_times(self, method, *arguments):
     return [method(self, *arguments) for _ in range(40)][0]
 
 
-def _stale_index(self, method, effects, client_id) -> None:
-    if client_id != 3:
-        method(self, effects, client_id)
+def _stale_index(self, method, record, client) -> None:
+    if client.id % 4 != 3:
+        method(self, record, client)
 
 
 def _padded(self, method) -> bytes:
@@ -49,9 +49,9 @@ def _open_after_ranking(self, method, *arguments):
     return None if self._readers and _reads_rows(self._readers[0]) else method(self, *arguments)
 
 
-def _without_groups(self, method, db_index, argv) -> None:
-    if argv[0] not in (b"XACK", b"XCLAIM", b"XREADGROUP") and argv[:2] != [b"XGROUP", b"SETID"]:
-        method(self, db_index, argv)
+def _without_groups(self, method, call) -> None:
+    if call.argv[0] not in (b"XACK", b"XCLAIM", b"XREADGROUP") and call.argv[:2] != [b"XGROUP", b"SETID"]:
+        method(self, call)
 
 
 def _as_waste(self, method, record, slots, owner):
@@ -80,7 +80,7 @@ BUGS = {
     "greedy-eviction": {"keyspace.eviction:Eviction.evict_one": _many_times},
     "no-eviction": {"dispatch.memory_limit:MemoryLimit.is_exceeded": _nothing},
     "padded-log": {"dispatch.log_buffer:LogBuffer.take": _padded},
-    "stale-index": {"modules.search.ft.indexing.key_listener:KeyListener.on_effects": _stale_index},
+    "stale-index": {"modules.search.ft.indexing.key_listener:KeyListener.on_write": _stale_index},
     "unlocked-searches": {
         "dispatch.postponing.read_locks:ReadLock.queue_for": _nothing,
         "modules.search.ft.indexing.indexer:IndexLock.version": lambda self, method: 0,
@@ -93,7 +93,7 @@ BUGS = {
             lambda self, method, read, end_ns: _reads_rows(read) or method(self, read, end_ns)
         ),
     },
-    "unmoved-acks": {"cluster.migration.slot_stream:SlotStream.add": _without_groups},
+    "unmoved-acks": {"cluster.migration.slot_stream:SlotStream._send": _without_groups},
     "orphaned-slots": {"cluster.ownership.orphans:Orphans.tick": _nothing},
     "deleted-only-copies": {"cluster.ownership.ownership:Ownership._keeping": _as_waste},
     "forgotten-documents": {"modules.search.ft.indexing.deadlines:Deadlines.note_unread": _nothing},
