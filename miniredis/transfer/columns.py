@@ -18,7 +18,7 @@ from typing import Any, Final, NamedTuple
 
 from miniredis.transfer.numbers import MARKS, Lookalikes, Reading, read_number
 from miniredis.transfer.records import ListCell, Number, Text, is_too_deep, parse_json
-from miniredis.transfer.report import Notes, TransferError, earlier_way, shown
+from miniredis.transfer.report import Notes, TransferError, earlier_way, shown, type_option
 
 #: What people write for "no value"; it means that only in a column that is converted.
 NO_VALUE: Final = frozenset(
@@ -68,6 +68,14 @@ class Wish(NamedTuple):
 
 def _is_plain(joined: str, count: int, mark: str) -> bool:
     return _ALL_PLAIN[mark].fullmatch(joined) is not None and joined.count("\n") == count
+
+
+def _without_blanks(cells: Sequence[str]) -> Sequence[str]:
+    """The same object if no cell has blanks around it, as the quoted amounts of a spreadsheet have."""
+    stripped = [*map(str.strip, cells)]
+    if stripped == [*cells]:
+        return cells
+    return [type(cell)(text) if text else "" for cell, text in zip(cells, stripped, strict=True)]
 
 
 def _convert(cell: str, type_: Type) -> Any:
@@ -143,6 +151,9 @@ class _Readings:
 class Survey:
     """Collects what the cells of one column can be.  `guesses` has the types beside numbers that may be guessed."""
 
+    #: Whether a quoted cell with blanks around it may be a number.
+    ignores_blanks = True
+
     def __init__(self, name: str, wish: Wish | None, guesses: Iterable[Type]) -> None:
         self.name = name
         self.wish = wish
@@ -152,7 +163,7 @@ class Survey:
         self.readings = {mark: _Readings() for mark in MARKS}
         #: The first cell that is a different number with each mark.
         self.ambiguous: Cell | None = None
-        self.has_values = self.has_no_value_marks = False
+        self.has_values = self.has_no_value_marks = self.has_blanks = False
         self.numbers = 0
         self.lookalikes = Lookalikes(name)
         #: The first cell that is declared to be text.
@@ -177,6 +188,9 @@ class Survey:
     def add(self, lines: Sequence[int], cells: Sequence[str]) -> None:
         if not self.may_be_numbers and not self.fitting:
             return
+        if self.ignores_blanks and self.may_be_numbers and (stripped := _without_blanks(cells)) is not cells:
+            cells, self.has_blanks = stripped, True
+            self.fitting.clear()
         cells = self._untyped(lines, cells)
         joined = "\n".join(cells) + "\n"
         self.lookalikes.add(lines, cells, joined)
@@ -212,7 +226,7 @@ class Survey:
 
     def _misfit(self, cell: Cell) -> TransferError:
         assert self.wish is not None
-        return TransferError(f"{self._where(cell)} does not fit --type {self.name}={self.wish.type.value}")
+        return TransferError(f"{self._where(cell)} does not fit {type_option(self.name, self.wish.type.value)}")
 
     def _where(self, cell: Cell) -> str:
         return f"line {cell[0]}: {shown(cell[1])} in the column {shown(self.name)}"
@@ -242,7 +256,7 @@ class Survey:
         """Whether a guess may convert a cell, or stop at one."""
         if not self.is_numeric():
             return bool(self.fitting) and self.has_values and self.has_no_value_marks
-        return self.has_no_value_marks or self.readings[self.marks()[0]].has_changes
+        return self.has_no_value_marks or self.has_blanks or self.readings[self.marks()[0]].has_changes
 
     def conversion(self, file: FileMarks, notes: Notes) -> Conversion | None:
         """None if the text stays.  Raises TransferError if the user must decide."""
@@ -255,30 +269,39 @@ class Survey:
                 notes.add(earlier_way("a column of mostly numbers is NUMERIC, so that ranges find them"))
             return None
         if self._declared:
-            self._keep(self._declared, f"is formatted as text; --type {self.name}=number converts it", notes)
+            self._keep(self._declared, f"is formatted as text; {type_option(self.name, 'number')} converts it", notes)
             return None
-        mark = self._mark(file, notes)
+        try:
+            mark = self._mark(file, notes)
+        except TransferError as question:
+            if not self.has_blanks or (self.wish is not None and self.wish.is_option):
+                raise
+            notes.add(f"{shown(self.name)} stays text: {question}.")  # such a file has always been imported
+            return None
         readings = self.readings[mark]
         stray = readings.stray()
         if self.wish is not None:
             if stray and self.wish.is_option:
                 raise self._misfit(stray)
             if not readings.strays or len(readings.units) <= 1:
-                return Conversion(self.name, Type.NUMBER, mark, keeps_codes=not self.wish.is_option)
+                return Conversion(self.name, Type.NUMBER, mark, not self.wish.is_option, self.has_blanks)
         if stray:
             self._keep(stray, "has another decimal mark than --decimal names", notes)
         elif len(readings.units) > 1:
             notes.add(f"{shown(self.name)} stays text: it has the units {', '.join(sorted(readings.units))}.")
         elif doubt := readings.doubt(mark in (file.option, file.proven)) or self._lookalike(mark, file):
-            self._keep(doubt, f"may be something else than a number; --type {self.name}=number converts it", notes)
+            self._keep(
+                doubt, f"may be something else than a number; {type_option(self.name, 'number')} converts it", notes
+            )
         else:
-            return Conversion(self.name, Type.NUMBER, mark)
+            return Conversion(self.name, Type.NUMBER, mark, has_blanks=self.has_blanks)
         return None
 
     def _lookalike(self, mark: str, file: FileMarks) -> Cell | None:
         """A fraction that may be a version or a list."""
-        if self.lookalikes.is_amount:
-            return None
+        return None if self.lookalikes.is_amount else self._lookalike_of_any_name(mark, file)
+
+    def _lookalike_of_any_name(self, mark: str, file: FileMarks) -> Cell | None:
         if mark == ".":
             return self.lookalikes.version()
         if file.option or file.has_sure_commas or not self.lookalikes.are_pairs:
@@ -318,11 +341,24 @@ class Survey:
         one, other = (reading.number for mark in MARKS if (reading := read_number(cell, mark)))
         raise TransferError(
             f"{self._where((line, cell))} is {one} or {other}; choose with --decimal point or --decimal comma,"
-            f" or keep the text with --type {self.name}=text"
+            f" or keep the text with {type_option(self.name, 'text')}"
         )
 
 
-class EagerSurvey(Survey):
+class LiteralSurvey(Survey):
+    """For --like 0.6: blanks within the quotes make a cell a text."""
+
+    ignores_blanks = False
+
+
+class WarySurvey(LiteralSurvey):
+    """For --like 0.5: what may be a version or a list stays text, also in a column such as `price`."""
+
+    def _lookalike(self, mark: str, file: FileMarks) -> Cell | None:
+        return self._lookalike_of_any_name(mark, file)
+
+
+class EagerSurvey(LiteralSurvey):
     """For --like 0.4: what may be a version or a list, or is formatted as text, is guessed at like any other cell."""
 
     def add(self, lines: Sequence[int], cells: Sequence[str]) -> None:
@@ -343,7 +379,7 @@ class MajoritySurvey(Survey):
 
     def add(self, lines: Sequence[int], cells: Sequence[str]) -> None:
         super().add(lines, cells)
-        for cell, count in Counter(cells).items():
+        for cell, count in Counter(map(str.strip, cells)).items():
             if cell and cell.lower() not in NO_VALUE:
                 self._total += count
                 for mark in MARKS:
@@ -367,7 +403,12 @@ class MajoritySurvey(Survey):
         if not self.is_numeric():
             return super().conversion(file, notes) if self.fitting else None
         marks = self.marks() if len(self.marks()) == 1 or file.option else [*file.evident]
-        return Conversion(self.name, Type.NUMBER, marks[0] if len(marks) == 1 else self._mark(file, notes))
+        mark = marks[0] if len(marks) == 1 else self._mark(file, notes)
+        return Conversion(self.name, Type.NUMBER, mark, has_blanks=self.has_blanks)
+
+
+#: By the value of --like.
+SURVEYS: Final = {"0.3": MajoritySurvey, "0.4": EagerSurvey, "0.5": WarySurvey, "0.6": LiteralSurvey}
 
 
 class FileMarks:
@@ -397,9 +438,14 @@ class Conversion:
     mark: str = "."
     #: Whether 007 stays as it is, which an index reads as 7.
     keeps_codes: bool = False
+    has_blanks: bool = False
 
     def values(self, lines: Sequence[int], cells: Sequence[str], is_json: bool, notes: Notes) -> Sequence[Any]:
         """An empty text stands for no value.  A cell that does not fit stays text."""
+        if self.has_blanks:
+            given, cells = cells, _without_blanks(cells)
+            if changed := next((each for each in zip(lines, given, cells, strict=True) if each[1] != each[2]), None):
+                notes.converted(self.name, "without the blanks around it", *changed)
         values = self._values(lines, cells, is_json, notes)
         if is_json and self.type is Type.NUMBER and (padded := _PADDED.search("\n".join(values))):
             line = lines[values.index(padded[0])] if padded[0] in values else lines[0]

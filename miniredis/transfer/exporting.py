@@ -20,7 +20,16 @@ from miniredis.transfer.database import Database, ErrorReply
 from miniredis.transfer.files import COMPRESSIONS, ending_of, is_other_ending, prefix_of
 from miniredis.transfer.indexes import VECTOR_CODES, dotted, indexes_at, unpacked
 from miniredis.transfer.records import AS_MEMBER, BATCH_BYTES, BATCH_RECORDS, KEY_COLUMN, Record, parse_json
-from miniredis.transfer.report import Findings, TransferError, counted, earlier_way, progress, run_program, shown
+from miniredis.transfer.report import (
+    Findings,
+    TransferError,
+    counted,
+    earlier_way,
+    is_like,
+    progress,
+    run_program,
+    shown,
+)
 from miniredis.transfer.sorting import Spool, in_natural_order
 from miniredis.transfer.writers import JsonWriter, Page, ParquetWriter, SheetWriter, TableWriter, Writer
 
@@ -67,7 +76,7 @@ def _writer(form: str, spool: Spool, prefix: str, options: argparse.Namespace) -
         return JsonWriter(spool, prefix, is_array=form == "json")
     if form == "xlsx":
         return SheetWriter(spool, prefix)
-    return ParquetWriter(spool, prefix, like_0_4=bool(options.like), nests=options.nested)
+    return ParquetWriter(spool, prefix, like_0_5=is_like(options.like, "0.5"), nests=options.nested)
 
 
 def _run(options: argparse.Namespace) -> int:

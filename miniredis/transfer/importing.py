@@ -30,7 +30,17 @@ from miniredis.transfer.keys import (
     stored_records,
 )
 from miniredis.transfer.records import KEY_COLUMN, Number, Record, flattened, to_text
-from miniredis.transfer.report import Findings, Notes, TransferError, counted, earlier_way, progress, run_program, shown
+from miniredis.transfer.report import (
+    Findings,
+    Notes,
+    TransferError,
+    counted,
+    earlier_way,
+    is_like,
+    progress,
+    run_program,
+    shown,
+)
 from miniredis.transfer.schema import MAX_FIELDS, Schema, schema_words
 from miniredis.transfer.sources import Source, TableSource, open_source
 from miniredis.transfer.storing import Shaper, Store
@@ -170,7 +180,7 @@ class Import:
         self._index: str = options.index_name or ((prefix.rstrip(":") or "index") if options.index else "")
         #: How many characters of each ID repeat the prefix.
         self._repeated_prefix = 0
-        if not (options.key or options.append or options.row_keys or options.like):
+        if not (options.key or options.append or options.row_keys or is_like(options.like, "0.4")):
             self._find_whole_keys()
         self._indexes = indexes_at(database, self._prefix) if database else []
         self._named = read_index(database, self._index.encode()) if database and self._index else None
@@ -297,7 +307,8 @@ class Import:
             begins_as_stored = bool(first) and [first] == self._stored(0, 1)
             # With one column, nothing tells a corrected record from another one.
             may_be_all = self._source.count >= highest or (begins_as_stored and len(first) == 1)
-            if self._options.replace and not (may_be_all and self._owns_prefix()) and not self._ends_as_stored(highest):
+            is_checked = self._options.replace and not (begins_as_stored and self._options.like == "0.4")
+            if is_checked and not (may_be_all and self._owns_prefix()) and not self._ends_as_stored(highest):
                 raise TransferError(
                     "--replace: the file has no IDs, and its numbers may be those of another file's records; name the"
                     " column of the keys with --key, replace by numbers with --row-keys, or add the file with --append"

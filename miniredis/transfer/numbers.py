@@ -28,6 +28,8 @@ _NUMBER_WITH_COMMA: Final = re.compile(
     r"(?<![\w.,:/])(\d{1,3}(,\d{3})+(?!\d)|(\d+|\d{1,3}(\.\d{3})+),\d\d?(?![\d,.:/]))"
 )
 _INTEGERS: Final = re.compile(r"(?!\d\d?(,\d{3})+$)(0|[1-9]\d*)(,(0|[1-9]\d*))*")
+#: What no amount and no range of amounts has: a leading zero, a hyphen on both sides, or one after a letter.
+_CODE: Final = re.compile(r"(?<![\d.,:/])0\d|\d-\d+(,\d+)+-\d|[^\W\d]-\d+,\d")
 
 
 def _pattern(mark: str, other: str) -> re.Pattern[str]:
@@ -100,6 +102,14 @@ def are_commas_in_numbers(texts: Sequence[str]) -> bool:
     if all(map(_INTEGERS.fullmatch, texts)):
         return False
     return not any("," in _NUMBER_WITH_COMMA.sub("", each) for each in texts)
+
+
+def are_lists_of_codes(with_commas: Sequence[str], texts: Sequence[str]) -> bool:
+    """Whether commas between digits part codes after all, as in `06,07` and `1-101,2-205`.  `texts` has all cells."""
+    if any(map(_CODE.search, [*with_commas, *texts])):
+        return True
+    parts = {part for each in with_commas for part in each.split(",")}
+    return not any(" " in each for each in parts) and len(parts.intersection(texts)) * 2 > len(parts)
 
 
 class Lookalikes:

@@ -137,6 +137,8 @@ class ParquetRecords:
         times = [each.name for each in file.schema if each.physical_type == "INT96" and each.path == each.name]
         exact = {name: self._column(data, name) for name in times}
         labels, periods = _described_by_pandas(file)
+        for name in [each.name for each in file.schema_arrow if each.name not in periods and _has_periods(each)]:
+            self._notes.add(f"{shown(name)} contains periods of pandas, which are stored as counts since 1970.")
         for rows in file.iter_batches(self._batch_rows, use_threads=False):
             records: list[Record] = [dict(shared) for _ in range(rows.num_rows)]
             for name, numbers in labels.items():
@@ -263,7 +265,26 @@ def _described_by_pandas(file: Any) -> tuple[dict[str, Iterator[int]], dict[str,
         for column in about["columns"]:
             if period := re.fullmatch(r"period\[(.+)\]", column["numpy_type"]):
                 periods[column["field_name"]] = period[1]
+    # Other programs drop the metadata of the table when they write it again, but keep that of its columns.
+    periods |= {field.name: unit for field in file.schema_arrow if (unit := _unit_of_period(field))}
     return labels, periods
+
+
+def _unit_of_period(field: Any) -> str:
+    """Empty for another type.  pyarrow knows the type only if pandas was imported."""
+    about = field.metadata or {}
+    if getattr(field.type, "extension_name", None) == "pandas.period":
+        return str(field.type.freq)
+    if about.get(b"ARROW:extension:name") != b"pandas.period":
+        return ""
+    with suppress(LookupError, TypeError, ValueError, RecursionError):
+        return str(json.loads(about[b"ARROW:extension:metadata"])["freq"])
+    return "an unknown unit"
+
+
+def _has_periods(field: Any) -> bool:
+    members = [field.type.field(at) for at in range(field.type.num_fields)]
+    return bool(_unit_of_period(field)) or any(map(_has_periods, members))
 
 
 def with_decimals(value: Any, count: int) -> Any:

@@ -164,7 +164,7 @@ class Column:
             values = [*map(Number, values)]
         self.shape.add(values)
 
-    def settle(self, records: int, like_0_4: bool, nests: bool) -> None:
+    def settle(self, records: int, like_0_5: bool, nests: bool) -> None:
         fitting = self.shape.common_decimals()
         self._decimals = 1 if 1 in fitting else min(fitting, default=None)
         self._has_gaps = self._count < records
@@ -172,7 +172,7 @@ class Column:
         self._is_text = self.shape.is_mixed() or is_version
         self._is_json = self._is_text and str not in self._types
         self.needs_nesting = bool(self._types & {list, dict}) and not self._has_vectors and not nests
-        if like_0_4 or self.needs_nesting:
+        if like_0_5 or self.needs_nesting:
             self._is_text |= self._has_nulls or self.needs_nesting or self._decimals != 1
             self._is_json = self._writes_null_as_json = self._is_text and (self._has_nulls or self._types != {str})
 
@@ -211,7 +211,7 @@ class Column:
         return self._decimals is None and not (isinstance(value, str) and repr(float(value)) == value)
 
 
-def _columns(batches: Iterable[Sequence[Record]], like_0_4: bool, nests: bool) -> dict[str, Column]:
+def _columns(batches: Iterable[Sequence[Record]], like_0_5: bool, nests: bool) -> dict[str, Column]:
     columns: dict[str, Column] = {}
     count = 0
     for records in batches:
@@ -226,7 +226,7 @@ def _columns(batches: Iterable[Sequence[Record]], like_0_4: bool, nests: bool) -
                 columns[name] = Column(name)
             columns[name].add(values, in_hash)
     for column in columns.values():
-        column.settle(count, like_0_4, nests)
+        column.settle(count, like_0_5, nests)
     return columns
 
 
@@ -253,11 +253,11 @@ def _exact_values(record: Record, inexact: dict[str, Column]) -> str | None:
 
 
 def write_parquet(
-    file: IO[bytes], batches: Iterable[Sequence[Record]], again: Iterable[Sequence[Record]], like_0_4: bool, nests: bool
+    file: IO[bytes], batches: Iterable[Sequence[Record]], again: Iterable[Sequence[Record]], like_0_5: bool, nests: bool
 ) -> list[str]:
     """Returns notes for the user.  The records are needed twice, since the types of the columns come first."""
     arrow, parquet = library("pyarrow", Format.PARQUET), library("pyarrow.parquet", Format.PARQUET)
-    columns = _columns(batches, like_0_4, nests)
+    columns = _columns(batches, like_0_5, nests)
     inexact = {name: each for name, each in columns.items() if not each.is_exact()}
     fields = [each.field(arrow) for each in columns.values()]
     extra, notes = "_exact", []

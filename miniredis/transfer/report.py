@@ -5,6 +5,8 @@ from __future__ import annotations
 import argparse
 import gc
 import io
+import re
+import shlex
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -16,6 +18,8 @@ from tqdm import tqdm
 
 from miniredis.embedded.errors import OpenError
 
+#: What --like can name.
+RELEASES: Final = ("0.3", "0.4", "0.5", "0.6")
 MAX_EXAMPLES: Final = 3
 MAX_REASONS: Final = 30
 MAX_SHOWN_LENGTH: Final = 60
@@ -34,6 +38,21 @@ def shown(value: object) -> str:
 def earlier_way(what: str) -> str:
     """The note for a result that differs from that of release 0.3."""
     return f"With --like 0.3, {what}."
+
+
+def is_like(like: str | None, last_release: str) -> bool:
+    """Whether --like names this release or an earlier one."""
+    return like is not None and RELEASES.index(like) <= RELEASES.index(last_release)
+
+
+def type_option(column: str, type_: str) -> str:
+    """The option --type as it is typed in a shell.  Double quotes work on Windows too."""
+    word = f"{column}={type_}"
+    if not word.isprintable():
+        word = shown(word)
+    elif not re.fullmatch(r"[\w@+=:,./-]+", word):
+        word = shlex.quote(word) if re.search(r'["$`!\\]', word) else f'"{word}"'
+    return f"--type{'=' if column.startswith('-') else ' '}{word}"
 
 
 def counted(count: int, noun: str) -> str:

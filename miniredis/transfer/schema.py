@@ -11,9 +11,9 @@ from typing import Any, Final
 
 from miniredis.transfer.columns import Type
 from miniredis.transfer.indexes import Field, Place, dotted, is_position, is_vector, json_path
-from miniredis.transfer.numbers import are_commas_in_numbers
+from miniredis.transfer.numbers import are_commas_in_numbers, are_lists_of_codes
 from miniredis.transfer.records import ListCell, Number, Record
-from miniredis.transfer.report import Notes, TransferError, earlier_way, shown
+from miniredis.transfer.report import Notes, TransferError, earlier_way, is_like, shown, type_option
 
 #: A shorter list of numbers is a list of amounts, not a vector.
 MIN_DIMENSIONS: Final = 8
@@ -32,6 +32,8 @@ _LIST_NAME: Final = re.compile(r"tag|label|keyword|genre|list|[^su]s$", re.IGNOR
 #: Such a column has either lists, as in `Action, War`, or names with a comma, as in `Books, used` and `Art, Film & TV`.
 _CATEGORY_NAME: Final = re.compile(r"categor|topic|skill", re.IGNORECASE)
 _PHRASE: Final = re.compile(r" (&|and|or) |^[A-Z].*, [a-z]")
+#: What follows the comma within one name, as in `Acme, Inc.` and `Paris, TX`.
+_SUFFIX: Final = re.compile(r".*\.|[A-Z]{2,3}|(?i:inc|ltd|llc|gmbh|plc|co|jr|sr|the)")
 _CHINESE: Final = re.compile(r"[\u4e00-\u9fff]")
 #: The length from which a Chinese text counts as a sentence; it has no blanks to count words by.
 SENTENCE_CHARACTERS: Final = 10
@@ -94,19 +96,30 @@ class _Values:
             return ""
         return next((each for each in self.texts if each.startswith("+")), "")
 
-    def are_lists(self, name: str) -> bool:
+    def are_lists(self, name: str, like: str | None) -> bool:
         """Whether commas part tags, as in `a,b`.  Unlike the parts of `Portland, OR`, tags occur in any position."""
-        if are_commas_in_numbers(self.with_commas):
-            return False
+        if like != "0.5" and are_commas_in_numbers(self.with_commas):
+            return like is None and are_lists_of_codes(self.with_commas, self.texts)
         if _LIST_NAME.search(name) or not any(", " in each for each in self.with_commas):
             return True
-        if _CATEGORY_NAME.search(name) and not any(map(_PHRASE.search, self.with_commas)):
+        if like != "0.5" and _CATEGORY_NAME.search(name) and not any(map(_PHRASE.search, self.with_commas)):
             parts = [part.strip() for each in set(self.with_commas) for part in each.split(",")]
             if len(set(parts)) < len(parts):
                 return True
         first = {each.partition(",")[0] for each in self.texts}
         later = {part.strip() for each in self.with_commas for part in each.split(",")[1:]}
-        return len(later & first) * 2 >= len(later)
+        return len(later & first) * 2 >= len(later) or (like is None and self._extend_single_tags(later))
+
+    def _extend_single_tags(self, later: set[str]) -> bool:
+        """Whether most cells with commas begin with what is a whole cell too, as `France, Belgium` beside `France`."""
+        cells = set(self.with_commas)
+        leading = {each.partition(",")[0] for each in cells}
+        has_codes = all(map(_SUFFIX.fullmatch, leading))  # as in `FR, BE`
+        if any(map(_PHRASE.search, cells)) or (
+            sum(map(bool, map(_SUFFIX.fullmatch, later))) * 2 > len(later) and not has_codes
+        ):
+            return False
+        return len(cells) > 1 and len(leading.intersection(self.texts)) * 2 > len(leading)
 
     def chinese_characters(self) -> int:
         return len(_CHINESE.findall("".join(self.texts)))
@@ -173,7 +186,9 @@ class Schema:
         if str in kinds and self._wishes.get(dotted(place)) is Type.GEO:
             wrong = next((each for each in values if type(each) is str and not is_position(each)), None)
             if wrong is not None:
-                raise TransferError(f"{shown(wrong)} does not fit --type {dotted(place)}=geo: longitude,latitude")
+                raise TransferError(
+                    f"{shown(wrong)} does not fit {type_option(dotted(place), 'geo')}: longitude,latitude"
+                )
         if Number in kinds:
             found.add_long_numbers([each for each in values if type(each) is Number and len(each) > MAX_EXACT_DIGITS])
         if list in kinds:
@@ -226,33 +241,43 @@ class Schema:
         if derived.type == "NUMERIC" and values.inexact:
             notes.add(
                 f"{shown(name)} has integers such as {shown(values.inexact)}, which a search confuses with their"
-                f" neighbours; --type {name}=tag stores them as text and finds them exactly."
+                f" neighbours; {type_option(name, 'tag')} stores them as text and finds them exactly."
             )
         elif derived.type == "TAG" and (signed := values.signed_number()):
-            notes.add(f"{shown(name)} stays text: {shown(signed)} may be a code; --type {name}=number converts it.")
+            option = type_option(name, "number")
+            notes.add(f"{shown(name)} stays text: {shown(signed)} may be a code; {option} converts it.")
         elif derived.type == "TAG" and values.has_unfit_lists and not self._is_json:
             notes.add(f"{shown(name)} has lists that a hash keeps as JSON; with --as json their elements are found.")
 
     def _separator(self, place: Place, notes: Notes) -> str:
         values, name = self._places[place], dotted(place)
         if self._wishes.get(name) is not Type.EXACT:
-            if list in values.kinds or name in self._wishes or self._like or not values.with_commas:
+            if list in values.kinds or name in self._wishes or is_like(self._like, "0.4") or not values.with_commas:
                 return ","
-            if values.are_lists(name):
-                notes.add(f"{shown(values.with_commas[0])} is split into tags; --type {name}=exact keeps it whole.")
+            cell = shown(values.with_commas[0])
+            if values.are_lists(name, self._like):
+                notes.add(f"{cell} is split into tags; {type_option(name, 'exact')} keeps it whole.")
                 return ","
-            notes.add(f"{shown(values.with_commas[0])} is one tag; --type {name}=tag splits it at commas.")
+            notes.add(f"{cell} is one tag; {type_option(name, 'tag')} splits it at commas.")
         return values.unused_separators[:1] or ","
 
     def options(self, fields: list[Field], language: str | None, notes: Notes) -> list[str]:
         """The words of FT.CREATE for the language and the stop words."""
-        prose = [] if self._like else [self._places[each.place] for each in fields if each.type == "TEXT"]
-        language = language or _language(prose, notes)
+        places = [] if is_like(self._like, "0.4") else [each.place for each in fields if each.type == "TEXT"]
+        language = language or _language([self._places[place] for place in places], self._like, notes)
         words = ["LANGUAGE", language] if language else []
-        if needed := {word for each in prose for word in each.stopwords}:
+        lost = {dotted(place): found for place in places if (found := self._places[place].stopwords)}
+        if lost and self._like == "0.6":
+            needed = set().union(*lost.values())
             notes.add(f"Some texts have only stop words, so these are indexed: {', '.join(sorted(needed))}.")
             left = [word for word in STOPWORDS.split() if word not in needed]
-            words += ["STOPWORDS", str(len(left)), *left]
+            return [*words, "STOPWORDS", str(len(left)), *left]
+        # An indexed word is required in every query that has it, so one cell would change what finds all other rows.
+        for name, found in lost.items():
+            notes.add(
+                f"{shown(name)} has texts of only stop words ({', '.join(sorted(found))}), which no search finds;"
+                f" {type_option(name, 'exact')} finds whole cells, and --like 0.6 indexes these words."
+            )
         return words
 
     def _type_at(self, place: Place) -> str | None:
@@ -264,7 +289,7 @@ class Schema:
         if None not in place and values.is_vector(name, wish):
             return "VECTOR"
         if wish is Type.VECTOR:
-            raise TransferError(f"--type {name}=vector: the lists do not all have the same number of numbers")
+            raise TransferError(f"{type_option(name, 'vector')}: the lists do not all have the same number of numbers")
         if self._is_json:
             if kinds <= {dict, list}:
                 return ""
@@ -276,21 +301,21 @@ class Schema:
             if kinds != {Number} and not kinds <= {str, bool}:
                 return None
         if kinds == {Number}:
-            is_long = values.has_long_integers or (values.inexact and not self._like)
+            is_long = values.has_long_integers or (values.inexact and not is_like(self._like, "0.5"))
             return "TAG" if is_long and wish is None and not self._is_json else "NUMERIC"
         if wish is Type.EXACT:
             return "TAG"
         if kinds == {str} and wish in (Type.TEXT, Type.TAG, Type.GEO):
             return wish.name
-        return "TEXT" if kinds <= {str, Number} and values.is_prose(name, not self._like) else "TAG"
+        return "TEXT" if kinds <= {str, Number} and values.is_prose(name, not is_like(self._like, "0.4")) else "TAG"
 
 
-def _language(prose: list[_Values], notes: Notes) -> str | None:
+def _language(prose: list[_Values], like: str | None, notes: Notes) -> str | None:
     """An index either splits Chinese texts into words, or finds the other forms of English words."""
     chinese = [each for each in prose if each.chinese_characters() * 10 > sum(map(len, each.texts))]
     if not chinese:
         return None
-    if len(chinese) < len(prose):
+    if len(chinese) < len(prose) and like != "0.5":
         if all(_SPACED_NAME.fullmatch(text) for each in chinese for text in filter(_CHINESE.search, each.texts)):
             notes.add("Names in Chinese characters are split only at blanks; --language chinese splits them further.")
             return None

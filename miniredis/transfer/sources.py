@@ -10,14 +10,14 @@ from itertools import chain, repeat
 from pathlib import Path
 from typing import Any, Final
 
-from miniredis.transfer.columns import KEPT, Conversion, EagerSurvey, FileMarks, MajoritySurvey, Survey, Type, Wish
+from miniredis.transfer.columns import KEPT, SURVEYS, Conversion, FileMarks, MajoritySurvey, Survey, Type, Wish
 from miniredis.transfer.csv_rows import CsvRows, Quoting
 from miniredis.transfer.files import Format, ending_of, format_of, open_data
 from miniredis.transfer.json_records import WHOLE, JsonRecords, is_json
 from miniredis.transfer.keys import ID_COLUMNS
 from miniredis.transfer.parquet import ParquetRecords, parts_in
 from miniredis.transfer.records import AS_MEMBER, KEY_COLUMN, Batch, Number, Record, Text, holder_of, to_text, value_of
-from miniredis.transfer.report import Findings, Notes, TransferError, progress, shown
+from miniredis.transfer.report import Findings, Notes, TransferError, is_like, progress, shown
 from miniredis.transfer.sorting import Spool
 from miniredis.transfer.tables import Table, from_cell
 from miniredis.transfer.text_file import FALLBACK, TextFile
@@ -69,7 +69,8 @@ class Source(ABC):
     def _settle(self, surveys: Sequence[Survey], skipped: Findings, has_semicolons: bool = False) -> None:
         if self.count == 0:
             raise TransferError("\n".join(["the file has no records", *skipped.lines()]))
-        marks = FileMarks(surveys, self._mark, has_semicolons)
+        # A column with blanks was text in earlier releases, so it must not change how the others are read.
+        marks = FileMarks([each for each in surveys if not each.has_blanks], self._mark, has_semicolons)
         self._conversions = {each.name: found for each in surveys if (found := each.conversion(marks, self._notes))}
 
     def converted_type(self, name: str) -> Type | None:
@@ -87,7 +88,7 @@ class TableSource(Source):
         self.names = table.names
         self._table = table
         self._delimiter = delimiter
-        self._guessing = {"0.3": MajoritySurvey, "0.4": EagerSurvey}.get(options.like, Survey)
+        self._guessing = SURVEYS.get(options.like, Survey)
 
     def survey(self, wishes: Mapping[str, Wish], guesses: Sequence[Type]) -> None:
         for name, wish in wishes.items():
@@ -237,7 +238,7 @@ def open_source(options: argparse.Namespace, notes: Notes, stack: ExitStack) -> 
         if not options.delimiter and is_json(file):
             is_whole = options.like == "0.3" or ending_of(name) in (".jsonl", ".ndjson")
             member = options.records or (WHOLE if is_whole else None)
-            records = JsonRecords(file, member, notes, spool, reads_columns=not options.like)
+            records = JsonRecords(file, member, notes, spool, reads_columns=not is_like(options.like, "0.4"))
             source = RecordSource(records.batches, notes, options, spool)
             source.has_documents = True
             return source
@@ -256,6 +257,6 @@ def open_source(options: argparse.Namespace, notes: Notes, stack: ExitStack) -> 
         exactly=from_cell if rows.is_exported and is_csv else _same if rows.is_exported or options.all_text else None,
         has_exact_names=rows.is_exported,
         keeps_rows=options.keep_rows,
-        like_0_4=bool(options.like),
+        like_0_4=is_like(options.like, "0.4"),
     )
     return TableSource(table, rows.delimiter if isinstance(rows, CsvRows) else "", notes, options, spool)

@@ -161,9 +161,9 @@ class JsonWriter(Writer):
 
 
 class ParquetWriter(Writer):
-    def __init__(self, spool: Spool, prefix: str, like_0_4: bool, nests: bool) -> None:
+    def __init__(self, spool: Spool, prefix: str, like_0_5: bool, nests: bool) -> None:
         super().__init__(spool, prefix)
-        self._like_0_4 = like_0_4
+        self._like_0_5 = like_0_5
         self._nests = nests
         library("pyarrow", Format.PARQUET)
 
@@ -183,7 +183,7 @@ class ParquetWriter(Writer):
             yield records
 
     def write(self, file: IO[bytes]) -> None:
-        self.notes += write_parquet(file, self._records(), self._records(), self._like_0_4, self._nests)
+        self.notes += write_parquet(file, self._records(), self._records(), self._like_0_5, self._nests)
 
 
 class TableWriter(Writer):

@@ -1,6 +1,6 @@
 """The guesses of `import` do not change: a result may differ from a release's only if the old value was wrong.
 
-Where two releases contradict each other, the latest one holds, and `--like` gives the result of the earlier one.
+Where two releases contradict each other, the latest one usually holds, and `--like` gives each.
 """
 
 from __future__ import annotations
@@ -37,13 +37,18 @@ def test_a_table_is_found_by_its_values_as_in_each_release_that_was_right(server
     table = Table(seed)
     result, output = result_of(table, server)
     told = {each.name for each in table.columns if each.is_ambiguous and f"{each.name}=" in output}
-    assert {part for part, summary in result.items() if summary.startswith("wrong")} <= told, (table.title, output)
+    # Release 0.6 found a text of only stop words, at the price of other queries of 0.5 (searches.py).
+    lost = {each.name for each in table.columns if f"'{each.name}' has texts of only stop words" in output}
+    assert {part for part, summary in result.items() if summary.startswith("wrong")} <= told | lost, (
+        table.title,
+        output,
+    )
     for release, results in RESULTS.items():
         right = {part: summary for part, summary in results[seed].items() if summary.startswith("right")}
         if changed := {part for part in right if result[part] != right[part]}:
-            assert release != LATEST, (table.title, changed)
+            assert release != LATEST or changed <= lost, (table.title, changed)
             latest = RESULTS[LATEST][seed]
-            assert all(result[part] == latest[part] for part in changed if latest["rows"].startswith("right"))
+            assert all(result[part] == latest[part] for part in changed - lost if latest["rows"].startswith("right"))
             assert right.items() <= result_of(table, server, "--like", release)[0].items(), (table.title, release)
 
 

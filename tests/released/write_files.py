@@ -195,7 +195,7 @@ class Writer:
     def write_transfers(self) -> None:
         results = subprocess.check_output([self.python, "-I", HERE / "transfers.py"])
         (self.target / "transfers.json").write_bytes(results)
-        for module, name in ("tables", "tables.jsonl"), ("layouts", "layouts.txt"):
+        for module, name in ("tables", "tables.jsonl"), ("searches", "searches.jsonl"), ("layouts", "layouts.txt"):
             command = [self.python, "-P", "-m", f"released.{module}"]
             results = subprocess.check_output(command, env={**os.environ, "PYTHONPATH": str(HERE.parent)})
             (self.target / name).write_bytes(results)

@@ -145,6 +145,14 @@ def test_labels_in_the_metadata_of_pandas_are_a_column(desk, name, numbers, key,
     assert desk.hashes()[f"shop:{key}"] == {"guest": "Bob", **label}
 
 
+def test_periods_are_known_by_their_column_alone(desk):
+    about = {"ARROW:extension:name": "pandas.period", "ARROW:extension:metadata": '{"freq": "M"}'}
+    month = pa.field("month", pa.int64(), metadata=about)
+    schema = pa.schema([month, ("span", pa.struct([month]))])
+    assert desk.load(saved(pa.table([[672], [{"month": 673}]], schema=schema))) == 0
+    assert desk.hashes()["shop:1"]["month"] == "2026-01" and "'span' contains periods" in desk.output
+
+
 def test_periods_of_pandas_are_no_counts(desk):
     units = {"D": "1970-02-24", "M": "1974-07", "Q-DEC": "1983Q3", "Y-DEC": "2024", "h": "54"}
     about = {"index_columns": [], "columns": [{"field_name": each, "numpy_type": f"period[{each}]"} for each in units]}

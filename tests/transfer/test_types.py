@@ -5,6 +5,8 @@ from __future__ import annotations
 import csv
 import io
 import json
+import re
+import shlex
 import struct
 
 import pytest
@@ -256,9 +258,71 @@ def test_an_ambiguous_column_gets_a_note_whose_option_finds_its_values(desk, con
     assert desk.found(query) == ["shop:1"]
 
 
-def test_only_the_stop_words_that_are_a_whole_text_are_indexed(desk):
+@pytest.mark.parametrize(
+    ("cells", "part"),
+    [
+        (["06,07", "01,02", "07"], "06"),
+        (["10,07", "11,08", "07"], "10"),
+        (["1-101,2-205", "3-310"], r"2\-205"),
+        (["A-1,2", "B-3"], "2"),
+        (["12,13a", "12", "13a", "14"], "13a"),
+        (["France, Belgium", "Spain, Mexico", "France", "Spain"] * 2, "Belgium"),
+        (["FR, BE", "ES, MX", "FR", "ES"], "BE"),
+    ],
+)
+def test_lists_of_codes_and_names_are_split(desk, cells, part):
+    assert desk.load(table(*cells), "--index") == 0
+    assert desk.found(f"@x:{{{part}}}")[0] == "shop:1"
+
+
+@pytest.mark.parametrize(
+    "cells",
+    [
+        ["1,000-4,999", "1-999", "5,000+"],
+        ["1,5 l", "5 l", "0,05 l"],
+        ["1,5-2,5", "3-4"],
+        ["Acme, Inc.", "Bolt, Ltd", "Acme", "Bolt"] * 2,
+        ["Paris, TX", "London, ON", "Paris", "London"] * 2,
+        ["Books, used", "Toys, new", "Books", "Toys"] * 2,
+    ],
+)
+def test_amounts_and_names_with_a_comma_stay_whole(desk, cells):
+    assert desk.load(table(*cells), "--index") == 0
+    assert desk.found(f'@x:{{"{cells[0]}"}}')[0] == "shop:1"
+
+
+def test_blanks_within_the_quotes_do_not_hide_a_number(desk):
+    content = 'x,code,unclear\n"1,234.50 "," a ","1,234 "\n" 7 ",b,5\n" - ",c,6\n'
+    assert desk.load(content, "--index") == 0
+    assert desk.hashes()["shop:1"] == {"x": "1234.50", "code": " a ", "unclear": "1,234 "}
+    assert desk.found("@x:[7 7]") == ["shop:2"] and "--decimal" in desk.output
+    assert desk.load(content, "--prefix", "old:", "--like", "0.6") == 0
+    assert desk.hashes()["old:1"]["x"] == "1,234.50 "
+
+
+@pytest.mark.parametrize("name", ["Labor Force", "cost ($)", "Ann's mood", "-x", "Größe", 'a "b"'])
+def test_the_option_in_a_note_can_be_pasted_into_a_shell(desk, name):
+    content = '"{}",n\n"calm, warm",1\ndark,2\ndark,3\ndark,4\n'.format(name.replace('"', '""'))
+    assert desk.load(content, "--index", "--dry-run") == 0
+    option = re.search(r"; (--type.*) splits", desk.output)[1]
+    assert desk.load(content, "--index", *shlex.split(option)) == 0
+    assert "SEPARATOR" not in desk.output
+
+
+def test_a_daily_replace_of_release_0_4_needs_only_the_same_beginning(desk):
+    assert desk.load("item,n\napple,1\nplum,3\n", "--prefix", "stock:") == 0
+    again = "item,n\napple,1\nfig,4\nkiwi,5\n", "--prefix", "stock:", "--replace"
+    assert desk.load(*again) == 2
+    assert desk.load(*again, "--like", "0.4") == 0
+    assert desk.hashes()["stock:3"]["item"] == "kiwi"
+
+
+def test_a_text_of_only_stop_words_changes_no_query_unless_the_user_wants_that(desk):
     assert set(schema.STOPWORDS.encode().split()) == STOPWORDS
     assert desk.load("name\nWill\nAnn\n", "--index") == 0
+    assert desk.found("ann will") == ["shop:2"] and "--like 0.6" in desk.output
+    desk.client.flushall()
+    assert desk.load("name\nWill\nAnn\n", "--index", "--like", "0.6") == 0
     assert (desk.found("will"), desk.found("the ann")) == (["shop:1"], ["shop:2"])
 
 
