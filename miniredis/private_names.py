@@ -9,9 +9,13 @@ from __future__ import annotations
 
 import atexit
 import sys
+from collections.abc import Callable
 from functools import cache
 from importlib import import_module
 from typing import Any
+
+#: As `signal.getsignal`, which spends most of its time on an enum.
+signal_callback: Callable[[int], object] = import_module("_signal").getsignal
 
 
 def run_exit_handlers() -> None:
@@ -74,6 +78,11 @@ def _openssl_functions() -> tuple[Any, list[int]]:
 def socket_of(connection: Any) -> Any:
     """The socket of an open connection of redis-py."""
     return connection._sock
+
+
+def new_socket_of(connection: Any) -> Any:
+    """A socket to the address of a connection of redis-py, with its TLS but without its handshake of commands."""
+    return connection._connect()
 
 
 def keep_serial_dates(book: Any) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import asyncio
 import re
+import signal
 import socket
 import subprocess
 import sys
@@ -12,6 +13,7 @@ import threading
 from pathlib import Path
 
 import pytest
+import redis
 from OpenSSL import SSL
 from twisted.internet import endpoints
 from twisted.internet.abstract import FileDescriptor
@@ -62,6 +64,18 @@ def test_a_request_knows_that_its_client_is_gone():
 def test_the_descriptors_are_those_of_twisteds_endpoints(monkeypatch):
     monkeypatch.setattr(type(endpoints._SystemdParser._sddaemon), "inheritedDescriptors", lambda self: [3, 4])
     assert private_names.descriptors_taken_by_twisted() == [3, 4]
+
+
+def test_the_callback_of_a_signal_is_that_of_the_public_function():
+    for number in (signal.SIGINT, signal.SIGTERM):
+        assert private_names.signal_callback(number) == signal.getsignal(number)
+
+
+def test_a_connection_of_redis_py_opens_a_socket_without_sending():
+    with socket.create_server(("127.0.0.1", 0)) as listening:
+        private_names.new_socket_of(redis.Connection(*listening.getsockname(), password="unsent")).close()
+        with listening.accept()[0] as accepted:
+            assert accepted.recv(100) == b""
 
 
 def test_groups_reach_openssl():

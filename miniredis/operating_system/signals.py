@@ -9,6 +9,7 @@ from types import FrameType
 from typing import Final
 
 from miniredis.operating_system.c_library import c_function
+from miniredis.private_names import signal_callback
 
 if sys.platform == "win32":
     from miniredis.operating_system import win32
@@ -72,6 +73,34 @@ def end_without_traceback() -> None:
 def signal_at_end_of_parent(number: int) -> bool:
     """Ask the kernel to send this signal when the parent process ends; False if it cannot, as only Linux can."""
     return _prctl is not None and bool(_prctl(PR_SET_PDEATHSIG, number) == 0)
+
+
+def has_alarm_callback() -> bool:
+    """Whether SIGALRM would run a function of Python.  It needs no system call."""
+    if sys.platform == "win32":
+        return False
+    return callable(signal_callback(signal.SIGALRM))
+
+
+def hold_back_alarm() -> Callable[[], None] | None:
+    """Keep the handler of SIGALRM from running until the returned function is called; None if it cannot run here."""
+    if sys.platform == "win32":
+        return None
+    else:
+        handler, arrived = signal.getsignal(signal.SIGALRM), []
+        if not callable(handler):
+            return None
+        try:
+            signal.signal(signal.SIGALRM, lambda number, frame: arrived.append(frame))
+        except ValueError:  # only the main thread runs handlers
+            return None
+
+        def let_through() -> None:
+            signal.signal(signal.SIGALRM, handler)
+            if arrived:
+                handler(signal.SIGALRM, arrived[0])
+
+        return let_through
 
 
 def alarm_in_s() -> float:

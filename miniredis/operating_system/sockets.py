@@ -128,3 +128,25 @@ def input_poll(descriptor: int) -> Poll | None:
         watching = select.poll()
         watching.register(descriptor, select.POLLIN)
         return watching.poll
+
+
+def send_descriptors(connection: socket.socket, data: bytes, descriptors: Sequence[int]) -> int:
+    """Send copies of descriptors over a Unix socket, with as much of `data` as fits; return that length.
+
+    The copies keep their files open while they wait for the receiver.  Raises `OSError`.
+    """
+    if sys.platform == "win32":
+        raise OSError(errno.EAFNOSUPPORT, "Python has no Unix sockets on Windows")
+    else:
+        return socket.send_fds(connection, [data], descriptors)
+
+
+def receive_descriptors(connection: socket.socket, size: int, max_count: int) -> tuple[bytes, list[int]]:
+    """As `recv`, with the descriptors that came with the data.  Raises `OSError`."""
+    if sys.platform == "win32":
+        return connection.recv(size), []
+    else:
+        data, descriptors, _, _ = socket.recv_fds(connection, size, max_count)
+        for descriptor in descriptors:
+            os.set_inheritable(descriptor, False)  # noqa: FBT003
+        return data, descriptors

@@ -1,7 +1,8 @@
 """Mixins for the parsers that redis-py has in Python: they read a usual reply in one call.
 
 They keep no data of their own.  A reply that they decline is still in redis-py's buffer, and the waits, with their
-timeouts and errors, are those of redis-py.  The parsers of hiredis are quick as they are.
+timeouts and errors, are those of redis-py.  They decline every reply while a tracer or a mock has replaced a method of
+redis-py's parser.  The parsers of hiredis are quick as they are.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 from functools import cache
 from typing import Any, Final
 
+from miniredis.redis_py.originals import Call, Originals, parts_of_parser
 from miniredis.redis_py.plain_values import UTF_8, parse_reply
 from miniredis.redis_py.versions import IS_KNOWN, SETS_ARE_LISTS
 
@@ -18,28 +20,29 @@ IN_PYTHON: Final = ("PythonParser", "_RESP2Parser", "_RESP3Parser", "_AsyncRESP2
 class BlockingParser:
     encoder: Any
     _buffer: Any
+    originals: Originals
+    call = Call()
 
     def read_response(self, disable_decoding: bool = False, *args: Any, **options: Any) -> Any:
         buffer, encoder = self._buffer, self.encoder
-        if buffer is not None and encoder is not None and encoder.encoding in UTF_8 and not args:
-            received = buffer._buffer
+        received: Any = None if buffer is None or encoder is None else buffer._buffer
+        is_plain = received is not None and encoder.encoding in UTF_8 and not args
+        if is_plain and (self.call.is_checked or self.originals.hold(self)):
+            if not received.closed and not received.getvalue():
+                # It waits, and raises redis-py's errors, also for a connection that another thread closes.
+                if "timeout" in options:
+                    buffer._read_from_socket(timeout=options["timeout"])
+                else:
+                    buffer._read_from_socket()
             try:
-                at = received.tell()
-                if not received.getvalue():
-                    if "timeout" in options:
-                        buffer._read_from_socket(timeout=options["timeout"])
-                    else:
-                        buffer._read_from_socket()
                 decodes = bool(encoder.decode_responses) and not disable_decoding
-                found = parse_reply(received.getvalue(), at, decodes, SETS_ARE_LISTS)
+                found = parse_reply(received.getvalue(), received.tell(), decodes, SETS_ARE_LISTS)
                 if found is not None:
                     if received.seek(found[1]) == len(received.getvalue()):
                         received.truncate(received.seek(0))
                     return found[0]
-            except (AttributeError, ValueError):
-                if received is not None and not received.closed:
-                    raise
-                buffer.readline()  # another thread has closed the connection: this raises redis-py's error for that
+            except ValueError:  # another thread has closed the connection, for which redis-py has its error
+                pass
         return super().read_response(disable_decoding, *args, **options)  # type: ignore[misc]
 
 
@@ -49,9 +52,11 @@ class AsyncParser:
     _chunks: Any
     _connected: bool
     _stream: Any
+    originals: Originals
 
     async def read_response(self, disable_decoding: bool = False, *args: Any, **options: Any) -> Any:
-        if self._connected and not (self._buffer or self._chunks) and self.encoder.encoding in UTF_8:
+        is_empty = self._connected and not (self._buffer or self._chunks)
+        if is_empty and self.encoder.encoding in UTF_8 and self.originals.hold(self):
             stream = self._stream
             decodes = bool(self.encoder.decode_responses) and not disable_decoding
             data, first = stream._buffer, b""
@@ -70,7 +75,9 @@ class AsyncParser:
 def quick_parser(parser_class: Any, mixin: type) -> Any:
     """A subclass with the mixin for one of redis-py's parsers in Python; any other class as it is."""
     if IS_KNOWN and getattr(parser_class, "__name__", "") in IN_PYTHON and parser_class.__module__.startswith("redis."):
-        return type(parser_class.__name__, (mixin, parser_class), {})
+        quick: Any = type(parser_class.__name__, (mixin, parser_class), {"__module__": __name__})
+        quick.originals = Originals(*parts_of_parser(quick))
+        return quick
     return parser_class
 
 

@@ -2,21 +2,27 @@
 
 In every other case redis-py's own method runs: after a fork, without an idle
 connection, with listeners or metrics, and while a tracer or a mock has replaced a method that the shortcut leaves out.
-A pool sends nothing, so it cannot repeat a command.
+A pool sends nothing, so it cannot repeat a command.  It closes a connection that an interrupted call gives back.
 """
 
 from __future__ import annotations
 
 import os
+import sys
 from functools import wraps
-from typing import Any, ClassVar, cast
+from typing import Any, ClassVar, Final, cast
 
 # From their modules: a test may have patched `redis.ConnectionPool`.
 from redis.asyncio.connection import ConnectionPool as AsyncConnectionPool
 from redis.connection import ConnectionPool
 
 from miniredis.redis_py.connections import QuickConnection
-from miniredis.redis_py.versions import IS_KNOWN, POOL_TAKES_ARGUMENTS, metrics, original
+from miniredis.redis_py.interruptions import is_interruption
+from miniredis.redis_py.originals import Originals, originals_of
+from miniredis.redis_py.versions import IS_KNOWN, POOL_TAKES_ARGUMENTS, metrics
+
+#: The methods of redis-py's pools that the shortcuts leave out.
+POOL_METHODS: Final = "get_connection release ensure_connection"
 
 
 class Shortcuts:
@@ -26,10 +32,8 @@ class Shortcuts:
     connection_class: Any
     connection_kwargs: Any
     _in_use_connections: Any
-    #: The methods that the shortcuts leave out, as the library defines them.
-    _get_connection: object = None
-    _release: object = None
-    _connect: object = None
+    #: The methods that the shortcuts leave out; None without shortcuts.
+    _originals: Originals | None = None
     #: Only newer versions set it.
     _retired = False
 
@@ -37,24 +41,18 @@ class Shortcuts:
         """Call this when the pool has its options."""
         has_listeners = any(self.connection_kwargs.get(name) for name in ("event_dispatcher", "credential_provider"))
         if IS_KNOWN and not has_listeners and QuickConnection in getattr(self.connection_class, "__mro__", ()):
-            self._get_connection = original(self.library_pool.get_connection)
-            self._release = original(self.library_pool.release)
-            self._connect = original(self.connection_class.connect)
+            self._originals = originals_of((type(self), POOL_METHODS))
 
     def _may_lend(self) -> bool:
-        return (
-            self.library_pool.get_connection is self._get_connection
-            and getattr(self.connection_class, "connect", self) is self._connect
-            and metrics() is None
-        )
+        return self._originals is not None and self._originals.hold(self) and metrics() is None
 
     def _may_take_back(self, connection: object) -> bool:
         return (
-            self.library_pool.release is self._release
+            self._may_lend()
             and isinstance(connection, QuickConnection)
             and not (connection._should_reconnect or connection._re_auth_token or self._retired)
             and connection in self._in_use_connections
-            and metrics() is None
+            and connection._may_skip_checks()
         )
 
 
@@ -68,35 +66,45 @@ class QuickPool(ConnectionPool, Shortcuts):
 
     @wraps(ConnectionPool.get_connection, (), ())  # callers inspect the signature, which differs between versions
     def get_connection(self, *args: Any, **options: Any) -> Any:  # type: ignore[override]
-        if (POOL_TAKES_ARGUMENTS or not (args or options)) and self._may_lend() and self.pid == os.getpid():
-            connection: Any = None
-            with self._lock:
-                if self._available_connections and isinstance(self._available_connections[-1], QuickConnection):
-                    connection = self._available_connections.pop()
-                    self._in_use_connections.add(connection)
-            if connection is not None:
-                is_idle = False
-                try:
-                    is_idle = connection.is_idle()
-                finally:
-                    if not is_idle:
-                        self.release(connection)
-                if is_idle:
-                    return connection
+        lent: list[Any] = []
+        try:
+            may_lend = (POOL_TAKES_ARGUMENTS or not (args or options)) and self._may_lend()
+            if may_lend and self.take_latest(lent) and lent[0]._may_skip_checks() and lent[0].is_idle():
+                return lent.pop()
+        finally:
+            if lent:
+                self.put_back(lent[0])
         return self.prepare_connection(*args, **options)
+
+    def take_latest(self, lent: list[Any]) -> bool:
+        """Move the connection that was used last to `lent`.  If it were returned, a signal could lose it on the way."""
+        if self.pid != os.getpid():
+            return False
+        with self._lock:
+            available: list[Any] = self._available_connections
+            if not (available and isinstance(available[-1], QuickConnection)):
+                return False
+            lent.append(available[-1])
+            self._in_use_connections.add(available.pop())
+        return True
 
     def prepare_connection(self, *args: Any, **options: Any) -> Any:
         """Get a connection in redis-py's way."""
         return super().get_connection(*args, **options)
 
     def release(self, connection: Any) -> None:
+        if is_interruption(sys.exception()):
+            connection.disconnect()
         if self._may_take_back(connection) and self.pid == os.getpid():
-            with self._lock:
-                if connection in self._in_use_connections:  # another thread may have reset the pool
-                    self._in_use_connections.remove(connection)
-                    self._available_connections.append(connection)
+            self.put_back(connection)
         else:
             super().release(connection)
+
+    def put_back(self, connection: Any) -> None:
+        with self._lock:
+            if connection in self._in_use_connections:  # another thread may have reset the pool
+                self._in_use_connections.remove(connection)
+                self._available_connections.append(connection)
 
 
 class QuickAsyncPool(AsyncConnectionPool, Shortcuts):
@@ -114,7 +122,12 @@ class QuickAsyncPool(AsyncConnectionPool, Shortcuts):
     async def get_connection(self, *args: Any, **options: Any) -> Any:  # type: ignore[override]
         if (POOL_TAKES_ARGUMENTS or not (args or options)) and self._may_lend() and self._is_free():
             available: list[Any] = self._available_connections
-            if available and isinstance(available[-1], QuickConnection) and available[-1].is_idle():
+            if (
+                available
+                and isinstance(available[-1], QuickConnection)
+                and available[-1]._may_skip_checks()
+                and available[-1].is_idle()
+            ):
                 connection = available.pop()
                 self._in_use_connections.add(connection)
                 return connection
@@ -125,6 +138,8 @@ class QuickAsyncPool(AsyncConnectionPool, Shortcuts):
         return await super().get_connection(*args, **options)  # type: ignore[no-untyped-call]
 
     async def release(self, connection: Any) -> None:
+        if is_interruption(sys.exception()):
+            await connection.disconnect(nowait=True)
         if self._may_take_back(connection) and self._is_free():
             self._in_use_connections.remove(connection)
             self._available_connections.append(connection)

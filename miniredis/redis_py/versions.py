@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from types import FunctionType
 from typing import Any, Final
 
 import redis
@@ -11,7 +10,9 @@ import redis
 VERSION: Final = tuple(part for part in redis.VERSION[:2] if isinstance(part, int))
 #: Raise it after tests/system/embedded/client_shortcuts.py has passed with a new version.
 NEWEST: Final = (8, 2)
-IS_KNOWN: Final = (4, 6) <= VERSION <= NEWEST
+#: A beta may have the inner parts of the version before it.
+IS_RELEASE: Final = all(isinstance(part, int) for part in redis.VERSION)
+IS_KNOWN: Final = IS_RELEASE and (4, 6) <= VERSION <= NEWEST
 #: Older versions return a set of RESP3 as a set.
 SETS_ARE_LISTS: Final = IS_KNOWN and VERSION >= (5, 2)
 #: Later versions warn of any argument of `get_connection`.
@@ -25,10 +26,3 @@ def metrics() -> object:
     """None unless redis-py reports to OpenTelemetry."""
     instance = _providers and _providers._observability_instance
     return instance and instance._provider_manager
-
-
-def original(method: object) -> object:
-    """The method, or None if a tracer or a mock has replaced it."""
-    if type(method) is FunctionType and method.__globals__.get("__name__", "").startswith(("redis.", "miniredis.")):
-        return method
-    return None

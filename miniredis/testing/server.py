@@ -26,7 +26,7 @@ from datetime import datetime
 from functools import partial
 from threading import Event
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 from urllib.parse import quote
 
 from miniredis.config.config import Config
@@ -40,7 +40,11 @@ from miniredis.testing.in_memory.memory_stage import MemoryStage, Stage
 from miniredis.testing.real_threads import real_threads
 
 if TYPE_CHECKING:
+    import redis
+    import redis.asyncio
     from twisted.internet.defer import Deferred
+
+    from miniredis.client import Client
 
 HOST = "127.0.0.1"
 MODES = ("reactor", "thread", "memory")
@@ -178,15 +182,13 @@ class MiniRedis:
         """The value of `requirepass`; clients that this object creates use it."""
         return self.stage.config.string("requirepass")
 
-    def client(self, **options: Any) -> Any:
-        """A `Redis` of redis-py, or under a reactor a client of `miniredis.client`; `stop` closes it."""
-        if self.mode == "reactor":
-            from miniredis.client import connect
+    def client(self, **options: Any) -> redis.Redis:
+        """A `Redis` of redis-py; `stop` closes it.
 
-            options.setdefault("decode_responses", self._decodes)
-            client: Any = connect(self.url, **options)
-            self._clients.append(client)
-            return client
+        Under a reactor it is the result of `twisted_client`, which a type checker cannot know.
+        """
+        if self.mode == "reactor":
+            return cast("redis.Redis", self.twisted_client(**options))
         import redis
 
         if self.mode == "memory":
@@ -196,7 +198,16 @@ class MiniRedis:
         self._clients.append(client)
         return client
 
-    def async_client(self, **options: Any) -> Any:
+    def twisted_client(self, **options: Any) -> Client[Any]:
+        """A client of `miniredis.client`, for a test in the global reactor; `stop` closes it."""
+        from miniredis.client import connect
+
+        options.setdefault("decode_responses", self._decodes)
+        client: Client[Any] = connect(self.url, **options)
+        self._clients.append(client)
+        return client
+
+    def async_client(self, **options: Any) -> redis.asyncio.Redis:
         """A `redis.asyncio.Redis` of redis-py; the caller closes it, in the event loop that used it."""
         stage = self.stage
         if isinstance(stage, MemoryStage):
@@ -214,7 +225,7 @@ class MiniRedis:
             options.setdefault("password", self.password)
         return options
 
-    def connection_pool(self, **options: Any) -> Any:
+    def connection_pool(self, **options: Any) -> redis.ConnectionPool:
         """A `ConnectionPool` of redis-py."""
         stage = self.stage
         options = self._with_defaults(options)

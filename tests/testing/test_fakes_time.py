@@ -141,10 +141,30 @@ def test_a_thread_that_waits_itself_may_still_send_something():
     thread.join()
 
 
-def test_a_blocking_command_outlasts_the_timeout_of_the_socket(monkeypatch: pytest.MonkeyPatch):
-    assert FakeRedis(socket_timeout=1).blpop("queue", timeout=600) is None
-    monkeypatch.setattr(FakeServer, "skips_waits", False)
-    assert asyncio.run(FakeAsyncRedis(socket_timeout=0.2).blpop("queue", timeout=0.3)) is None
+def test_only_a_timeout_that_the_test_sets_ends_a_blocking_command():
+    assert FakeRedis().blpop("queue", timeout=600) is None
+    assert FakeRedis(socket_timeout=700).blpop("queue", timeout=600) is None
+    for seconds in (1, 5):  # redis-py's default is 5
+        with pytest.raises(redis.TimeoutError):
+            FakeRedis(socket_timeout=seconds).blpop("queue", timeout=600)
+    with pytest.raises(redis.TimeoutError):
+        asyncio.run(FakeAsyncRedis(socket_timeout=0.05).blpop("queue", timeout=600))
+
+
+def test_a_listener_outlasts_the_timeout_of_the_socket():
+    client = FakeRedis(socket_timeout=0.01)
+    subscription = client.pubsub(ignore_subscribe_messages=True)
+    subscription.subscribe("orders")
+    sender = threading.Timer(0.1, client.publish, ["orders", "paid"])
+    sender.start()
+    try:
+        if redis.VERSION >= (8,):
+            assert next(subscription.listen())["data"] == b"paid"
+        else:  # as on a socket
+            with pytest.raises(redis.TimeoutError):
+                next(subscription.listen())
+    finally:
+        sender.join()
 
 
 def test_a_delayed_reply_still_causes_a_timeout():

@@ -54,13 +54,11 @@ def quiet_options_of(client: Callable[..., object], maintenance: Any) -> dict[st
     return {name: value for name, value in options.items() if name in names}
 
 
-def connection_options(server: MiniRedis, options: dict[str, Any], default_timeout_s: float | None) -> dict[str, Any]:
+def connection_options(server: MiniRedis, options: dict[str, Any]) -> dict[str, Any]:
     """The options for a connection, without those that have no meaning in memory."""
     kept = {name: value for name, value in options.items() if name not in NETWORK_OPTIONS}
     kept = {name: value for name, value in kept.items() if not name.startswith(("ssl_", "orig_"))}
-    if kept.get("socket_timeout", default_timeout_s) == default_timeout_s:
-        # The library's default timeout would end long blocking commands.
-        kept["socket_timeout"] = None
+    kept.setdefault("socket_timeout", None)  # the library's default would end long blocking commands
     acl = server.engine.acl
     if len(acl.users) <= 1 and not acl.needs_authentication():
         # The options may have the password of a real server, but this server has no users and no password.
@@ -80,6 +78,7 @@ class ServerConnection:
     """Mixin for a library's connections of both kinds: finds their server."""
 
     failure: ClassVar[type[Exception]]
+    #: The `socket_timeout` that the library's client gives to its pool by itself.
     default_timeout_s: ClassVar[float | None] = None
     #: The name and version of the library.
     library: ClassVar[tuple[str, str]] = ("", "")
@@ -92,12 +91,12 @@ class ServerConnection:
         if not isinstance(server, FakeServer) or server.mode == "memory":
             return super().__new__(cls)
         server_of(options)
-        options = connection_options(server, options, cls.default_timeout_s)
+        options = connection_options(server, options)
         return cls.tcp_class(**{**options, "host": server.host, "port": server.port})
 
     def __init__(self, **options: Any) -> None:
         self.server = server_of(options)
-        super().__init__(**connection_options(self.server, options, self.default_timeout_s))
+        super().__init__(**connection_options(self.server, options))
 
     def _name_library(self, session: Session) -> None:
         """Do what CLIENT SETINFO does, without the time of two requests."""
@@ -131,7 +130,7 @@ class FakeClient:
     Options that the library does not know are ignored, as by fakeredis.
     """
 
-    connection_class: ClassVar[type]
+    connection_class: ClassVar[Any]
     pool_class: ClassVar[Any]
     default_server_type: ClassVar[str] = "redis"
     #: Options that stop the library from sending its name and from requesting maintenance notifications.
@@ -158,6 +157,12 @@ class FakeClient:
             super().__init__(*args, **options)
             return
         super().__init__(*args, **self._quietly(options))
+        settings = self.connection_pool.connection_kwargs
+        if (
+            "socket_timeout" not in options
+            and settings.get("socket_timeout") == self.connection_class.default_timeout_s
+        ):
+            settings["socket_timeout"] = None
         if server is None and not (args or "host" in options or options.get("unix_socket_path")):
             server = FakeServer(version, server_type)
         if connection_pool_class is not None:

@@ -13,13 +13,17 @@ from functools import partial
 from itertools import count
 from random import Random
 from types import TracebackType
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.host import EngineEnvironment
 from miniredis.keyspace.slots import SLOTS
 from miniredis.testing.fakes.fake_clients import memory_stage_of
 from miniredis.testing.fakes.fake_server import FakeServer
+
+if TYPE_CHECKING:
+    import redis
+    import redis.asyncio
 
 HOST: Final = "127.0.0.1"
 _ports = count(7000)
@@ -71,21 +75,23 @@ class FakeCluster:
 
         return send_to_others
 
-    def client(self, **options: Any) -> Any:
+    def client(self, **options: Any) -> redis.RedisCluster:
         """A `RedisCluster` of redis-py."""
         from redis import RedisCluster
 
         from miniredis.testing.fakes.fake_redis import FakeConnection
 
+        options.setdefault("socket_timeout", None)
         # Before redis-py 8.2, only a client that was given a URL passes the class on to its pools.
         return RedisCluster(url=f"redis://{HOST}:{self.ports[0]}", connection_class=FakeConnection, **options)
 
-    def async_client(self, **options: Any) -> Any:
+    def async_client(self, **options: Any) -> redis.asyncio.RedisCluster:
         """A `redis.asyncio.RedisCluster` of redis-py."""
         from redis.asyncio import RedisCluster
 
         from miniredis.testing.fakes.fake_asyncio import FakeAsyncConnection
 
+        options.setdefault("socket_timeout", None)
         client = RedisCluster(host=HOST, port=self.ports[0], **options)
         client.connection_kwargs["connection_class"] = FakeAsyncConnection
         for node in client.nodes_manager.startup_nodes.values():

@@ -12,14 +12,14 @@ from redis.client import Redis
 from redis.connection import Connection, ConnectionPool
 
 from miniredis.redis_py.client import QuickRedis
-from miniredis.redis_py.connections import QuickConnection
+from miniredis.redis_py.connections import QuickSocketConnection
 from miniredis.redis_py.pools import add_shortcuts
 from miniredis.redis_py.versions import SETS_ARE_LISTS
 from miniredis.testing.fakes.fake_clients import BlockingClient, BlockingConnection, quiet_options_of
 from miniredis.testing.in_memory.sockets import PlainParser
 
 
-class FakeConnection(BlockingConnection, QuickConnection, Connection):
+class FakeConnection(BlockingConnection, QuickSocketConnection, Connection):
     """A connection class for any pool of redis-py, for instance that of Django, django-redis or rq."""
 
     failure = redis.ConnectionError

@@ -19,7 +19,6 @@ class FakeManagedConnection(BlockingConnection, SentinelManagedConnection):
 
     failure = redis.ConnectionError
     plain_parser = FakeConnection.plain_parser
-    default_timeout_s = FakeConnection.default_timeout_s
 
     def __init__(self, **options: Any) -> None:
         options["server"] = server_of_service(options["connection_pool"].service_name)
@@ -52,10 +51,12 @@ class FakeSentinel(redis.Sentinel):
     def discover_slaves(self, service_name: str) -> list[tuple[str, int]]:
         return []
 
-    def master_for(self, service_name: str, *args: Any, **options: Any) -> Any:
+    def master_for(self, service_name: str, *args: Any, **options: Any) -> redis.Redis:
         options.setdefault("connection_class", FakeManagedConnection)
-        return super().master_for(service_name, *args, **options)
+        client: redis.Redis = super().master_for(service_name, *args, **options)
+        return client
 
-    def slave_for(self, service_name: str, *args: Any, **options: Any) -> Any:
+    def slave_for(self, service_name: str, *args: Any, **options: Any) -> redis.Redis:
         options.setdefault("connection_class", FakeManagedConnection)
-        return super().slave_for(service_name, *args, **options)
+        client: redis.Redis = super().slave_for(service_name, *args, **options)
+        return client

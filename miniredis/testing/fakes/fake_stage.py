@@ -18,7 +18,6 @@ from random import Random
 from typing import Final
 
 from miniredis import operating_system, real_time
-from miniredis.commands.declaration import BLOCKING
 from miniredis.config.config import Config
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.dispatch.environment import Log, TimeSource
@@ -29,7 +28,7 @@ from miniredis.testing.in_memory.memory_clock import MemoryClock
 from miniredis.testing.in_memory.memory_stage import IDLE_THREADS, MAX_MOMENTS, MemoryStage
 from miniredis.testing.in_memory.plain_engine import build_plain_engine
 from miniredis.testing.in_memory.spare_servers import keep_spare, take_spare
-from miniredis.testing.memory import MemoryClient, MemoryServer
+from miniredis.testing.memory import MemoryServer
 from miniredis.testing.real_threads import are_threads_patched
 
 #: A wait up to this length is short, and an event within this time is near.
@@ -72,11 +71,6 @@ class FakeStage(MemoryStage):
         super().catch_up()
 
     # -- waiting for replies
-
-    def outlasts_socket_timeout(self, client: MemoryClient) -> bool:
-        command = client.session.last_command
-        is_blocked = client.session.waiting is not None and command is not None and command.flags & BLOCKING != 0
-        return is_blocked and not self.engine.clients.waiting.is_empty() and bool(self.server.clock.calls)
 
     def others_may_act(self) -> bool:
         """Whether another thread or greenlet exists; one that waits now may send something afterwards."""

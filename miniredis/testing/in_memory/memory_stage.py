@@ -18,6 +18,7 @@ from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
 from miniredis.private_names import is_held_by_this_thread
+from miniredis.testing.in_memory.alarms import uninterrupted
 from miniredis.testing.in_memory.memory_expiry import Expiry
 from miniredis.testing.in_memory.plain_engine import build_plain_engine
 from miniredis.testing.memory import MemoryClient, MemoryServer
@@ -149,11 +150,13 @@ class MemoryStage(Stage):
 
     # -- connections
 
+    @uninterrupted
     def connect(self) -> MemoryClient:
         with self.lock:
             self._users.add(threading.get_ident())
             return self.server.connect()
 
+    @uninterrupted
     def disconnect(self, client: MemoryClient) -> None:
         """Close a connection.  The garbage collector calls this too, possibly while a command runs."""
         if is_held_by_this_thread(self.lock):
@@ -173,10 +176,6 @@ class MemoryStage(Stage):
             self.wake_waiting()
 
     # -- waiting for replies
-
-    def outlasts_socket_timeout(self, client: MemoryClient) -> bool:
-        """Whether this client waits for its reply regardless of the timeout of its socket."""
-        return False
 
     def wake_waiting(self) -> None:
         """Wake the waiting threads, so that they check again."""

@@ -16,7 +16,9 @@ from functools import partial
 from typing import Any, Final
 
 from miniredis.private_names import is_loop_idle
+from miniredis.redis_py.originals import is_original, library_class
 from miniredis.testing.fakes.fake_stage import TICK_S, FakeStage
+from miniredis.testing.in_memory.alarms import uninterrupted
 from miniredis.testing.in_memory.memory_socket import CLOSED, HOST
 from miniredis.testing.in_memory.memory_stage import MemoryStage
 
@@ -138,11 +140,9 @@ class MemoryStreams:
         is_alone = len(asyncio.all_tasks(loop)) <= 1 and not stage.others_may_act()
         return loop.call_later(0 if is_alone else due_s, advance)
 
-    def outlasts_socket_timeout(self) -> bool:
-        return self._stage.outlasts_socket_timeout(self.client)
-
     # -- the writer
 
+    @uninterrupted
     def write(self, data: bytes) -> None:
         stage = self._stage
         if stage.is_cut:
@@ -181,7 +181,6 @@ class MemoryStreams:
 class StreamConnection:
     """Mixin for a library's asyncio connection whose streams are `MemoryStreams`."""
 
-    socket_timeout: Any
     _parser: Any
     _reader: Any
     _writer: Any
@@ -205,17 +204,10 @@ class StreamConnection:
                 self._writer.takes_turns = True
 
     async def can_read_destructive(self) -> Any:
+        kind: type = type(self)
+        if not is_original(library_class(kind).can_read_destructive):
+            return await super().can_read_destructive()  # type: ignore[misc]
         return self._reader is None or not self._reader.is_idle() or bool(getattr(self._parser, "_buffer", b""))
-
-    async def read_response(self, *args: Any, **options: Any) -> Any:
-        timeout_s = self.socket_timeout
-        if timeout_s is None or self._reader is None or not self._reader.outlasts_socket_timeout():
-            return await super().read_response(*args, **options)  # type: ignore[misc]
-        self.socket_timeout = None
-        try:
-            return await super().read_response(*args, **options)  # type: ignore[misc]
-        finally:
-            self.socket_timeout = timeout_s
 
     def __del__(self, _warnings: Any = None) -> None:
         """Close the connection without the library's ResourceWarning: there is no socket to leak."""

@@ -12,7 +12,7 @@ try:
 except ImportError:  # redis-py before 5
     from redis.connection import PythonParser as PlainParser  # type: ignore[attr-defined, no-redef, unused-ignore]
 
-from miniredis.redis_py.connections import QuickConnection
+from miniredis.redis_py.connections import QuickSocketConnection
 from miniredis.redis_py.pools import QuickPool
 from miniredis.redis_py.versions import SETS_ARE_LISTS
 from miniredis.testing.in_memory.memory_socket import HOST, DirectConnection, MemorySocket
@@ -21,7 +21,7 @@ from miniredis.testing.in_memory.memory_stage import MemoryStage
 __all__ = ["MemoryConnection", "PlainParser", "memory_pool"]
 
 
-class MemoryConnection(DirectConnection, QuickConnection, Connection):
+class MemoryConnection(DirectConnection, QuickSocketConnection, Connection):
     """A connection of redis-py to a server in memory."""
 
     failure = ConnectionError

@@ -1,4 +1,4 @@
-"""Our clients behave as those of the installed redis-py: `client_shortcuts.py [without-hiredis] [unknown]`."""
+"""Our clients behave as those of the installed redis-py: `client_shortcuts.py [without-hiredis] [unknown [beta]]`."""
 
 import asyncio
 import functools
@@ -19,7 +19,7 @@ import redis.asyncio
 
 IS_KNOWN = "unknown" not in sys.argv
 if not IS_KNOWN:
-    redis.VERSION = (99, 0, 0)
+    redis.VERSION = (*redis.VERSION[:2], "0b1") if "beta" in sys.argv else (99, 0, 0)
 
 import miniredis  # noqa: E402
 from miniredis.testing import FakeAsyncRedis, FakeRedis  # noqa: E402
@@ -143,6 +143,50 @@ async def check_tracers_and_mocks(client, library):
                     await result(client.ping())
 
 
+async def use(client):
+    """Calls whose connection is open already."""
+    await result(client.set("key", "é"))
+    await result(client.get("key"))
+    await result(client.pipeline(transaction=False).echo("a").echo("b").execute())
+
+
+async def check_every_patch_is_seen(client, plain):
+    """Each public method that plain redis-py calls, patched in its class and in its object."""
+    for each in (client, plain):
+        await use(each)
+    ours, theirs = (each.connection_pool._available_connections[-1] for each in (client, plain))
+    pairs = [(ours, theirs), (client.connection_pool, plain.connection_pool), (ours.encoder, theirs.encoder)]
+    if type(ours._parser).__name__ == type(theirs._parser).__name__:  # the fakes cannot have that of hiredis
+        pairs.append((ours._parser, theirs._parser))
+    for own, other in pairs:
+        library = next(each for each in type(own).__mro__ if each.__module__.startswith("redis."))
+        if isinstance(own, redis.connection.Encoder) and redis.utils.HIREDIS_AVAILABLE:
+            continue  # hiredis does not call it
+        for name in dir(type(other)):
+            if name.startswith("_") or not inspect.isfunction(inspect.getattr_static(other, name)):
+                continue
+            if name in UNWATCHED or not await is_called(type(other), name, plain):
+                continue
+            assert await is_called(library, name, client), (client, library, name)
+            assert own is ours.encoder or await is_called(own, name, client), (client, own, name)
+
+
+#: What a pool asks only to keep its books.
+UNWATCHED = ("owns_connection", "get_available_connection", "maint_notifications_enabled")
+
+
+async def is_called(owner, name, client):
+    method, calls = getattr(owner, name), []
+
+    def traced(*args, **options):
+        calls.append(name)
+        return method(*args, **options)
+
+    with mock.patch.object(owner, name, traced):
+        await use(client)
+    return bool(calls)
+
+
 async def check_unread_reply_is_noticed(client):
     pool = client.connection_pool
     connection = await result(pool.get_connection(*["_"] * (redis.VERSION < (5, 3))))
@@ -223,9 +267,12 @@ def check_close_ends_a_wait(db):
         waiting = threads.submit(client.blpop, "empty", 0)
         while not any(each["name"] == "waiting" and "b" in each["flags"] for each in admin.client_list()):
             pass
+        while not any("read_from_socket" in frame.f_code.co_name for frame in sys._current_frames().values()):
+            admin.ping()
         client.connection_pool.disconnect()
-        # Older versions let the error of their closed buffer through.
-        with raises(redis.ConnectionError if redis.VERSION >= (8, 2) else Exception):
+        # Older versions let the error of their closed buffer through; with hiredis it depends on the moment.
+        older = Exception if redis.utils.HIREDIS_AVAILABLE else (ValueError, redis.ConnectionError)
+        with raises(redis.ConnectionError if redis.VERSION[:2] >= (8, 2) else older):
             waiting.result()
 
 
@@ -237,6 +284,10 @@ async def main(db):
             assert isinstance(client, library.Redis)
             await check_shortcuts_are_taken(client)
             await check_tracers_and_mocks(client, library)
+            options = plain_options(kinds[0]().connection_pool)
+            pool = library.ConnectionPool(connection_class=library.UnixDomainSocketConnection, **options)
+            await check_every_patch_is_seen(client, library.Redis(connection_pool=pool))
+            await result(pool.disconnect())
             await result(check_threads(client) if library is redis else check_cancellation(client))
             await check_unread_reply_is_noticed(client)
 
