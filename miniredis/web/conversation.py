@@ -6,6 +6,7 @@ Messages are JSON.  From the page:
     {"id": 2, "edit": {...}}                                        ->  {"id": 2, "reply": ...}; see edits.py
     {"id": 3, "survey": {...}}, {"id": 4, "remove": {...}}          ->  {"id": 3, "reply": ...}; see scans.py
     {"id": 5, "similar": {...}}                                     ->  {"id": 5, "reply": ...}; see similar.py
+    {"id": 6, "decode": {...}}                                      ->  {"id": 6, "reply": ...}; see readable/layers.py
     {"watch": true}                                                 ->  {"sample": {...}} once a second
 
 and events without a request: `{"lane": "feed", "events": [...], "skipped": 0}`.  Each lane is a separate connection to
@@ -36,6 +37,7 @@ from miniredis.web.live import LiveFigures, Sample
 from miniredis.web.local_client import LocalClient
 from miniredis.web.logins import Login
 from miniredis.web.node_client import Endpoint, NodeClient
+from miniredis.web.readable.layers import Stored, parse_stored, readable
 from miniredis.web.replies import command_of, error_of
 from miniredis.web.router import CHANGE_USER, HERE, LineRouter, Nodes, Router
 from miniredis.web.scans import Scanner, Scans, parse_scan
@@ -224,6 +226,8 @@ class Conversation:
         if "similar" in request:
             search = partial(similar_documents, self._router("page"))
             return partial(_as_message, search, parse_example(request["similar"]))
+        if "decode" in request:
+            return partial(_as_message, _decode, parse_stored(request["decode"]))
         db, node_id = request.get("db"), request.get("node", "")
         if (db is not None and not isinstance(db, int)) or not isinstance(node_id, str):
             raise ValueError("db is a number, and node a text")
@@ -316,6 +320,10 @@ class Conversation:
         if not self._is_over:
             self._is_over = True
             self._transport.loseConnection(code)
+
+
+async def _decode(stored: Stored) -> object:
+    return readable(stored)
 
 
 async def _as_message(run: Callable[[Asked], Coroutine[Any, Any, object]], asked: Asked) -> dict[str, object]:

@@ -6,7 +6,8 @@
 import { command, ask, route, edit, expect, StaleError } from "./wire.js";
 import { h, fill, typeBadge, badge, attempt, dialog, confirm, size, count, duration, toast, loading } from "./dom.js";
 import { text, isBinary, pairs, items, number, object, draftOf, indented } from "./values.js";
-import { PAGE, MOST_TEXT, editable, ttlField, clipped, removal, pager, pageLike } from "./rows.js";
+import { PAGE, MOST_TEXT, editable, ttlField, shownValue, removal, pager, pageLike } from "./rows.js";
+import { MOST_BYTES, mayBeEncoded, decoded, layerBadges, textOf } from "./readable.js";
 import { infoPage, showJson, showSeries, showArray } from "./newer.js";
 import { showVectorSet, similarButtonsOfKey, vectorIndexesOf, vectorReader, shownVector } from "./vectors.js";
 
@@ -112,13 +113,19 @@ async function showString(body, key, run, change) {
     area.rows = Math.min(area.value.split("\n").length + 1, 24);
   };
   const save = () => attempt(() => change("Saved", [expect(["GET", key], value)], ["SET", key, draft.value(area.value), "KEEPTTL"]));
-  fill(body, h("div", { className: "stack" },
+  const editor = h("div", { className: "stack" },
     area,
     h("div", { className: "row" },
       h("span", { className: "muted small" }, `${size(length)}${whole ? "" : `, the first ${size(MOST_TEXT)} are shown`}. ${draft.hint}`),
       h("div", { className: "spacer" }),
       whole ? h("button", { className: "small", onclick: format }, "Format JSON") : null,
-      whole ? h("button", { className: "primary", onclick: save }, "Save") : null)));
+      whole ? h("button", { className: "primary", onclick: save }, "Save") : null));
+  const found = mayBeEncoded(value) && await decoded(whole ? value : await run.unchecked("GETRANGE", key, "0", String(MOST_BYTES - 1)), MOST_TEXT, { isCut: length > MOST_BYTES });
+  if (!found) return fill(body, editor);
+  fill(body, h("div", { className: "stack decoded" },
+    h("div", { className: "row" }, layerBadges(found), h("span", { className: "muted small" }, found.is_whole ? "" : "Only the beginning is shown.")),
+    h("pre", { className: "readable", tabIndex: 0, "aria-label": "Decoded value" }, textOf(found)),
+    h("details", {}, h("summary", {}, "Stored bytes"), editor)));
 }
 
 async function showList(body, key, run, change) {
@@ -232,7 +239,7 @@ async function showSet(body, key, run, change) {
     filter: "Filter members",
     load: async (from, wanted) => {
       const { reply, isEnd } = await scan(wanted);
-      return { isEnd, fresh: items(reply).map((member) => [[clipped(text(member)), "mono"], [removal(text(member), () => change("Removed", [expect(["SISMEMBER", key, member], 1)], ["SREM", key, member])), "tight"]]) };
+      return { isEnd, fresh: items(reply).map((member) => [[shownValue(member), "mono"], [removal(text(member), () => change("Removed", [expect(["SISMEMBER", key, member], 1)], ["SREM", key, member])), "tight"]]) };
     },
   });
 }
@@ -257,7 +264,7 @@ async function showSortedSet(body, key, run, change) {
       const found = reply.length && Array.isArray(reply[0]) ? reply : pairs(reply);
       return {
         isEnd: from + found.length >= total,
-        fresh: found.map(([member, score], at) => [[String(from + at), "num"], [clipped(text(member)), "mono"],
+        fresh: found.map(([member, score], at) => [[String(from + at), "num"], [shownValue(member), "mono"],
           [h("button", { className: "editable", title: "Change the score", onclick: () => setScore(member, score) }, text(score)), "num"],
           [removal(text(member), () => change("Removed", asShown(member, score), ["ZREM", key, member])), "tight"]]),
       };
@@ -291,7 +298,7 @@ async function showStream(body, key, run, change, db) {
       return {
         isEnd: entries.length < most,
         fresh: entries.map(([id, fields]) => [[text(id), "mono tight"],
-          [pairs(fields).map(([name, value]) => h("div", {}, h("span", { className: "muted" }, `${text(name)} `), clipped(text(value)))), "mono"],
+          [pairs(fields).map(([name, value]) => h("div", {}, h("span", { className: "muted" }, `${text(name)} `), shownValue(value))), "mono"],
           [removal(text(id), () => change("Removed", [expect(["XREVRANGE", key, id, id], [[id, fields]])], ["XDEL", key, id])), "tight"]]),
       };
     },

@@ -12,7 +12,7 @@ import { scanName, keyCount, summaryCard, deleteByPattern } from "./summary.js";
 // The entries of a level at first, and at most.
 const PAGE = 200;
 const MAX_LISTED = 1000;
-// So many top-level folders open by themselves; a search with at most FEW_KEYS results opens all.
+// So many top-level folders open by themselves, each if it has at most FEW_KEYS keys; a search with so few opens all.
 const OPEN_FOLDERS = 3;
 const FEW_KEYS = 50;
 // The server keeps few surveys, so only the top level and this many of the last opened ones run at a time.
@@ -205,7 +205,7 @@ export function show(view, [givenDb, givenKey]) {
     const opensAll = done && (isFew || (isRoot ? folders <= OPEN_FOLDERS : entries.length === 1));
     const rows = entries.filter((entry) => !search.exact || !isSame(entry.key, search.exact.key)).map((entry) => {
       const label = isRoot ? entry.folder ?? entry.key : entry.label;
-      return entry.folder === undefined ? keyRow(entry, label) : folderRow(entry, label, level, toggled.get(idOf(entry.folder)) ?? opensAll);
+      return entry.folder === undefined ? keyRow(entry, label) : folderRow(entry, label, level, toggled.get(idOf(entry.folder)) ?? (opensAll && (!isRoot || entry.keys <= FEW_KEYS)));
     });
     return others ? [...rows, moreRow(level)] : rows;
   }

@@ -2,6 +2,7 @@
 
 import { h, fill, attempt, dialog, confirm, table, amount } from "./dom.js";
 import { text, isBinary } from "./values.js";
+import { readableOr } from "./readable.js";
 
 export const PAGE = 100;
 export const MOST_TEXT = 65536;
@@ -16,7 +17,7 @@ export function pageLike(item) {
 // A button that shows the value and opens a dialog to change it.
 export function editable(value, save, title = "Change the value", shown = null) {
   const open = () => dialog(title, [{ name: "value", label: "Value", rows: 6, stored: value }], { submit: (given) => save(given.value) });
-  return h("button", { className: "editable", title, onclick: open }, shown ?? (text(value) === "" ? h("span", { className: "muted" }, "(empty)") : clipped(text(value), isBinary(value) ? 120 : undefined)));
+  return h("button", { className: "editable", title, onclick: open }, shown ?? (text(value) === "" ? h("span", { className: "muted" }, "(empty)") : readableOr(value, clipped(text(value), isBinary(value) ? 120 : undefined))));
 }
 
 // The field of a dialog for a time to live; `left` is the present one in ms.  Zero or less would delete the data.
@@ -27,6 +28,11 @@ export function ttlField(label, hint, left) {
 
 export function clipped(shown, most = 2000) {
   return shown.length > most ? `${shown.slice(0, most)}…` : shown;
+}
+
+// A value that is not edited.
+export function shownValue(value) {
+  return readableOr(value, clipped(text(value)));
 }
 
 // A link to a key of database 0; an address cannot name a binary one.

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import pickle
 import signal
 import struct
 import subprocess
+import zlib
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -103,6 +105,25 @@ def test_a_folder_is_counted_and_deleted_after_a_preview(browser: Browser, clien
     browser.press("//button[text()='Delete 3,000 keys']")
     browser.wait_for("Deleted 3,000 keys", "#toasts")
     assert client(b"DBSIZE") == b":16\r\n"
+
+
+def test_only_a_small_folder_starts_open(browser: Browser, client: SocketConnection) -> None:
+    client(b"DEBUG", b"POPULATE", b"800", b"job")
+    client(b"SET", b"user:1", b"Ann")
+    browser.open("keys")
+    browser.wait(lambda: texts(browser, ".keylist .name") == ["job:", "user:", "1"])
+
+
+def test_pickles_are_readable_and_stay_text(browser: Browser, client: SocketConnection) -> None:
+    stored = zlib.compress(pickle.dumps({"note": "<img src=x>"}))
+    client(b"SET", b"string", stored)
+    client(b"HSET", b"hash", b"data", stored)
+    for key in ("string", "hash"):
+        browser.open(f"keys/0/{key}")
+        browser.wait(lambda: texts(browser, ".readable") == ["{'note': '<img src=x>'}"])
+        assert texts(browser, ".layers .badge") == ["zlib", "pickle"] and not texts(browser, ".detail img")
+    browser.find(".editable").click()
+    assert browser.field("value").get_property("value").startswith("x\\x9c")
 
 
 def test_similar_documents_and_elements_are_found(browser: Browser, client: SocketConnection) -> None:
