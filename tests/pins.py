@@ -43,6 +43,7 @@ ENVIRONMENTS = {
     "redis-om": ["redis-om"],
     "redisvl": ["redisvl"],
     "rq": ["rq"],
+    "url-users": ["saq[redis]", "aiocache[redis]"],
     "valkey-glide": ["valkey-glide"],
     "walrus": ["walrus"],
 }

@@ -6,7 +6,7 @@ import miniredis
 
 db = miniredis.open("data/app", override=True)
 # The queue is in database 0.  Keep a cache in another one, as django_visits.py does: clearing it deletes all its keys.
-app = Celery("celery_tasks", broker=db.url, backend=db.url)
+app = Celery("celery_tasks", broker=db.tcp_url, backend=db.tcp_url)
 
 
 @app.task

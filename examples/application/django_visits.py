@@ -16,7 +16,7 @@ import miniredis
 # With override=True you can edit maxmemory while runserver or gunicorn runs.
 db = miniredis.open("data/app", maxmemory="500mb", override=True)
 # cache.clear() empties a whole database, so the cache gets number 1.  Queues and other data stay in number 0.
-CACHES = {"default": {"BACKEND": "django.core.cache.backends.redis.RedisCache", "LOCATION": db.url + "?db=1"}}
+CACHES = {"default": {"BACKEND": "django.core.cache.backends.redis.RedisCache", "LOCATION": db.tcp_url + "?db=1"}}
 settings.configure(CACHES=CACHES, ROOT_URLCONF=__name__, ALLOWED_HOSTS=["127.0.0.1", "localhost"])
 
 

@@ -15,7 +15,7 @@ async def greet(name: str) -> None:
 
 
 async def main(names: list[str]) -> None:
-    async with Docket(url=db.url) as docket:
+    async with Docket(url=db.tcp_url) as docket:
         for name in names:
             await docket.add(greet)(name)
         async with Worker(docket) as worker:

@@ -16,7 +16,7 @@ class State(TypedDict):
 
 
 db = miniredis.open("data/app")
-saver = RedisSaver(db.url)
+saver = RedisSaver(db.tcp_url)
 saver.setup()
 builder = StateGraph(State).add_node("tally", lambda state: {"count": len(state["notes"])}).add_edge(START, "tally")
 graph = builder.compile(checkpointer=saver)

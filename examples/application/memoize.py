@@ -7,18 +7,15 @@ python memoize.py
 import asyncio
 import os
 
-from cashews import Cache, register_backend
-from cashews.backends.redis import Redis
-from cashews.picklers import PicklerType
+from cashews import Cache
 from dogpile.cache import make_region
 
 import miniredis
 
 db = miniredis.open("data", hot_memory="4mb", maxdisk="10gb", maxmemory_policy="allkeys-lru")
-region = make_region().configure("dogpile.cache.redis", arguments={"url": db.url})
-register_backend("unix", Redis, pass_uri=True, pickler=PicklerType.DEFAULT)  # the scheme of db.url
+region = make_region().configure("dogpile.cache.redis", arguments={"url": db.tcp_url})
 cache = Cache()
-cache.setup(db.url, socket_timeout=None)  # by default it drops a write that waits a second for the disk
+cache.setup(db.tcp_url, socket_timeout=None)  # by default it drops a write that waits a second for the disk
 computed: list[int] = []
 
 

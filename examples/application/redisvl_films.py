@@ -13,7 +13,7 @@ SCHEMA = {
 FILMS = [{"title": "Alien", "vector": [0.9, 0.1, 0.2]}, {"title": "Amelie", "vector": [0.1, 0.9, 0.3]}]
 
 db = miniredis.open("data/app")
-index = SearchIndex.from_dict(SCHEMA, redis_url=db.url)
+index = SearchIndex.from_dict(SCHEMA, redis_url=db.tcp_url)
 index.create()  # keeps one that exists
 
 

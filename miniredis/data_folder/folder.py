@@ -11,6 +11,7 @@
     unsaved         why the last server could not save at its end, for the process that waits for that
     slow-close      advice after a slow last snapshot, which the process that waited for it logs
     *.sock          see embedded/sockets.py
+    tcp.*           see embedded/tcp_port.py
 
 Without Unix sockets, `redis.port` and `control.port` have the numbers of two loopback ports, and `secret` their
 password.  The system ends a lock with its process, so files that a killed process left keep nobody out.
@@ -72,6 +73,32 @@ class Folder:
         read_record(self.read(FORMAT_FILE))
         if not os.path.exists(self.file("server.lock")):  # else an earlier release may have left it
             self.record_format()
+
+    def missing_folders(self) -> list[str]:
+        """The folders that `create` would make, the deepest first.  Does not raise."""
+        missing, path = [], self.private
+        while not os.path.lexists(path) and path != os.path.dirname(path):
+            missing.append(path)
+            path = os.path.dirname(path)
+        return missing
+
+    def remove_new(self, made: list[str], users_lock: int) -> None:
+        """Undo `create` in a folder without data.  It closes `users_lock`, which is exclusive."""
+        from shutil import rmtree  # seldom needed
+
+        try:
+            others = set(os.listdir(self.path)) - {PRIVATE_FOLDER}
+            if self.has_server() or others - {LOG_FILE}:
+                return
+            rmtree(self.private, ignore_errors=True)
+        finally:
+            os.close(users_lock)
+        if not operating_system.has(operating_system.Feature.UNIX_SOCKETS):
+            rmtree(self.private, ignore_errors=True)  # Windows has kept the file of the lock
+        if others and self.path in made:
+            self.disk.unlink(os.path.join(self.path, LOG_FILE))
+        for path in made[1:]:
+            os.rmdir(path)
 
     def record_format(self) -> None:
         """Does not raise."""

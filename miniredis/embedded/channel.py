@@ -1,8 +1,12 @@
 """The messages between a process that opens a database and its server: lines of JSON.
 
-The process sends a `Greeting` and gets a `Welcome` once the data is loaded.  Nothing follows: the connection stays open
-so that each side notices the end of the other.  It is not a client's connection, so `CLIENT KILL`, `maxclients` and
-users do not affect it.
+The process sends a `Greeting` and gets a `Welcome` once the data is loaded.  The connection stays open so that each
+side notices the end of the other.  It is not a client's connection, so `CLIENT KILL`, `maxclients` and users do not
+affect it.
+
+Both messages can carry the port of `tcp_port.py`.  If that port opens later, or a password changes, the server sends a
+further `Welcome`.  Nobody reads it, since forked processes share a connection and all must notice the news: each of
+them greets the server again.
 
 The messages are named tuples, since the import of `dataclasses` would delay the start of the server by 20 ms.
 """
@@ -16,9 +20,12 @@ from typing import Final, NamedTuple, TypeVar
 
 from miniredis import operating_system
 from miniredis.data_folder.folder import Directives
+from miniredis.embedded.tcp_port import TcpPort, close_all, received_port
 
-LOOPBACK: Final = "127.0.0.1"
 MAX_MESSAGE_BYTES: Final = 1 << 20
+READ_BYTES: Final = 1 << 16
+#: How a server of any release begins the refusal of keywords that a new server might take.
+ALREADY_OPEN: Final = "it is already open"
 #: The variable of the server's environment that has its `Launch`; unlike arguments, others cannot read it.
 LAUNCH_VARIABLE: Final = "MINIREDIS_LAUNCH"
 #: The last line that a server writes to its standard error if it has started.
@@ -50,6 +57,16 @@ class Greeting(NamedTuple):
     backup: str = ""
     #: Whether the keywords replace those that other processes gave.
     overrides: bool = False
+    #: The `server_id` of the last welcome.  That server has applied the keywords already.
+    server_id: str = ""
+    #: Whether the process takes news and a copy of the TCP port; those of release 0.6 and older do not.
+    takes_news: bool = False
+    tcp_port: int = 0
+    tcp_secret: str = ""
+    #: Asks for a console with this secret, which lasts as long as the connection.  This opens nothing.
+    console_secret: str = ""
+    #: 0 for any port.
+    console_port: int = 0
 
 
 class Welcome(NamedTuple):
@@ -64,9 +81,15 @@ class Welcome(NamedTuple):
     has_backed_up: bool = False
     #: What the server's installation lacks; each process logs it.
     warning: str = ""
+    #: Differs for each server; empty for those of release 0.6 and older.
+    server_id: str = ""
+    tcp_port: int = 0
+    tcp_secret: str = ""
+    console_port: int = 0
 
 
 Message = TypeVar("Message", Launch, Greeting, Welcome)
+Line = TypeVar("Line", Greeting, Welcome)
 
 
 def encode(message: Launch | Greeting | Welcome) -> str:
@@ -81,18 +104,46 @@ def decode(kind: type[Message], text: str | bytes) -> Message:
     return kind(**{name: value for name, value in fields.items() if name in kind._fields})
 
 
-def send(connection: socket.socket, message: Greeting | Welcome) -> None:
-    connection.sendall(encode(message).encode() + b"\n")
+def send(connection: socket.socket, message: Greeting | Welcome, port: TcpPort | None = None) -> None:
+    if port is not None:
+        message = message._replace(tcp_port=port.number, tcp_secret=port.secret)
+    data = encode(message).encode() + b"\n"
+    if port is not None:
+        data = data[operating_system.send_descriptors(connection, data, port.descriptors()) :]
+    if data:
+        connection.sendall(data)
 
 
-def receive(connection: socket.socket, kind: type[Message]) -> Message:
+def receive(connection: socket.socket, kind: type[Line]) -> Line:
     """Wait for a message.  Raises `OSError` if the connection ends or carries something else."""
-    with connection.makefile("rb") as file:
-        line = file.readline(MAX_MESSAGE_BYTES)
+    message, port = receive_with_port(connection, kind)
+    if port is not None:
+        port.close()
+    return message
+
+
+def receive_with_port(connection: socket.socket, kind: type[Line]) -> tuple[Line, TcpPort | None]:
+    """As `receive`; the caller closes the port.  If a second welcome has come with the first, the second counts."""
+    received, descriptors = b"", list[int]()
     try:
-        return decode(kind, line)
-    except (ValueError, RecursionError) as problem:
-        raise ConnectionResetError("the connection ended without a message") from problem
+        while not received.endswith(b"\n"):
+            try:
+                data, more = operating_system.receive_descriptors(connection, READ_BYTES, 2)
+            except BlockingIOError:  # eventlet does not wait in this call
+                is_readable([connection], 1)
+                continue
+            received += data
+            descriptors += more
+            if not data or len(received) > MAX_MESSAGE_BYTES:
+                raise ValueError("the line has no end")
+        message = decode(kind, received.splitlines()[-1])
+    except BaseException as problem:
+        close_all(descriptors)
+        if isinstance(problem, ValueError | RecursionError):
+            raise ConnectionResetError("the connection ended without a message") from problem
+        raise
+    # Reports of errors may show the message, which is kept for long.
+    return message._replace(tcp_secret=""), received_port(message.tcp_port, message.tcp_secret, descriptors)
 
 
 def is_readable(sockets: list[socket.socket], timeout_s: float) -> bool:

@@ -17,8 +17,8 @@ from typing import Any, Final
 import redis
 import redis.asyncio
 
-from miniredis.embedded.channel import LOOPBACK
 from miniredis.embedded.membership import Membership
+from miniredis.embedded.tcp_port import LOOPBACK
 from miniredis.redis_py.client import QuickRedis
 from miniredis.redis_py.connections import QuickAsyncConnection, QuickSocketConnection
 from miniredis.redis_py.pools import QuickAsyncPool, QuickPool
@@ -39,11 +39,19 @@ class TcpConnection(QuickSocketConnection, redis.Connection):
     pass
 
 
-class AsyncTcpConnection(QuickAsyncConnection, redis.asyncio.Connection):
+class AsyncConnection(QuickAsyncConnection):
+    if redis.VERSION[:2] < (5, 1):
+
+        async def can_read_destructive(self) -> bool:
+            """Without hiredis these versions report a closed connection as b"", which their pool takes for False."""
+            return await super().can_read_destructive() is not False  # type: ignore[misc]
+
+
+class AsyncTcpConnection(AsyncConnection, redis.asyncio.Connection):
     pass
 
 
-class AsyncUnixConnection(QuickAsyncConnection, redis.asyncio.UnixDomainSocketConnection):
+class AsyncUnixConnection(AsyncConnection, redis.asyncio.UnixDomainSocketConnection):
     pass
 
 
@@ -70,18 +78,6 @@ class Pool(QuickPool):
 
 class AsyncPool(QuickAsyncPool):
     membership: Membership
-
-    def make_connection(self) -> Any:
-        connection: Any = super().make_connection()  # type: ignore[no-untyped-call]
-        if redis.VERSION < (5, 1):
-            # Without hiredis these versions report a closed connection as b"", which their pool takes for False.
-            can_read = connection.can_read_destructive
-
-            async def can_read_or_is_closed() -> bool:
-                return await can_read() is not False
-
-            connection.can_read_destructive = can_read_or_is_closed
-        return connection
 
     async def prepare_connection(self, *args: Any, **kwargs: Any) -> Any:
         failures = 0
@@ -167,5 +163,6 @@ def _raise_if_lasting(membership: Membership, problem: redis.ConnectionError, fa
         is_missing = str(problem).startswith("Connection closed by server")
     if not is_missing or failures == MAX_ATTEMPTS:
         raise problem
+    membership.revive()
     if membership.failure is not None:
         raise redis.ConnectionError(str(membership.failure)) from problem

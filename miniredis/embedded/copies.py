@@ -30,8 +30,7 @@ def copy_data(source: str, target: str, directives: Directives, may_refer: bool 
     directives = {**_copy_settings(folder, target), **directives}
     snapshot, prefix, log = (file_name(directives, name) for name in names.FILE_NAMES)
     os.stat(source)
-    signs = [snapshot, prefix, log, os.path.join(PRIVATE_FOLDER, "users.lock")]
-    if not any(exists(os.path.join(source, name)) for name in signs):
+    if not has_database(source, directives):
         raise FileNotFoundError(errno.ENOENT, "there is no database in it")
     is_unlogged = folder.may_be_served() and not exists(os.path.join(source, log, prefix + names.LOCK))
     if is_unlogged and _has_backed_up(folder, target):
@@ -45,6 +44,12 @@ def copy_data(source: str, target: str, directives: Directives, may_refer: bool 
     has_log = any(exists(os.path.join(target, name)) for name in (log, prefix))
     # With the log on, the server would copy the snapshot as its base.
     return {} if has_log or any(word_of(directives, name, "0") != "0" for name in LIMITS) else {"appendonly": [["no"]]}
+
+
+def has_database(path: str, directives: Directives) -> bool:
+    """Whether a folder has data files, or was opened before.  Raises `OSError`."""
+    signs = [*(file_name(directives, name) for name in names.FILE_NAMES), os.path.join(PRIVATE_FOLDER, "users.lock")]
+    return any(exists(os.path.join(path, name)) for name in signs)
 
 
 def _has_backed_up(folder: Folder, target: str) -> bool:

@@ -12,13 +12,13 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet, finalize
 
-from miniredis.data_folder.folder import Purpose
+from miniredis.data_folder.folder import Folder, Purpose
 from miniredis.embedded import places
-from miniredis.embedded.channel import LOOPBACK
 from miniredis.embedded.errors import OpenError
 from miniredis.embedded.keywords import NO_SNAPSHOT, directives_of, opens_port
 from miniredis.embedded.launch import log_warning
 from miniredis.embedded.membership import Membership
+from miniredis.embedded.tcp_port import LOOPBACK
 
 if TYPE_CHECKING:
     import redis
@@ -29,11 +29,10 @@ MAX_LINGER_S: Final = 365 * 24 * 3600
 
 def open(
     path: str | os.PathLike[str],
-    /,
     *,
     readonly: bool = False,
     linger: float | None = None,
-    snapshot: bool = True,
+    snapshot: bool | None = None,
     override: bool = False,
     **directives: object,
 ) -> Database:
@@ -48,19 +47,21 @@ def open(
     so that the next `open` is quick.  With `snapshot=False` the last close writes no dump.rdb if the log has all data.
 
     Raises `OpenError` with the cause, also if another process has the database open with another value of a keyword.
-    With `override` the values of this call replace those of the others, as reloaders and notebooks need it.
+    With `override` the values of this call replace those of the others, as reloaders and notebooks need it.  If a
+    value needs a new server and no other process has the database open, the server is restarted.
     """
     for keyword, flag in (("readonly", readonly), ("snapshot", snapshot), ("override", override)):
-        if not isinstance(flag, int):
+        if not isinstance(flag, int) and not (keyword == "snapshot" and flag is None):
             raise TypeError(f"{keyword} must be True or False, not {type(flag).__name__}")
-    if not snapshot:
-        directives[NO_SNAPSHOT] = True
     if linger is not None:
         if isinstance(linger, bool) or not isinstance(linger, int | float):
             raise TypeError(f"linger must be a number of seconds, not {type(linger).__name__}")
         if not 0 <= linger <= MAX_LINGER_S:
             raise ValueError(f"linger must be between 0 and {MAX_LINGER_S} seconds")
-    name, given = places.name_of(path), directives_of(directives)
+    name = places.name_of(path)
+    if snapshot is not None and (not snapshot or (override and _leaves_out_snapshot(name))):
+        directives[NO_SNAPSHOT] = not snapshot
+    given = directives_of(directives)
     # This import takes half as long as the start of a server, and the first client needs it.
     membership = places.join(name, given, readonly, meanwhile=_import_redis, linger_s=linger, overrides=bool(override))
     if membership.welcome.warning:
@@ -70,6 +71,12 @@ def open(
         database._finalizer = finalize(database, membership.abandon)
         database._finalizer.atexit = False  # exit handlers may still use the database
     return database
+
+
+def _leaves_out_snapshot(name: str) -> bool:
+    with suppress(OSError, ValueError):
+        return NO_SNAPSHOT in Folder(name).kept_keywords()
+    return False
 
 
 @cache
@@ -107,8 +114,21 @@ class Database:
         return self._name
 
     @property
+    def tcp_url(self) -> str:
+        """The address for libraries that take a URL: `redis://:SECRET@127.0.0.1:PORT/0`.
+
+        The port opens at the first use, and only the secret lets a client in.  The URL is the same in all processes,
+        and stays valid as long as any of them has the database open, also if the server is killed.  Raises `OpenError`.
+        """
+        membership = self._open_membership()
+        if not membership.socket_path:
+            return self.url
+        self._detach_finalizer()
+        return membership.tcp_url()
+
+    @property
     def url(self) -> str:
-        """The address for libraries that take a URL: `unix://...`, on Windows `redis://...` with a password.
+        """The address of the Unix socket, `unix://...`, which needs no port.  On Windows it is `tcp_url`.
 
         It stays valid as long as any process has the database open, also if the server is killed.
         """

@@ -20,6 +20,8 @@ REFUSED: Final = {
 WITHHELD: Final = "withheld"
 #: `snapshot=False` is passed on and kept like a directive, but is none.
 NO_SNAPSHOT: Final = "no-snapshot"
+#: The keywords of `open` that are no directives.
+OWN_KEYWORDS: Final = ("path", "readonly", "linger", "snapshot", "override")
 
 
 def opens_port(directives: Directives) -> bool:

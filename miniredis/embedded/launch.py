@@ -32,15 +32,15 @@ no_fork: Final = threading.RLock()
 
 
 def launch(
-    folder: Folder, directives: Directives, knows_secrets: bool, sockets: Sockets | None = None
+    folder: Folder, directives: Directives, knows_secrets: bool, sockets: Sockets | None = None, lock: int | None = None
 ) -> BinaryIO | None:
     """Start a server and return the pipe for `await_start`.  Raises `OSError`.
 
     Without `sockets` it listens on loopback ports.  Returns None if there is a server, or if one of the processes that
-    know its passwords has to start the next.
+    know its passwords has to start the next.  A caller that has the server's lock hands it over as `lock`.
     """
     with no_fork, ExitStack() as passed:
-        lock = folder.lock_server()
+        lock = folder.lock_server() if lock is None else lock
         if lock is None:
             return None
         passed.callback(os.close, lock)

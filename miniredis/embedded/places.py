@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis.data_folder.folder import Directives, Folder, Purpose
+from miniredis.embedded.channel import ALREADY_OPEN
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.launch import no_fork
 from miniredis.embedded.membership import LOST, Membership
@@ -36,7 +37,7 @@ def name_of(path: str | os.PathLike[str]) -> str:
         if given == MEMORY:
             return MEMORY
         if url := URL.match(given):  # the rest may have a password
-            raise OpenError(f"{url[0]}...", "it is a URL, not a folder; redis-cli or redis-py connect to a server")
+            raise OpenError(f"{url[0]}...", "it is a URL, not a folder; redis.from_url connects to a server")
         given = os.path.expanduser(given)
     try:
         return os.path.realpath(given)
@@ -55,7 +56,12 @@ def join(
     """Open the database that `name_of` has named.  Raises `OpenError`."""
     if name != MEMORY and not readonly:
         membership = Membership(Folder(name), directives, linger_s, overrides)
-        membership.join(meanwhile)
+        try:
+            membership.join(meanwhile)
+        except OpenError as problem:
+            if not (overrides and problem.cause.startswith(ALREADY_OPEN)):
+                raise
+            membership.join_anew()
         return membership
     if name == MEMORY and readonly:
         raise OpenError(name, "it starts empty, so it cannot be read-only")

@@ -47,7 +47,8 @@ def auth(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)
     if len(argv) > 3:
         raise syntax_error()
-    if len(argv) == 2 and engine.acl.default.no_password:
+    has_secret = session_of(ctx).connection.local in engine.acl.port_secrets
+    if len(argv) == 2 and engine.acl.default.no_password and not has_secret:
         raise error(
             b"AUTH <password> called without any password configured for the default user. "
             b"Are you sure your configuration is correct?"

@@ -93,8 +93,9 @@ class SessionProtocol(Protocol):
         connection.is_unix = isinstance(host, UNIXAddress)
         connection.is_tls = getattr(transport, "is_tls", False)
         _set_addresses(connection, peer, host)
-        if connection.local in factory.engine.acl.private_addresses:
-            factory.engine.acl.begin(connection.session)  # again, now that its address is known
+        acl = factory.engine.acl
+        if connection.local in acl.private_addresses or connection.local in acl.port_secrets:
+            acl.begin(connection.session)  # again, now that its address is known
         self._first_peer = None if below is transport else peer
         factory.protocols[self] = None
         if isinstance(below, HubTransport):

@@ -13,6 +13,9 @@
 Without a login, pages with data and unknown paths answer 401.  Requests with an unknown Host, or from a page of another
 origin, are refused before anything else is checked.  If the default user has no password, people at the server's
 machine are logged in as that user automatically; from other machines a password is always required.
+
+The port of `miniredis console` has a secret, which the engine checks as the default user's password.  The link that the
+program prints is `/login?secret=...`.
 """
 
 from __future__ import annotations
@@ -64,7 +67,8 @@ SECURITY_HEADERS: Final = {
 NO_PASSWORD_HERE: Final = "The default user has no password: everybody on this machine can use this console. "
 SET_PASSWORD: Final = "Set a password with CONFIG SET requirepass."
 #: The server of a folder may restart at any time, and then forgets what CONFIG SET did.
-PASS_PASSWORD: Final = "Pass requirepass= to miniredis.open, and start all processes of the application again."
+PASS_PASSWORD: Final = "Use `miniredis console PATH` instead of web_port=, or pass requirepass= to miniredis.open."
+OPEN_LINK: Final = "Open the link that `miniredis console` has printed."
 NO_PASSWORD_THERE: Final = (
     "The default user has no password, so it can only be used on the machine of the server. From other machines, "
     "log in as a user with a password."
@@ -90,8 +94,15 @@ class Console:
         self.live = LiveFigures(engine, figures, reactor)
         self.assets = Assets()
         self.uploads = Uploads(self.factory, reactor)
-        #: Browsers send cookies to all ports of a host, so each server needs a cookie name of its own.
-        self.cookie = f"miniredis-{engine.config.int('web-port')}".encode()
+        self.port = engine.config.int("web-port")
+        #: Whether its port has a secret.
+        self.needs_link = False
+        self.is_closed = False
+
+    @property
+    def cookie(self) -> bytes:
+        """Browsers send cookies to all ports of a host, so each console needs a cookie name of its own."""
+        return f"miniredis-{self.port}".encode()
 
     def root(self) -> Resource:
         """The tree of pages for web-port."""
@@ -111,6 +122,7 @@ class Console:
 
     def close(self) -> None:
         """End all logins and close their WebSockets."""
+        self.is_closed = True
         self.logins.end_all()
         self.live.stop()
 
@@ -121,7 +133,7 @@ class Console:
         return self.logins.find(cookie.decode("latin-1")) if cookie else None
 
     def has_no_password(self) -> bool:
-        return not self.engine.acl.needs_authentication()
+        return not (self.needs_link or self.engine.acl.needs_authentication())
 
     def is_here(self, request: Request) -> bool:
         """Whether the request comes from the server's machine."""
@@ -193,6 +205,8 @@ class ConsolePage(Page):
     def render(self, request: Request) -> Any:
         for name, value in SECURITY_HEADERS.items():
             request.setHeader(name.encode(), value.encode())
+        if self.console.is_closed:  # a connection outlasts its port, and the secret of that port
+            return refuse(request, HTTPStatus.SERVICE_UNAVAILABLE, "The console has ended.")
         origins = [word.decode("utf-8", "replace") for word in self.console.engine.config.words("web-origins")]
         host = header(request, "host")
         if not host_is_ours(host, origins):
@@ -240,7 +254,7 @@ class Root(Nowhere):
 
     def get(self, request: Request, login: Login | None) -> Any:
         console = self.console
-        notice = ""
+        notice = OPEN_LINK if console.needs_link and login is None else ""
         if console.has_no_password():
             if console.is_here(request):
                 notice = NO_PASSWORD_HERE + (PASS_PASSWORD if console.engine.acl.private_addresses else SET_PASSWORD)
@@ -259,15 +273,18 @@ class LoginPage(ConsolePage):
     is_open = True
 
     def get(self, request: Request, login: Login | None) -> Any:
+        if self.console.needs_link and (secret := field(request, "secret")):
+            return self._log_in(request, "default", secret)
         return redirect_home(request)
 
     def post(self, request: Request, login: Login | None) -> Any:
+        return self._log_in(request, field(request, "user") or "default", field(request, "password"))
+
+    def _log_in(self, request: Request, user: str, password: str) -> Any:
         peer = address_of(request.getClientAddress())
         if self.console.logins.must_wait(peer):
             request.setHeader(b"retry-after", b"60")
             return login_page(self.console, request, HTTPStatus.TOO_MANY_REQUESTS, "Too many failures: wait a minute.")
-        user = field(request, "user") or "default"
-        password = field(request, "password")
         self.console.try_login(request, user, password).addCallback(self._tried, request, user, password).addErrback(
             broken, request, self.console.engine
         )

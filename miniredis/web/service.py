@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
@@ -11,7 +11,7 @@ from twisted.application.service import Service
 from twisted.internet.error import CannotListenError
 
 from miniredis.dispatch.executor import Engine
-from miniredis.server.endpoint import close_ports
+from miniredis.server.endpoint import close_port, close_ports
 from miniredis.server.listener import ListenFailed, bind_addresses, skip_optional
 from miniredis.web.figures import ProcessFigures
 from miniredis.web.origin import is_loopback
@@ -85,6 +85,26 @@ class WebService(Service):
                 self.engine.log(
                     "warning", "The console is open to the network, unencrypted: put a proxy with TLS before it."
                 )
+
+    def add_console(self, host: str, port: int) -> tuple[int, Callable[[], None]]:
+        """Serve a console that no directive describes.  Raises `CannotListenError`.
+
+        Returns its port, which the system chooses for 0, and the function that ends it.
+        """
+        from miniredis.web.console import Console
+        from miniredis.web.site import QuietSite
+
+        console = Console(self.engine, self.reactor, self.figures)
+        listening = self.reactor.listenTCP(port, QuietSite(console.root(), self.reactor), interface=host)
+        port = console.port = listening.getHost().port
+        console.needs_link = True
+        self.engine.log("notice", f"HTTP (miniredis console) at http://{host}:{port}/")
+
+        def stop() -> None:
+            close_port(listening)
+            console.close()
+
+        return port, stop
 
     def stopService(self) -> None:
         """Close the ports, and end all logins of the console."""

@@ -47,9 +47,11 @@ def test_a_special_name_is_a_folder_only_if_that_exists(temporary: Path, monkeyp
         assert name_of(name) == str(temporary.parent / name)
 
 
-def test_what_cannot_be_opened_leaves_no_folder(temporary: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert shell(["redis://:secret@localhost:1", "ping"]) == 1
-    assert "redis://...: it is a URL" in capsys.readouterr().err
+def test_what_cannot_be_opened_leaves_no_folder(temporary: Path) -> None:
+    with pytest.raises(miniredis.OpenError, match=r"redis://\.\.\.: it is a URL"):
+        miniredis.open("redis://:secret@localhost:1")
+    with pytest.raises(miniredis.OpenError, match="Did you mean readonly"):
+        miniredis.open("new/below", read_only=True)
     assert shell(["--readonly", "missing", "ping"]) == 1
     for name, cause in ((".", "no database"), (":memory:", "starts empty")):
         with pytest.raises(miniredis.OpenError, match=cause):

@@ -21,7 +21,6 @@ import redis
 import miniredis
 from embedded.processes import eventually, has_ended, is_served, kill_server, output_of, server_pid
 from miniredis import operating_system
-from miniredis.embedded import channel
 from miniredis.embedded.keywords import directives_of
 
 from oracle.servers import free_port
@@ -227,7 +226,7 @@ def test_ports_and_password_are_kept_by_the_next_server_but_not_after_the_last_c
     port, web_port = free_port(), free_port()
     first = miniredis.open(tmp_path, port=port, web_port=web_port, requirepass="p@ss/ word")
     with miniredis.open(tmp_path) as db:
-        with pytest.raises(miniredis.OpenError, match=r"another value of requirepass$"):
+        with pytest.raises(miniredis.OpenError, match=r"another value of requirepass; a new value needs"):
             miniredis.open(tmp_path, requirepass="other")
         first.close()
         kill_server(db)
@@ -318,7 +317,7 @@ def test_without_unix_sockets_a_loopback_port_needs_the_secret(tmp_path: Path, m
         with pytest.raises(redis.AuthenticationError):
             redis.Redis.from_url(f"redis://127.0.0.1:{port}").ping()
         for line in (b'{"secret": "guess"}\n', b"[]\n", b"PING\r\n"):
-            with socket.create_connection((channel.LOOPBACK, int(control))) as stranger:
+            with socket.create_connection(("127.0.0.1", int(control))) as stranger:
                 stranger.sendall(line)
                 assert stranger.recv(100) == b""
         client.set("key", 1)

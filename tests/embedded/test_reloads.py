@@ -5,13 +5,14 @@ from __future__ import annotations
 import gc
 import os
 import pickle
+import socket
 from pathlib import Path
 
 import pytest
 import redis
 
 import miniredis
-from embedded.processes import eventually, has_ended, kill_server, server_pid
+from embedded.processes import eventually, has_ended, is_served, kill_server, server_pid, start_program
 from miniredis.app.shell.main import main as shell
 
 from oracle.servers import free_port
@@ -31,13 +32,90 @@ def test_override_replaces_the_value_of_others_also_for_the_next_server(tmp_path
             assert old.client().config_get("hz") == {"hz": "20"}
 
 
-@pytest.mark.parametrize("keywords", [{"databases": 32}, {"requirepass": "new"}, {"masterauth": "new"}])
-def test_a_refused_override_changes_nothing(shared: miniredis.Database, keywords: dict[str, object]) -> None:
-    with miniredis.open(shared.path, hz=20, masterauth="old"):
-        with pytest.raises(miniredis.OpenError, match=next(iter(keywords))):
-            miniredis.open(shared.path, hz=30, override=True, **keywords)
-        assert shared.client().config_get("hz") == {"hz": "20"}
-        miniredis.open(shared.path, hz=20).close()
+HOLDER = """
+import sys, miniredis
+miniredis.open(sys.argv[1])
+print(flush=True)
+input()
+"""
+
+
+@pytest.mark.medium
+def test_beside_another_process_a_refused_override_changes_nothing(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path, hz=20, masterauth="old") as db, start_program(HOLDER, tmp_path) as other:
+        other.stdout.readline()
+        pid = server_pid(db)
+        for keywords in {"databases": 32}, {"requirepass": "new"}:
+            with pytest.raises(miniredis.OpenError, match=f"{next(iter(keywords))}.*in all other processes"):
+                miniredis.open(tmp_path, hz=30, override=True, **keywords)
+            assert db.client().config_get("hz") == {"hz": "20"}
+            miniredis.open(tmp_path, hz=20).close()
+        other.communicate("\n")
+        assert server_pid(db) == pid
+
+
+@pytest.mark.medium
+def test_all_processes_give_a_changed_password_to_the_next_server(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path, masterauth="old") as first, miniredis.open(tmp_path) as db:
+        first.close()
+        miniredis.open(tmp_path, masterauth="new").close()
+        eventually(lambda: db._membership.welcome.secrets == {"masterauth": [["new"]]})
+        kill_server(db)
+        assert db.client().config_get("masterauth") == {"masterauth": "new"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("others", [{}, {"linger": 100}, {"appendonly": False, "save": ""}], ids=str)
+def test_alone_a_process_overrides_any_keyword_and_keeps_its_handles(tmp_path: Path, others: dict[str, object]) -> None:
+    with miniredis.open(tmp_path, databases=4, hz=20, masterauth="old", **others) as old:
+        client, tcp_url = old.client(), old.tcp_url
+        client.set("key", "kept")
+        with pytest.raises(miniredis.OpenError, match=r"databases.*override=True"):
+            miniredis.open(tmp_path, databases=8)
+        with miniredis.open(tmp_path, databases=8, masterauth="new", override=True, linger=0) as new:
+            assert new.tcp_url == tcp_url
+        expected = {"databases": "8", "hz": "20", "masterauth": "new"}
+        assert client.get("key") == b"kept" and client.config_get(*expected) == expected
+        kill_server(old)
+        with redis.from_url(tcp_url) as by_url:
+            assert by_url.config_get(*expected) == expected
+    assert not is_served(tmp_path)
+
+
+@pytest.mark.slow
+def test_after_an_override_that_cannot_start_the_old_keywords_hold(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path) as db, socket.create_server(("127.0.0.1", 0)) as taken:
+        miniredis.open(tmp_path, hz=20).close()
+        db.client().set("key", 1)
+        with pytest.raises(miniredis.OpenError, match="already in use"):
+            miniredis.open(tmp_path, web_port=taken.getsockname()[1], override=True)
+        assert (db.client().get("key"), db.client().config_get("hz")) == (b"1", {"hz": "20"})
+        with miniredis.open(tmp_path, requirepass="new", override=True):
+            assert ":new@" in db.url and db.client().ping()
+
+
+@pytest.mark.medium
+def test_override_turns_the_last_snapshot_on_again(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path, snapshot=False) as db, miniredis.open(path=tmp_path, snapshot=True, override=True):
+        db.client().set("key", 1)
+    assert (tmp_path / "dump.rdb").exists()
+
+
+@pytest.mark.parametrize(
+    ("keyword", "advice"),
+    [
+        ("read_only", "Did you mean readonly?"),
+        ("ro", "Did you mean readonly?"),
+        ("overide", "Did you mean override?"),
+        ("maxmemory_polcy", "Did you mean maxmemory_policy?"),
+        ("web_password", "requirepass sets the password of clients and of the console."),
+        ("no_save", "There is no keyword no_save."),
+    ],
+)
+def test_advice_for_an_unknown_keyword_is_not_less_safe(shared: miniredis.Database, keyword: str, advice: str) -> None:
+    with pytest.raises(miniredis.OpenError) as refused:
+        miniredis.open(shared.path, **{keyword: True})
+    assert refused.value.cause.endswith(advice)
 
 
 def test_a_first_password_locks_out_others_but_not_the_application(tmp_path: Path) -> None:
@@ -89,12 +167,31 @@ def test_the_error_for_a_size_says_what_to_write(shared: miniredis.Database, siz
         miniredis.open(shared.path, maxmemory=size)
 
 
-@pytest.mark.parametrize("address", ["localhost:6379", "6379", "127.0.0.1", "[::1]:6379/2", "me:secret@localhost:1"])
-def test_the_shell_makes_no_folder_of_an_address(address, tmp_path, monkeypatch, capfd) -> None:
+@pytest.mark.parametrize(
+    ("address", "cause"),
+    [
+        ("localhost:{port}", "cannot connect to localhost:"),
+        ("me:secret@127.0.0.1:{port}/2", "cannot connect to 127.0.0.1:"),
+        ("redis://:secret/x@127.0.0.1:{port}", "the URL cannot be used"),
+        ("http://127.0.0.1:{port}", "the URL cannot be used"),
+        ("cache.example.internal", "write cache.example.internal:6379 for a server"),
+    ],
+)
+def test_the_shell_makes_no_folder_of_an_address(address, cause, tmp_path, monkeypatch, capfd) -> None:
     monkeypatch.chdir(tmp_path)
-    assert shell([address, "ping"]) == 1
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        assert shell([address.format(port=closed.getsockname()[1]), "ping"]) == 1
     told = capfd.readouterr().err
-    assert "redis-cli" in told and "secret" not in told
+    assert cause in told and "secret" not in told
+    assert not os.listdir()
+
+
+@pytest.mark.parametrize("address", ["6379", "127.0.0.1", "[::1]:6379/2"])
+def test_the_shell_cannot_make_a_server_read_only(address, tmp_path, monkeypatch, capfd) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert shell(["--readonly", address, "ping"]) == 1
+    assert "are for folders" in capfd.readouterr().err
     assert not os.listdir()
 
 

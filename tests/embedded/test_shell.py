@@ -135,6 +135,20 @@ def test_wrong_options_are_named(shell: Shell) -> None:
     assert shell("-x", "PATH")[0] == 2
 
 
+def test_a_url_names_server_login_and_database(
+    shell: Shell, shared: miniredis.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    url = shared.tcp_url.removesuffix("/0")
+    secret, address = url.removeprefix("redis://:").split("@")
+    assert shell(f"{url}/2", "set", "key", "two") == (0, b"OK\n")
+    assert shell(f"{url}/2", "-n", "0", "exists", "key") == (0, b"0\n")
+    assert shell(f"{shared.url}?db=2", "get", "key") == (0, b"two\n")
+    assert shell(address, "ping")[1].startswith(b"NOAUTH")
+    assert shell(f"nobody:wrong@{address}", "ping")[1].startswith(b"Error: AUTH failed: WRONGPASS")
+    monkeypatch.setenv("REDISCLI_AUTH", secret)
+    assert shell(f"{address}/2", given=b"get key\nreset\nexists key\n") == (0, b"two\nRESET\n0\n")
+
+
 @pytest.mark.slow
 def test_it_opens_a_database_that_is_not_running(shell: Shell, tmp_path: Path) -> None:
     path = tmp_path.resolve() / "new"

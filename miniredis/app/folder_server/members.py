@@ -20,11 +20,14 @@ from twisted.internet.threads import blockingCallFromThread
 from miniredis import real_time
 from miniredis.app.folder_server.install import has_package
 from miniredis.app.folder_server.linger import Linger
+from miniredis.app.folder_server.secret_ports import SecretPorts
 from miniredis.app.folder_server.settings import Settings, Unusable
 from miniredis.app.platform import lua_warning
 from miniredis.data_folder.folder import Directives
 from miniredis.embedded import channel
-from miniredis.embedded.channel import Greeting, Welcome, is_readable
+from miniredis.embedded.channel import ALREADY_OPEN, Greeting, Welcome, is_readable
+from miniredis.embedded.errors import cause_of
+from miniredis.embedded.tcp_port import TcpPort
 from miniredis.persistence.backups.folder_backup import FolderBackups
 
 #: How long a connection to the loopback port may take to show the secret.
@@ -47,7 +50,10 @@ class Members:
         on_leave: Callable[[], None],
         retire: Callable[[], None],
         backups: FolderBackups,
+        secret_ports: SecretPorts,
     ) -> None:
+        self._id = os.urandom(8).hex()
+        self._secret_ports = secret_ports
         self._backups = backups
         self._settings = settings
         self._linger = linger
@@ -61,6 +67,15 @@ class Members:
         self._keywords: dict[socket.socket, Directives] = {}
         #: The folder with each process's copy of miniredis.
         self._installs: dict[socket.socket, str] = {}
+        self._tcp_port: TcpPort | None = None
+        #: The processes that shall get the TCP port when it opens.
+        self._awaiting_port: set[socket.socket] = set()
+        #: The processes that shall learn when a password changes, with the passwords that they know.
+        self._known_secrets: dict[socket.socket, Directives] = {}
+        #: Guards the three attributes above.
+        self._news_lock = threading.Lock()
+        #: Whether the latest process was refused with `override=True`; if it is alone, it lets this server end.
+        self.expects_restart = False
 
     def can_start_server(self) -> bool:
         """Whether the copy of miniredis of any process is still there."""
@@ -83,28 +98,87 @@ class Members:
                 real_time.clock.sleep(PAUSE_WITHOUT_DESCRIPTORS_S)
 
     def _serve(self, connection: socket.socket) -> None:
-        with connection, suppress(OSError):
-            connection.settimeout(GREETING_TIMEOUT_S)
-            greeting = channel.receive(connection, Greeting)
-            if not compare_digest(ascii(greeting.secret), ascii(self._settings.secret)):
-                return
-            connection.settimeout(None)
-            if greeting.backup:
-                channel.send(connection, self._back_up(greeting.backup))
-                return
-            refusal = ""
-            if greeting.directives or greeting.linger_s is not None:
-                refusal = blockingCallFromThread(self._reactor, self._admit, connection, greeting)
-            if self._is_retired:
-                connection.recv(1)  # the end of this server tells the process to start the next
-                return
-            if not refusal:
-                self._installs[connection] = greeting.install
-            password = self._settings.config.string("requirepass") if self._settings.has_password() else ""
-            welcome = Welcome(refusal, password, self._port, self._settings.secrets(), warning=self._warning)
-            channel.send(connection, welcome)
-            connection.recv(1)
+        with connection:
+            with suppress(OSError):
+                connection.settimeout(GREETING_TIMEOUT_S)
+                greeting, port = channel.receive_with_port(connection, Greeting)
+                if not compare_digest(ascii(greeting.secret), ascii(self._settings.secret)):
+                    return
+                connection.settimeout(None)
+                if greeting.backup:
+                    channel.send(connection, self._back_up(greeting.backup))
+                    return
+                if greeting.console_secret:
+                    self._serve_console(connection, greeting)
+                    return
+                self._serve_member(connection, greeting, port)
+            with self._news_lock:
+                self._awaiting_port.discard(connection)
+                self._known_secrets.pop(connection, None)
         self._reactor.callFromThread(self._leave, connection)
+
+    def _serve_member(self, connection: socket.socket, greeting: Greeting, port: TcpPort | None) -> None:
+        refusal = "" if port is None else self._adopt(port)
+        if not refusal and (greeting.directives or greeting.linger_s is not None):
+            refusal = blockingCallFromThread(self._reactor, self._admit, connection, greeting)
+        if not self._is_retired:  # else the end of this server tells the process to start the next
+            self.expects_restart = greeting.overrides and refusal.startswith(ALREADY_OPEN)
+            if refusal:
+                channel.send(connection, Welcome(refusal))
+            else:
+                self._welcome(connection, greeting)
+        connection.recv(1)
+
+    def _welcome(self, connection: socket.socket, greeting: Greeting) -> None:
+        self._installs[connection] = greeting.install
+        with self._news_lock:
+            welcome = self._present_welcome()
+            for other in [each for each, known in self._known_secrets.items() if known != welcome.secrets]:
+                del self._known_secrets[other]
+                with suppress(OSError):  # that process has ended
+                    channel.send(other, welcome)
+            if greeting.takes_news:
+                self._known_secrets[connection] = welcome.secrets
+                if self._tcp_port is None:
+                    self._awaiting_port.add(connection)
+            channel.send(connection, welcome, self._tcp_port if greeting.takes_news else None)
+
+    def _present_welcome(self) -> Welcome:
+        password = self._settings.config.string("requirepass") if self._settings.has_password() else ""
+        return Welcome("", password, self._port, self._settings.secrets(), warning=self._warning, server_id=self._id)
+
+    def _adopt(self, port: TcpPort) -> str:
+        """Serve the TCP port, and give all processes a copy.  Return the reason if that fails."""
+        with self._news_lock:
+            if self._tcp_port is not None:
+                port.close()
+                return ""
+            try:
+                listening = port.new_socket()
+            except OSError as problem:
+                port.close()
+                return f"its server cannot use the TCP port: {cause_of(problem)}"
+            # Without waiting: a busy script may keep the reactor, and connections wait in the backlog anyway.
+            self._reactor.callFromThread(self._secret_ports.serve_clients, listening, port.secret)
+            self._tcp_port = port
+            for connection in self._awaiting_port:
+                with suppress(OSError):  # that process has ended
+                    channel.send(connection, self._present_welcome(), port)
+            self._awaiting_port.clear()
+        return ""
+
+    def _serve_console(self, connection: socket.socket, greeting: Greeting) -> None:
+        serve = self._secret_ports.serve_console
+        try:
+            number, close = blockingCallFromThread(self._reactor, serve, greeting.console_port, greeting.console_secret)
+        except OSError as problem:
+            channel.send(connection, Welcome(cause_of(problem)))
+            return
+        try:
+            channel.send(connection, Welcome(console_port=number))
+            connection.recv(1)
+        finally:
+            self._reactor.callFromThread(close)
 
     def _back_up(self, temporary: str) -> Welcome:
         if not os.path.isfile(temporary) or os.path.getsize(temporary):
@@ -117,6 +191,9 @@ class Members:
     def _admit(self, connection: socket.socket, greeting: Greeting) -> str:
         """Apply the keywords; return the reason if they are refused."""
         if self._is_retired:
+            return ""
+        if greeting.server_id == self._id:  # it has come for the TCP port, and must not undo a CONFIG SET
+            self._keywords[connection] = self._settings.current(greeting.directives)
             return ""
         if self._is_lingering() and greeting.directives != self._settings.keywords:
             # The last close would have ended the old keywords, and some cannot change while a server runs.

@@ -15,6 +15,7 @@ from miniredis.app.folder_server.install import InstallWatch
 from miniredis.app.folder_server.linger import Linger
 from miniredis.app.folder_server.members import Members
 from miniredis.app.folder_server.power_cut import PowerCuts
+from miniredis.app.folder_server.secret_ports import SecretPorts
 from miniredis.app.folder_server.settings import Settings
 from miniredis.app.folder_server.slow_close import SlowClose
 from miniredis.app.folder_server.socket_watch import SocketWatch
@@ -25,10 +26,10 @@ from miniredis.data_folder.copying import keep_line_ends
 from miniredis.data_folder.folder import LOG_FILE, SLOW_CLOSE_NOTE, Purpose
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.write_refusals import refuse_writes
-from miniredis.embedded.channel import LOOPBACK, READY, WARNING, Launch
+from miniredis.embedded.channel import READY, WARNING, Launch
 from miniredis.embedded.errors import cause_of
-from miniredis.embedded.keywords import NO_SNAPSHOT
 from miniredis.embedded.sockets import Sockets
+from miniredis.embedded.tcp_port import LOOPBACK, LOOPBACK_PORTS, PORT_ATTEMPTS
 from miniredis.operating_system import LockMode, replace_file
 from miniredis.persistence.backups.folder_backup import FolderBackups
 from miniredis.persistence.stop_steps import StopStep
@@ -36,9 +37,6 @@ from miniredis.scripting.runner import ScriptRunner
 from miniredis.server.listener import UnixSessionPort
 from miniredis.server.protocol import SessionFactory
 
-#: Below the ports that systems give to outgoing connections, so that a port is still free after a restart.
-LOOPBACK_PORTS: Final = range(20_000, 32_768)
-PORT_ATTEMPTS: Final = 100
 #: A larger log file is renamed at the start, and replaces the one before it.
 MAX_LOG_BYTES: Final = 1 << 20
 #: The last close rewrites an append-only file that has at least so many bytes, and so many times those of the data.
@@ -147,8 +145,16 @@ class EmbeddedProcess(ServerProcess):
             refuse_writes(self.server.engine.admission, "reading", b"READONLY The database was opened read-only.")
         self.server.persistence.persistence.live.count_growth_from_base()
         self._delete_expired()
+        ports = SecretPorts(self.server, self.reactor)
         self._members = Members(
-            self._settings, self._linger, self._port, self.reactor, self._stop_if_unused, self._retire, self._backups
+            self._settings,
+            self._linger,
+            self._port,
+            self.reactor,
+            self._stop_if_unused,
+            self._retire,
+            self._backups,
+            ports,
         )
         for control in controls:
             self._members.start(control)
@@ -255,9 +261,12 @@ class EmbeddedProcess(ServerProcess):
         """A program that only reads need not wait for a snapshot."""
         self.server.answer_rest()
         persistence = self.server.persistence.persistence
-        is_unwanted = NO_SNAPSHOT in self._settings.keywords and persistence.live.is_log_current()
+        is_restart = self._members is not None and self._members.expects_restart
+        is_unwanted = not self._settings.wants_snapshot() and persistence.live.is_log_current()
         if self._is_unused and (is_unwanted or persistence.is_snapshot_current()):
             self.server.prepare_stop(save=False)
+        elif self._is_unused and is_restart and not self.config.flag("appendonly"):
+            self.server.prepare_stop(save=True)  # also without save points: the application has not closed its data
         elif self._is_unused and persistence.live.is_log_current():
             self._slow_close = SlowClose(self.config.string("dbfilename"), self.server.engine.time.monotonic_ns())
 

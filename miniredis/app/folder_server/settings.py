@@ -26,8 +26,9 @@ from miniredis.data_folder.settings import (
     read_settings,
     settings_text,
 )
-from miniredis.embedded.channel import LOOPBACK, Launch
-from miniredis.embedded.keywords import NO_SNAPSHOT, WITHHELD
+from miniredis.embedded.channel import ALREADY_OPEN, Launch
+from miniredis.embedded.keywords import NO_SNAPSHOT, OWN_KEYWORDS, WITHHELD
+from miniredis.embedded.tcp_port import LOOPBACK, SECRET_BYTES
 
 #: Where these differ from a server's defaults.
 DEFAULTS: Final[Directives] = {
@@ -39,8 +40,12 @@ DEFAULTS: Final[Directives] = {
     # Each start reads the log, so it is kept short.
     "auto-aof-rewrite-min-size": [["8mb"]],
 }
-SECRET_BYTES: Final = 24
-NEEDS_RESTART: Final = "a new value needs a new server, so close the database in all processes first"
+REPLACES: Final = "miniredis.open(..., override=True) replaces it"
+RESTARTS: Final = (
+    "a new value needs a new server, which miniredis.open(..., override=True) starts if no other process has the "
+    "database open"
+)
+OTHERS_REMAIN: Final = "a new value needs a new server, so close the database in all other processes first"
 #: Keeps the loopback ports' password, and the files of running processes, out of a repository.
 GIT_IGNORE: Final = f"*\n!{SETTINGS_FILE}\n"
 
@@ -70,6 +75,10 @@ class Settings:
         """Whether `db.url` has a password.  One that only CONFIG SET gave is not part of it."""
         return bool(self.secret) or _names_password(self.keywords)
 
+    def wants_snapshot(self) -> bool:
+        """False after `snapshot=False`."""
+        return self.keywords.get(NO_SNAPSHOT) != [["yes"]]
+
     def _secret(self) -> str:
         known = self.folder.read("secret")
         if len(known) != 2 * SECRET_BYTES or not known.isalnum():  # a power cut can leave zero bytes
@@ -82,26 +91,27 @@ class Settings:
 
     def add(self, wanted: Directives, others: Iterable[Directives], overrides: bool = False) -> None:
         """Apply all keywords of one more process, or none.  Raises `Unusable`."""
+        restart = OTHERS_REMAIN if overrides else RESTARTS
         for other in others:
             for name in wanted.keys() & other.keys():
                 if _value(name, wanted) == _value(name, other):
                     continue
-                conflict = f"it is already open with another value of {name}"
+                conflict = f"{ALREADY_OPEN} with another value of {name}"
                 if _is_secret(name):  # no file has it, so the others would give the old value to the next server
-                    raise Unusable(conflict)
+                    raise Unusable(f"{conflict}; {restart}")
                 if not overrides:
-                    remedy = NEEDS_RESTART if self._is_fixed(name) else "miniredis.open(..., override=True) replaces it"
+                    remedy = restart if self._is_fixed(name) else REPLACES
                     raise Unusable(f"{conflict}: {printable(_text(other[name]))}; {remedy}")
         changes = [(name.encode(), _text(wanted[name])) for name in wanted if not self._is_in_effect(name, wanted)]
         if any(name == b"requirepass" for name, _ in changes):
-            raise Unusable("it is already open, and another requirepass would make its URL invalid")
+            raise Unusable(f"{ALREADY_OPEN}, and another requirepass would make its URL invalid; {restart}")
         if fixed := [name.decode() for name, _ in changes if self._is_fixed(name.decode())]:
-            raise Unusable(f"it is already open, and {', '.join(fixed)} cannot be set now: {NEEDS_RESTART}")
+            raise Unusable(f"{ALREADY_OPEN}, and {', '.join(fixed)} cannot be set now: {restart}")
         try:
             self.config.set_many(changes, local=True)
         except SetFailed as problem:
             names = ", ".join(name.decode() for name, _ in changes)
-            raise Unusable(f"it is already open, and {names} cannot be set now: {problem}") from problem
+            raise Unusable(f"{ALREADY_OPEN}, and {names} cannot be set now: {problem}") from problem
         self.keywords.update(wanted)
         self.keep()
 
@@ -170,7 +180,7 @@ def _configuration(directives: Directives) -> Config:
     try:
         config.load(lines)
     except ConfigError as problem:
-        raise Unusable(f"{printable(problem.line)}: {hint_for(problem) or problem}") from problem
+        raise Unusable(f"{printable(problem.line)}: {hint_for(problem, OWN_KEYWORDS) or problem}") from problem
     return config
 
 

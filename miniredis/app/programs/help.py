@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
+from collections.abc import Sequence
 from typing import Final
 
 from miniredis import REDIS_VERSION, __version__
@@ -17,6 +18,9 @@ from miniredis.config.values import with_unit
 
 #: Redis's error for an unknown directive, and for a known one with too few arguments.
 BAD_LINE: Final = b"Bad directive or wrong number of arguments"
+
+#: How similar a name must be to count as a misspelling.  At difflib's 0.6, web-password would lead to web-port.
+MISSPELLING: Final = 0.75
 
 #: What a first start is likely to need.
 COMMON_DIRECTIVES: Final = (
@@ -137,8 +141,11 @@ def sentinel_help() -> str:
     return SENTINEL_USAGE + "\n".join(lines) + "\n"
 
 
-def hint_for(problem: ConfigError) -> str:
-    """A hint to print below Redis's own error: the expected form of a value, or a similar directive name; or empty."""
+def hint_for(problem: ConfigError, keywords: Sequence[str] = ()) -> str:
+    """A hint to print below Redis's own error: the expected form of a value, or a similar directive name; or empty.
+
+    `keywords` are those that `miniredis.open` has beside the directives, if the line comes from there.
+    """
     words = problem.line.split()
     if b"#" in [word[:1] for word in words]:
         return "A comment needs a line of its own: a # after a value is part of the value."
@@ -153,10 +160,24 @@ def hint_for(problem: ConfigError) -> str:
     if (known := name.partition("=")[0]) in directives:
         start = "" if problem.where else "--"
         return f"A blank separates a directive from its value: {start}{known} {directives[known].kind.describe()}"
+    advice = _advice_for_unknown(name, list(directives), keywords)
+    if keywords:
+        return f"There is no keyword {name}. {advice}".replace("-", "_").strip()
+    return f"There is no directive {name}. {advice}".strip()
+
+
+def _advice_for_unknown(name: str, directives: list[str], keywords: Sequence[str]) -> str:
+    """A name that asks for protection must not lead to a similar directive that gives none."""
     from difflib import get_close_matches  # seldom needed
 
-    close = get_close_matches(name, directives, 1)
-    return f"There is no directive {name}." + (f" Did you mean {close[0]}?" if close else "")
+    letters = name.replace("-", "")
+    if letters == "ro" or (re.search("read?on|nowrit|immutable", letters) and not re.match("repl|slave", letters)):
+        return "Did you mean readonly?" if keywords else "A user with the rule -@write cannot write."
+    if asks_for_password := re.search("pass|secret|token", letters):
+        directives = [each for each in directives if re.search("pass|secret|auth", each)]
+    if close := get_close_matches(name, [*keywords, *directives], 1, MISSPELLING):
+        return f"Did you mean {close[0]}?"
+    return "requirepass sets the password of clients and of the console." if asks_for_password else ""
 
 
 def _hint_for_size(given: bytes) -> str:

@@ -23,7 +23,8 @@ class Subcommand(NamedTuple):
 
 
 SUBCOMMANDS: Final = {
-    "shell": Subcommand("miniredis.app.shell.main", "PATH [command]", "a prompt on the database of miniredis.open"),
+    "shell": Subcommand("miniredis.app.shell.main", "DATABASE [command]", "a prompt on a folder or a server"),
+    "console": Subcommand("miniredis.app.programs.console", "PATH", "look into a folder with a browser"),
     "import": Subcommand("miniredis.transfer.importing", "FILE [database]", "store and index a table or JSON file"),
     "export": Subcommand("miniredis.transfer.exporting", "FILE [database]", "write hashes or JSON documents to one"),
     "history": Subcommand("miniredis.persistence.history.show", "PATH", "show the times that can be restored"),

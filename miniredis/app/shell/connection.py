@@ -6,8 +6,8 @@ import socket
 from collections.abc import Iterator
 from typing import Final
 
+from miniredis.app.shell.places import Place
 from miniredis.embedded.channel import is_readable
-from miniredis.embedded.membership import Membership
 from miniredis.remote.blocking import BlockingClient
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Push, Status
@@ -28,7 +28,8 @@ class _Client(BlockingClient):
 
     def has_ended(self) -> bool:
         try:
-            return is_readable([self.socket], 0) and not self.socket.recv(1, socket.MSG_PEEK)
+            # The method of the base class looks below TLS, which cannot peek.
+            return is_readable([self.socket], 0) and not socket.socket.recv(self.socket, 1, socket.MSG_PEEK)
         except OSError:
             return True
 
@@ -36,10 +37,10 @@ class _Client(BlockingClient):
 class Connection:
     """Connects when it is needed, and then restores user, protocol and database.  Methods raise `OSError`."""
 
-    def __init__(self, membership: Membership, database: int, protocol: int) -> None:
+    def __init__(self, place: Place, database: int, protocol: int) -> None:
         self.database = database
         self.is_in_transaction = False
-        self._membership = membership
+        self._place = place
         self._protocol = protocol
         #: The last AUTH that succeeded.
         self._login: list[bytes] = []
@@ -109,9 +110,9 @@ class Connection:
             self.close()
         if self._client is not None:
             return self._client
-        client = self._client = _Client(self._membership.connect_client())
-        password = self._membership.welcome.password.encode("utf-8", "surrogateescape")
-        steps = [self._login or ([b"AUTH", password] if password else [])]
+        client = self._client = _Client(self._place.connect())
+        login = self._place.login()
+        steps = [self._login or ([b"AUTH", *login] if login else [])]
         steps.append([b"HELLO", b"3"] if self._protocol == 3 else [])
         steps.append([b"SELECT", b"%d" % self.database] if self.database else [])
         for words in filter(None, steps):

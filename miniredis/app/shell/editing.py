@@ -13,7 +13,7 @@ SECRET_WORDS: Final = (b"auth", b"auth2", b"setuser", b"masterauth", b"primaryau
 
 
 class Editing:
-    """`path` is the file of the history.  `command_names` is called at the first Tab."""
+    """`path` is the file of the history, if there is one.  `command_names` is called at the first Tab."""
 
     def __init__(self, path: str, command_names: Callable[[], list[str]]) -> None:
         self._path = path
@@ -31,14 +31,16 @@ class Editing:
         is_libedit = "libedit" in (self._readline.__doc__ or "")
         self._readline.parse_and_bind("bind ^I rl_complete" if is_libedit else "tab: complete")
         with suppress(OSError):
-            self._readline.read_history_file(path)
+            if path:
+                self._readline.read_history_file(path)
 
     def remember(self, line: str, words: list[bytes]) -> None:
         if self._readline is None or has_secret(words):
             return
         with suppress(OSError, ValueError):
             self._readline.add_history(line)
-            self._readline.write_history_file(self._path)
+            if self._path:
+                self._readline.write_history_file(self._path)
 
     def _complete(self, text: str, number: int) -> str | None:
         if self._readline.get_begidx() > 0:

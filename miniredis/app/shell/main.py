@@ -6,24 +6,24 @@ import argparse
 import os
 import sys
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from typing import Final
 
 from miniredis.app.shell.command_help import describe
 from miniredis.app.shell.connection import STREAMING, Connection
 from miniredis.app.shell.editing import Editing
 from miniredis.app.shell.output import Style, formatted
+from miniredis.app.shell.places import FolderPlace, Place, ServerPlace
 from miniredis.embedded import places
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.keywords import directives_of
-from miniredis.embedded.membership import Membership
-from miniredis.remote.addresses import is_surely_address
-from miniredis.resp.errors import ReplyError
+from miniredis.remote.addresses import is_surely_address, server_url
+from miniredis.resp.errors import ProtocolError, ReplyError
 from miniredis.resp.quoting import split_arguments
 
 DESCRIPTION: Final = """\
-Runs commands on the database of miniredis.open(PATH), whether an application has it open or not.  Without a command it
-reads commands from standard input, with the quoting of redis-cli.  The exit status is 1 if a command has failed."""
+Runs commands on a server, or on the folder of miniredis.open, whether an application has it open or not.  Without a
+command it reads commands from standard input, with the quoting of redis-cli.  The exit status is 1 if a command has
+failed."""
 HELP: Final = b"""\
 Type a command, such as SET greeting "hello world".  Tab completes its name.
   help COMMAND   what a command does
@@ -31,14 +31,13 @@ Type a command, such as SET greeting "hello world".  Tab completes its name.
   Ctrl-C         stop waiting for a reply
   quit           leave, as does Ctrl-D
 """
-NO_FOLDER: Final = "it is an address, not a folder; redis-cli connects to a server, and ./ before it makes a folder"
 INTERRUPTED: Final = 130
 
 
 def parse_options(words: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="miniredis shell", description=DESCRIPTION, allow_abbrev=False)
     add = parser.add_argument
-    add("-n", dest="database", type=int, default=0, metavar="NUMBER", help="select this database")
+    add("-n", dest="database", type=int, metavar="NUMBER", help="select this database")
     add("-3", dest="protocol", action="store_const", const=3, default=2, help="use RESP3")
     add("-x", dest="reads_argument", action="store_true", help="standard input is the command's last argument")
     add("--raw", dest="style", action="store_const", const=Style.RAW, help="plain values; the default for a pipe")
@@ -46,7 +45,8 @@ def parse_options(words: Sequence[str]) -> argparse.Namespace:
     add("--readonly", action="store_true", help="read the data of this moment, and never change the folder")
     add("--with", dest="keywords", nargs=2, action="append", default=[], metavar=("DIRECTIVE", "VALUE"),
         help="a keyword of miniredis.open that the data needs, such as databases or loadmodule")  # fmt: skip
-    add("path", metavar="PATH", help="the folder of the database; it is made if it is missing")
+    add("path", metavar="DATABASE", help="a folder, which is made if it is missing, or a server as URL or "
+        "HOST:PORT[/DB]; a password may be in REDISCLI_AUTH")  # fmt: skip
     add("command", nargs=argparse.REMAINDER, help="one command with its arguments")
     options = parser.parse_args(words)
     if options.command and options.command[0].startswith("-"):  # options may also follow the path
@@ -67,26 +67,20 @@ def _leading_options(words: list[str]) -> list[str]:
 def main(words: Sequence[str]) -> int:
     options = parse_options(words)
     try:
-        name = places.name_of(options.path)
-        if is_surely_address(options.path):
-            raise OpenError(options.path.rpartition("@")[2], NO_FOLDER)
-        is_new = name != places.MEMORY and not os.path.exists(name)
-        membership = places.join(name, directives_of(dict(options.keywords)), options.readonly)
-    except (OpenError, TypeError) as problem:
+        place = _open(options)
+    except (OpenError, TypeError, ValueError) as problem:
         _complain(f"miniredis shell: {problem}")
         return 1
     except KeyboardInterrupt:
         return INTERRUPTED
-    if is_new:
-        _complain(f"Created the database {name}")
-    connection = Connection(membership, options.database, options.protocol)
+    connection = Connection(place, place.database if options.database is None else options.database, options.protocol)
     shell = Shell(connection, options.style or (Style.TYPED if sys.stdout.isatty() else Style.RAW))
     try:
         if options.command:
             last = [sys.stdin.buffer.read()] if options.reads_argument else []
             shell.run([*map(os.fsencode, options.command), *last])
         elif sys.stdin.isatty():
-            shell.converse(os.path.basename(name), membership.folder.file("history"))
+            shell.converse(place.name, place.history)
             return 0
         else:
             shell.run_lines(sys.stdin.buffer)
@@ -102,13 +96,28 @@ def main(words: Sequence[str]) -> int:
         return 1
     finally:
         connection.close()
-        _leave(membership)
+        _leave(place)
 
 
-def _leave(membership: Membership) -> None:
+def _open(options: argparse.Namespace) -> Place:
+    """Raises `OpenError`, TypeError and ValueError."""
+    if is_surely_address(options.path) and not os.path.isdir(options.path):
+        if options.readonly or options.keywords:
+            raise ValueError("--readonly and --with are for folders; a server decides by the user what is allowed")
+        if url := server_url(options.path):
+            return ServerPlace(url)
+        raise ValueError(f"write {options.path}:6379 for a server, or ./{options.path} for a new folder")
+    name = places.name_of(options.path)
+    is_new = name != places.MEMORY and not os.path.exists(name)
+    membership = places.join(name, directives_of(dict(options.keywords)), options.readonly)
+    if is_new:
+        _complain(f"Created the database {name}")
+    return FolderPlace(membership, name)
+
+
+def _leave(place: Place) -> None:
     try:
-        with suppress(KeyboardInterrupt):  # the server saves the data without us
-            membership.leave()
+        place.close()
     except OSError as problem:
         _complain(f"Error: {problem}")
         raise SystemExit(1) from None
@@ -139,6 +148,8 @@ class Shell:
             self.connection.close()
             if words[0].lower() != b"shutdown":  # which has no reply
                 raise
+        except (ProtocolError, ValueError) as problem:
+            raise ConnectionError("the server does not speak the protocol of Redis") from problem
 
     def run_lines(self, lines: Iterable[bytes]) -> None:
         """A lost connection ends this: the commands that follow may depend on the one that was lost."""

@@ -101,6 +101,8 @@ class AccessControl(Rule):
         self._password_files: dict[bytes, dict[bytes, bytes]] = {}
         #: Local addresses whose clients need not give `requirepass`: the sockets that only a folder's owner can reach.
         self.private_addresses: set[bytes] = set()
+        #: Local addresses whose clients must first give a secret, whatever the users allow -> that secret.
+        self.port_secrets: dict[bytes, bytes] = {}
         self.default: User = self._new_default()
         self.users[DEFAULT] = self.default
 
@@ -123,8 +125,12 @@ class AccessControl(Rule):
         """Assign the default user to a new client, which is authenticated unless that user needs a password."""
         session.user = self.default
         session.user_name = DEFAULT
-        session.is_authenticated = not self.needs_authentication() or self._is_owner(session)
+        session.is_authenticated = not self.must_log_in(session) or self._is_owner(session)
         self._set_gates(session)
+
+    def must_log_in(self, session: Session) -> bool:
+        """Whether the default user or the client's port needs a password."""
+        return self.needs_authentication() or session.connection.local in self.port_secrets
 
     def _is_owner(self, session: Session) -> bool:
         """Such a client counts as having given `requirepass`, so ACL SETUSER can still shut it out."""
@@ -141,6 +147,12 @@ class AccessControl(Rule):
 
     def authenticate(self, session: Session, name: bytes, password: bytes) -> bool:
         """Log the client in as user `name` if the password is right; return whether it was.  Failures go to ACL LOG."""
+        secret = self.port_secrets.get(session.connection.local)
+        if secret is not None and name == DEFAULT and compare_digest(secret, password):
+            password = self._config.text("requirepass")  # so it is worth as much as access to a private address
+        elif secret is not None and not session.is_authenticated:
+            self._note(session, b"auth", self._context(session), b"AUTH", name)
+            return False
         if name == NODE and self._is_node(password):
             session.user = None
             session.user_name = NODE
@@ -163,7 +175,7 @@ class AccessControl(Rule):
 
     def _set_gates(self, session: Session) -> None:
         # If the default user needs no password, unauthenticated clients may run commands.
-        if session.is_authenticated or not self.needs_authentication():
+        if session.is_authenticated or not self.must_log_in(session):
             session.gates &= ~GATE_NO_AUTH
             session.decoder.authenticated = True
         else:

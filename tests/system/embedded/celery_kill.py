@@ -7,7 +7,10 @@ from celery import Celery
 from celery_tasks import add, db
 from killing import kill_server, running
 
-assert type(pickle.loads(pickle.dumps(add.backend))) is type(add.backend)
+on_socket = Celery(backend=db.url, set_as_current=False).backend
+assert type(pickle.loads(pickle.dumps(on_socket))) is type(on_socket)
+on_socket.store_result("known", 5, "SUCCESS")
+assert add.AsyncResult("known").get(timeout=60) == 5
 # With ?db= the queue stays in database 0, where earlier releases have left their tasks.
 for query, lengths in ("?db=2", (1, 0)), ("?virtual_host=2", (1, 1)):
     Celery(broker=db.url + query, set_as_current=False).send_task("other", queue="other")

@@ -10,7 +10,7 @@ from killing import eventually, kill_server
 
 async def with_kills() -> None:
     client = db.client()
-    async with Docket(url=db.url) as docket:
+    async with Docket(url=db.tcp_url) as docket:
         await docket.add(greet)("before")
         await asyncio.to_thread(kill_server)
         async with Worker(docket, reconnection_delay=timedelta(seconds=0.1)) as worker:

@@ -35,6 +35,23 @@ APPLICATIONS = {
     "langgraph_notes.py": ("langgraph", "langgraph_kill.py"),
 }
 
+#: The environment -> the functions of url_libraries.py for its libraries.
+URL_LIBRARIES = {
+    "applications": "django docket",
+    "arq": "arq",
+    "caches": "redis_py redis_py_async dogpile cashews",
+    "celery": "celery kombu",
+    "channels-redis": "channels",
+    "django-redis": "django_redis",
+    "dramatiq": "dramatiq",
+    "huey": "huey",
+    "langgraph": "langgraph langgraph_async langchain",
+    "limits": "limits limits_async",
+    "redisvl": "pydantic redisvl redisvl_async",
+    "rq": "rq",
+    "url-users": "saq aiocache",
+    "walrus": "walrus",
+}
 
 #: The last release of each minor version of redis-py, and 8.0.0, which differs on Unix sockets.
 REDIS_PY = """
@@ -70,6 +87,12 @@ def test_an_application_goes_on_after_a_kill(name: str, tmp_path: Path) -> None:
     run(*APPLICATIONS[name], tmp_path)
 
 
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("environment", nightly_except(URL_LIBRARIES, "caches", "redisvl"))
+def test_libraries_take_the_tcp_url(environment: str, tmp_path: Path) -> None:
+    run(environment, f"url_libraries.py {URL_LIBRARIES[environment]}", tmp_path)
+
+
 @pytest.mark.nightly
 @pytest.mark.timeout(400)
 def test_celery_works_off_a_backlog_that_is_larger_than_memory(tmp_path: Path) -> None:
@@ -99,8 +122,9 @@ def test_clients_behave_as_those_of_each_minor_version_of_redis_py(version: str,
     run_with(f"{redis_py(version)}:{tmp_path}", f"client_shortcuts.py {parser}", tmp_path)
 
 
-def test_an_unknown_version_of_redis_py_gets_no_shortcuts(tmp_path: Path) -> None:
-    run_with(redis_py(REDIS_PY[-1]), "client_shortcuts.py without-hiredis unknown", tmp_path)
+@pytest.mark.parametrize("kind", nightly_except(["unknown", "unknown beta"], "unknown beta"))
+def test_an_unknown_version_of_redis_py_gets_no_shortcuts(kind: str, tmp_path: Path) -> None:
+    run_with(redis_py(REDIS_PY[-1]), f"client_shortcuts.py without-hiredis {kind}", tmp_path)
 
 
 def test_the_list_of_versions_ends_with_the_pinned_redis_py() -> None:

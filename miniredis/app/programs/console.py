@@ -1,0 +1,105 @@
+"""`miniredis console PATH`: the admin console for the database of `miniredis.open`.
+
+The console runs in the folder's server, since it shows the figures of that process.  This program opens the database,
+asks the server for a console, and asks each later server again.  The console ends with this program's connection.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import signal
+import socket
+import sys
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+from miniredis.embedded import channel, places
+from miniredis.embedded.channel import Greeting, Welcome, is_readable
+from miniredis.embedded.copies import has_database
+from miniredis.embedded.errors import OpenError, cause_of
+from miniredis.embedded.keywords import directives_of
+from miniredis.embedded.membership import MAX_CONNECTS, OLDER_SERVER, RETRY_S, Membership
+from miniredis.embedded.tcp_port import LOOPBACK, SECRET_BYTES
+from miniredis.remote.addresses import is_surely_address
+
+DESCRIPTION: Final = """\
+Serves the admin console for the database of miniredis.open(PATH), whether an application has it open or not, until
+Ctrl-C.  It prints a link with a secret; nobody gets in without that."""
+NO_FOLDER: Final = "it is an address, not a folder; a server has a console if it is started with --web-port"
+#: The wait for the end of the server is interrupted this often, because Ctrl-C does not end it on Windows.
+WAKE_S: Final = 0.5
+
+
+def parse_options(words: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="miniredis console", description=DESCRIPTION, allow_abbrev=False)
+    add = parser.add_argument
+    add("path", metavar="PATH", help="the folder of the database")
+    add("--port", type=int, default=0, help="the port on 127.0.0.1 (default: any free one)")
+    add("--readonly", action="store_true", help="show the data of this moment, and never change the folder")
+    add("--with", dest="keywords", nargs=2, action="append", default=[], metavar=("DIRECTIVE", "VALUE"),
+        help="a keyword of miniredis.open that the data needs, such as databases or loadmodule")  # fmt: skip
+    options = parser.parse_args(words)
+    if not 0 <= options.port <= 65535:
+        parser.error("--port must be between 0 and 65535")
+    return options
+
+
+def main(words: Sequence[str]) -> int:
+    options = parse_options(words)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        with suppress(KeyboardInterrupt):
+            membership = _join(options)
+            try:
+                serve(membership, options.port)
+            finally:
+                membership.leave()
+    except (OpenError, TypeError, OSError) as problem:
+        print(f"miniredis console: {cause_of(problem) if isinstance(problem, OSError) else problem}", file=sys.stderr)
+        return 1
+    return 0
+
+
+def _join(options: argparse.Namespace) -> Membership:
+    if is_surely_address(options.path):
+        raise OpenError(options.path.partition("?")[0].rpartition("@")[2], NO_FOLDER)
+    name, directives = places.name_of(options.path), directives_of(dict(options.keywords))
+    if name != places.MEMORY and not has_database(name, directives):  # a typing error must not make a folder
+        raise OpenError(name, "there is no database in it" if os.path.exists(name) else "it does not exist")
+    return places.join(name, directives, options.readonly)
+
+
+def serve(membership: Membership, port: int) -> None:
+    """Ends only by an exception."""
+    secret = os.urandom(SECRET_BYTES).hex()
+    connection, port = _ask(membership, port, secret)
+    print(f"Open this link; Ctrl-C ends the console.\nhttp://{LOOPBACK}:{port}/login?secret={secret}", flush=True)
+    while True:
+        with connection:
+            while not is_readable([connection], WAKE_S):
+                pass
+        connection, port = _ask(membership, port, secret)
+        print("The server of the folder has started again; open the link again.", flush=True)
+
+
+def _ask(membership: Membership, port: int, secret: str) -> tuple[socket.socket, int]:
+    """The connection that keeps the console, and its port.  Waits for a server that restarts."""
+    for _ in range(MAX_CONNECTS):
+        if membership.failure is not None:
+            raise membership.failure
+        with suppress(ConnectionError, FileNotFoundError):
+            connection, channel_secret = membership.control_connection()
+            try:
+                channel.send(connection, Greeting(secret=channel_secret, console_secret=secret, console_port=port))
+                welcome = channel.receive(connection, Welcome)
+                if not welcome.console_port:
+                    raise OSError(welcome.refusal or f"{membership.folder.path}: {OLDER_SERVER}, or use --readonly")
+            except BaseException:
+                connection.close()
+                raise
+            return connection, welcome.console_port
+        time.sleep(RETRY_S)
+    raise OSError("the server cannot be reached")

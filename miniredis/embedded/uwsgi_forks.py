@@ -1,0 +1,27 @@
+"""uWSGI forks its workers in C, and by default runs none of Python's hooks for a fork."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from importlib import import_module
+from typing import Any
+
+
+def after_fork_of_worker(call: Callable[[], object]) -> None:
+    """Under uWSGI, let each new worker call this after the hook that the application has set."""
+    uwsgi: Any = sys.modules.get("uwsgi")
+    if uwsgi is None:
+        return
+    # A later import of this module would replace our hook.  It raises a plain Exception if uWSGI has no master.
+    with suppress(Exception):
+        import_module("uwsgidecorators")
+    earlier = getattr(uwsgi, "post_fork_hook", None)
+
+    def hook() -> None:
+        if earlier is not None:
+            earlier()
+        call()
+
+    uwsgi.post_fork_hook = hook
