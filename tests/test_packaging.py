@@ -36,6 +36,7 @@ OPTIONAL = {
     "celery": "it is taught the URLs of databases, in applications that have it",
     "kombu": "the part of Celery that reads the URL of a broker",
     "pytest": "it loads our plugin, never the other way round",
+    "uwsgidecorators": "a part of uWSGI, which is imported only in its processes",
     "valkey": "for FakeValkey: whoever asks for it has the library",
     "zstandard": "for a Python 3.14 that was built without compression.zstd",
 }

@@ -263,13 +263,14 @@ def test_a_path_that_cannot_be_a_folder_is_named(tmp_path: Path) -> None:
 def test_a_wrong_keyword_fails_the_start(tmp_path: Path) -> None:
     with pytest.raises(miniredis.OpenError, match="Did you mean appendfsync"):
         miniredis.open(tmp_path, apendfsync="always")
-    eventually(lambda: not is_served(tmp_path))
+    assert os.listdir(tmp_path) == []
 
 
 @pytest.mark.slow
 def test_a_port_in_use_fails_the_start(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken, pytest.raises(miniredis.OpenError, match="already in use"):
-        miniredis.open(tmp_path, port=taken.getsockname()[1])
+        miniredis.open(tmp_path / "new", port=taken.getsockname()[1])
+    assert os.listdir(tmp_path) == []
 
 
 def test_a_damaged_file_fails_the_start_and_stays(tmp_path: Path) -> None:

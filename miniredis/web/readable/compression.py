@@ -57,11 +57,12 @@ def _decompressor(name: str) -> tuple[Any, type[Exception]]:
         return lzma.LZMADecompressor(memlimit=1 << MAX_MEMORY_BITS), lzma.LZMAError
     if name == "LZ4":
         return Lz4Frame(), ValueError
-    zstd = None
-    with suppress(ImportError):
-        zstd = import_module("compression.zstd")
-    zstd = zstd or import_module("backports.zstd")
-    return zstd.ZstdDecompressor(options={zstd.DecompressionParameter.window_log_max: MAX_MEMORY_BITS}), zstd.ZstdError
+    for module in ("compression.zstd", "backports.zstd"):
+        with suppress(ImportError):
+            zstd = import_module(module)
+            options = {zstd.DecompressionParameter.window_log_max: MAX_MEMORY_BITS}
+            return zstd.ZstdDecompressor(options=options), zstd.ZstdError
+    raise ImportError(name)
 
 
 def _read_lz4(frame: Lz4Frame, data: bytes) -> bytes:
