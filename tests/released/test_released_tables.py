@@ -38,7 +38,7 @@ def test_a_table_is_found_by_its_values_as_in_each_release_that_was_right(server
     result, output = result_of(table, server)
     told = {each.name for each in table.columns if each.is_ambiguous and f"{each.name}=" in output}
     # Release 0.6 found a text of only stop words, at the price of other queries of 0.5 (searches.py).
-    lost = {each.name for each in table.columns if f"'{each.name}' has texts of only stop words" in output}
+    lost = {each.name for each in table.columns if f"{each.name}' has texts of only stop words" in output}
     assert {part for part, summary in result.items() if summary.startswith("wrong")} <= told | lost, (
         table.title,
         output,

@@ -136,6 +136,7 @@ def test_keys_are_found_made_changed_and_deleted(open_console: Open) -> None:
         client(b"SET", b"user:%03d" % number, b"value-%d" % number)
     client(b"HSET", b"settings", b"colour", b"green")
     browser.open("keys")
+    browser.press("//button[.//*[@title='user:']]")
     browser.wait(lambda: len(browser.driver.find_elements(By.CSS_SELECTOR, ".keylist button")) >= 100)
     browser.find("[data-search]").send_keys("settings")
     browser.wait(

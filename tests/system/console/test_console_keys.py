@@ -109,9 +109,11 @@ def test_a_folder_is_counted_and_deleted_after_a_preview(browser: Browser, clien
 
 def test_only_a_small_folder_starts_open(browser: Browser, client: SocketConnection) -> None:
     client(b"DEBUG", b"POPULATE", b"800", b"job")
-    client(b"SET", b"user:1", b"Ann")
+    client(b"MSET", b"user:1", b"Ann", b"user:2", b"Bob")
     browser.open("keys")
-    browser.wait(lambda: texts(browser, ".keylist .name") == ["job:", "user:", "1"])
+    browser.wait_for("802 keys", ".scanning")
+    browser.wait(lambda: len(texts(browser, ".keylist .name")) > 2)
+    assert texts(browser, ".keylist .name") == ["job:", "user:", "1", "2"]
 
 
 def test_pickles_are_readable_and_stay_text(browser: Browser, client: SocketConnection) -> None:
