@@ -21,7 +21,6 @@ import redis
 import miniredis
 from embedded.processes import eventually, has_ended, is_served, kill_server, output_of, server_pid
 from miniredis import operating_system
-from miniredis.embedded import channel
 from miniredis.embedded.keywords import directives_of
 
 from oracle.servers import free_port
@@ -227,7 +226,7 @@ def test_ports_and_password_are_kept_by_the_next_server_but_not_after_the_last_c
     port, web_port = free_port(), free_port()
     first = miniredis.open(tmp_path, port=port, web_port=web_port, requirepass="p@ss/ word")
     with miniredis.open(tmp_path) as db:
-        with pytest.raises(miniredis.OpenError, match=r"another value of requirepass$"):
+        with pytest.raises(miniredis.OpenError, match=r"another value of requirepass; a new value needs"):
             miniredis.open(tmp_path, requirepass="other")
         first.close()
         kill_server(db)
@@ -264,13 +263,14 @@ def test_a_path_that_cannot_be_a_folder_is_named(tmp_path: Path) -> None:
 def test_a_wrong_keyword_fails_the_start(tmp_path: Path) -> None:
     with pytest.raises(miniredis.OpenError, match="Did you mean appendfsync"):
         miniredis.open(tmp_path, apendfsync="always")
-    eventually(lambda: not is_served(tmp_path))
+    assert os.listdir(tmp_path) == []
 
 
 @pytest.mark.slow
 def test_a_port_in_use_fails_the_start(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken, pytest.raises(miniredis.OpenError, match="already in use"):
-        miniredis.open(tmp_path, port=taken.getsockname()[1])
+        miniredis.open(tmp_path / "new", port=taken.getsockname()[1])
+    assert os.listdir(tmp_path) == []
 
 
 def test_a_damaged_file_fails_the_start_and_stays(tmp_path: Path) -> None:
@@ -318,7 +318,7 @@ def test_without_unix_sockets_a_loopback_port_needs_the_secret(tmp_path: Path, m
         with pytest.raises(redis.AuthenticationError):
             redis.Redis.from_url(f"redis://127.0.0.1:{port}").ping()
         for line in (b'{"secret": "guess"}\n', b"[]\n", b"PING\r\n"):
-            with socket.create_connection((channel.LOOPBACK, int(control))) as stranger:
+            with socket.create_connection(("127.0.0.1", int(control))) as stranger:
                 stranger.sendall(line)
                 assert stranger.recv(100) == b""
         client.set("key", 1)
