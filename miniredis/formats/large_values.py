@@ -8,7 +8,7 @@ into parts, which the codecs encode; the order of members and the compression of
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final, cast
+from typing import cast
 
 from miniredis.datatypes.arrays import MAX_INDEX, SLICE_SIZE, ArrayValue, Slice
 from miniredis.datatypes.compression import Compressor
@@ -43,11 +43,11 @@ from miniredis.formats.rdb_versions import VALKEY_RDB_VERSION
 from miniredis.formats.registry import CommandSink, LargeValue, ValueRegistry
 
 #: A collection with more elements, or more than STEP_BYTES of memory, is large.
-STEP_ELEMENTS: Final = 256
+STEP_ELEMENTS: int = 256
 #: Copying a string up to this length takes about a millisecond; writers of a longer one have to wait.
-MAX_COPIED_BYTES: Final = 2 << 20
+MAX_COPIED_BYTES: int = 2 << 20
 #: Likewise for the pending entries and the message IDs of a stream.
-MAX_COPIED_ENTRIES: Final = 2000
+MAX_COPIED_ENTRIES: int = 2000
 
 
 def large_value(registry: ValueRegistry, value: object, version: int, held: HeldBytes) -> LargeValue | None:

@@ -24,12 +24,13 @@ from simulation.clock import Timer
 from simulation.contents import DEFINITIONS, state_at, whole
 from simulation.excuses import is_of_disk
 from simulation.story import shown, shown_difference
-from simulation.templates import SCRIPT
 
 #: Commands that run others.
 RUNNERS = {b"exec", b"eval", b"evalsha", b"eval_ro", b"evalsha_ro", b"fcall", b"fcall_ro"}
 HINDRANCES = (b"OOM", b"TRYAGAIN")
 UNKNOWN = object()
+#: A timer up to this time is a pause between two slices of a job.
+MAX_PAUSE_S = 0.002
 
 
 @dataclass
@@ -62,10 +63,12 @@ class PlainEngine:
         self.world = site.world
         self._timers: deque = deque()
         config = Config()
-        config.load(read_lines("\n".join(site.plan.shared_lines).encode()))
+        config.load(read_lines("\n".join(site.plan.shared_lines()).encode()))
         time = TimeSource(lambda: process.wall_us, int, self._call_later, float)
         self.engine = build_engine(config, time, Random(0), lambda level, text: None)
-        self.engine.log.write_event = lambda level, text, client, defect: defect and site.report_defect(text, defect)
+        self.engine.log.write_event = lambda level, text, client, defect: (
+            defect and site.report_defect(text, defect, None)
+        )
         self.engine.commands.import_commands(b"")
         for command in self.engine.commands:
             command.run = partial(self._run, command, command.run)
@@ -78,8 +81,6 @@ class PlainEngine:
         self.was_hindered = False
         self._dirty = 0
         self._due: deque | None = None
-        if "scripts" in site.plan.features:
-            self.execute(self.session, [b"SCRIPT", b"LOAD", SCRIPT])
 
     def new_session(self):
         session = self.engine.connect(ClientConnection())
@@ -89,7 +90,7 @@ class PlainEngine:
     def _call_later(self, delay_s: float, call) -> Timer:
         """Jobs run at once.  The server's timeouts count, so other timers never fire."""
         timer = Timer(0, call)
-        if delay_s == 0:
+        if delay_s <= MAX_PAUSE_S:
             self._timers.append(timer)
         return timer
 
@@ -99,6 +100,16 @@ class PlainEngine:
             self._timers.popleft().fire()
             self.engine.keyspace.clock.now_ms = now_ms
         return self.engine.execute(session, argv)
+
+    def ask(self, argv: list[bytes], database: int = 0, user: bytes = b"operator"):
+        """The reply to a command of a client of its own."""
+        session = self.new_session()
+        session.context.may_block, session.context.db = False, self.engine.keyspace.databases[database]
+        self.execute(session, [b"AUTH", user, b"secret"])
+        try:
+            return self.execute(session, argv)
+        finally:
+            self.engine.disconnect(session)
 
     def repeat(self, session, call: Call):
         self.calls, self.was_hindered, self._due = [], False, deque([call])

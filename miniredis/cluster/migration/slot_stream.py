@@ -38,9 +38,9 @@ from miniredis.keyspace.write_record import WriteRecord
 from miniredis.resp.bytework import mark_of_key
 
 #: The most credit that writers can save during the first snapshot.
-MAX_CREDIT_BYTES: Final = 4 << 20
+MAX_CREDIT_BYTES: int = 4 << 20
 #: Their credit when nothing waits to be sent.
-MIN_CREDIT_BYTES: Final = 32 << 10
+MIN_CREDIT_BYTES: int = 32 << 10
 #: With more unsent commands than this, writers get back only one byte in SMALL_SHARE.
 MAX_BUFFER_BYTES: Final = 16 << 20
 SMALL_SHARE: Final = 64
@@ -168,6 +168,7 @@ class SlotStream(Batches):
             if mark_of_key(self.begun, change.key) and not (can_send and key_slot(change.key) in sent_slots):
                 self._make_stale(change.db_index, change.key)
         for call in calls if can_send else []:
+            # rare: a move sends a logged command
             self._send(call)
         for database, key in [] if can_send else places:
             self._make_stale(database.index, key)
@@ -290,6 +291,7 @@ class Throttle(Rule):
 
     def hold(self, stream: SlotStream) -> None:
         if stream not in self._queues:
+            # rare: a move slows its writers
             self._queues[stream] = WaitQueue()
             self._admission.gates |= GATE_SLOT_EXPORT
 

@@ -90,6 +90,7 @@ class Patches(WriteListener):
         ctx = session.context
         ctx.keyspace.clock.now_ms = self._engine.keyspace.now_ms
         try:
+            # rare: a patch is run
             ctx.db.table.set(key, value)
             for argv in commands:
                 try:
