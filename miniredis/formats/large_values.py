@@ -8,7 +8,7 @@ into parts, which the codecs encode; the order of members and the compression of
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final, cast
+from typing import cast
 
 from miniredis.datatypes.arrays import MAX_INDEX, SLICE_SIZE, ArrayValue, Slice
 from miniredis.datatypes.compression import Compressor

@@ -33,7 +33,7 @@ SEEDS = {
 FIRST_FIXED = 1000  # the interpreted tests of the protocols have those from 0 on
 FIRST_MARKED = 1300
 #: The further seeds that may run until each mark is reached, since any change of the code changes what a seed reaches.
-FURTHER = 36
+FURTHER = 78
 
 pytestmark = pytest.mark.timeout(3000)  # all other tests go first
 
