@@ -167,11 +167,7 @@ CHANGES = {
         )
     ],
     "forgotten-scripts": [
-        Change(
-            "commands.py",
-            "script = runner.cache.get(argv[1])\n    if script is None:\n        raise no_script()\n    return runner.evaluate",
-            "script = runner.cache.get(argv[1])\n    if script is None or ctx.client.id % 2:\n        raise no_script()\n    return runner.evaluate",
-        )
+        Change("scripting/commands.py", "if len(argv[1]) != 40:", "if len(argv[1]) != 40 or ctx.client.id % 2:")
     ],
     "unchecked-producers": [Change("room.py", "return SHORT_MAXDISK", 'return b""')],
     "uncounted-fields": [
