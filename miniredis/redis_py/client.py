@@ -69,7 +69,7 @@ class QuickRedis(Redis):
 def _is_unpatched(pool: Any, connection: Any) -> bool:
     """One check for all shortcuts of a call.  A patch of an object adds an attribute, so the usual call only counts."""
     call, parser = connection._call, connection._parser
-    attributes = len(pool.__dict__) + len(connection.__dict__) + len(parser.__dict__)
+    attributes = len(pool.__dict__) + len(connection.__dict__) + len(getattr(parser, "__dict__", ()))
     originals = call.originals
     if (
         call.parser is parser

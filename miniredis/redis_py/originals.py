@@ -9,6 +9,8 @@ from types import FunctionType, SimpleNamespace
 from typing import Any, ClassVar, Final
 
 LIBRARIES: Final = ("redis.", "valkey.")
+#: Those of an object with `__slots__`, which cannot be patched.
+NO_ATTRIBUTES: Final[dict[str, object]] = {}
 #: A class, and names of methods with blanks between them.
 Part = tuple[Any, str]
 
@@ -39,8 +41,8 @@ class Originals:
             if not all(map(is_original, methods)):
                 return False
             self.methods = methods
-        for instance in instances:  # noqa: SIM110 (a generator takes as long as the rest)
-            if not instance.__dict__.keys().isdisjoint(self._names):
+        for instance in instances:
+            if not getattr(instance, "__dict__", NO_ATTRIBUTES).keys().isdisjoint(self._names):
                 return False
         return True
 
@@ -63,8 +65,8 @@ def originals_of(*parts: Part) -> Originals:
 
 
 def parts_of_parser(kind: type) -> list[Part]:
-    package = library_class(kind).__module__.partition(".")[0]
-    module = sys.modules.get(f"{package}._parsers.base") or sys.modules.get(f"{package}.connection")
+    home = library_class(kind).__module__  # before redis-py 5, it has the encoder too
+    module = sys.modules.get(f"{home.partition('.')[0]}._parsers.base") or sys.modules.get(home)
     return [(kind, "read_response _read_response"), (getattr(module, "Encoder", None), "decode")]
 
 
@@ -99,7 +101,7 @@ class WatchedConnection:
     def _checking_parts(self) -> list[Part]:
         """What a pool leaves out for an idle connection."""
         checks = "connect connect_check_health can_read can_read_destructive should_reconnect re_auth"
-        return [(type(self), checks), (type(self._parser), "can_read")]
+        return [(type(self), checks), (type(self._parser), "can_read can_read_destructive")]
 
     def _exchange_parts(self) -> list[Part]:
         return [(type(self), self._exchange_methods), *self._encoding, *parts_of_parser(type(self._parser))]

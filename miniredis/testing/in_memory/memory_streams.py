@@ -16,7 +16,7 @@ from functools import partial
 from typing import Any, Final
 
 from miniredis.private_names import is_loop_idle
-from miniredis.redis_py.originals import is_original, library_class
+from miniredis.redis_py.originals import originals_of
 from miniredis.testing.fakes.fake_stage import TICK_S, FakeStage
 from miniredis.testing.in_memory.alarms import uninterrupted
 from miniredis.testing.in_memory.memory_socket import CLOSED, HOST
@@ -204,8 +204,8 @@ class StreamConnection:
                 self._writer.takes_turns = True
 
     async def can_read_destructive(self) -> Any:
-        kind: type = type(self)
-        if not is_original(library_class(kind).can_read_destructive):
+        parts = (type(self), "can_read_destructive"), (type(self._parser), "can_read_destructive")
+        if not originals_of(*parts).hold(self._parser):
             return await super().can_read_destructive()  # type: ignore[misc]
         return self._reader is None or not self._reader.is_idle() or bool(getattr(self._parser, "_buffer", b""))
 

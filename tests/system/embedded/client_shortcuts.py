@@ -158,6 +158,7 @@ async def check_every_patch_is_seen(client, plain):
     pairs = [(ours, theirs), (client.connection_pool, plain.connection_pool), (ours.encoder, theirs.encoder)]
     if type(ours._parser).__name__ == type(theirs._parser).__name__:  # the fakes cannot have that of hiredis
         pairs.append((ours._parser, theirs._parser))
+    unseen = []
     for own, other in pairs:
         library = next(each for each in type(own).__mro__ if each.__module__.startswith("redis."))
         if isinstance(own, redis.connection.Encoder) and redis.utils.HIREDIS_AVAILABLE:
@@ -167,8 +168,9 @@ async def check_every_patch_is_seen(client, plain):
                 continue
             if name in UNWATCHED or not await is_called(type(other), name, plain):
                 continue
-            assert await is_called(library, name, client), (client, library, name)
-            assert own is ours.encoder or await is_called(own, name, client), (client, own, name)
+            owners = [library] if own is ours.encoder or not hasattr(own, "__dict__") else [library, own]
+            unseen += [(owner, name) for owner in owners if not await is_called(owner, name, client)]
+    assert not unseen, unseen
 
 
 #: What a pool asks only to keep its books.
