@@ -49,7 +49,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial waiting computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
-.PHONY: latest-compiled arm64 image mutants on-disk simulate help format-c
+.PHONY: latest-compiled arm64 image mutants on-disk simulate help help-all format-c
 .PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked nightly-simulations
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
@@ -60,62 +60,68 @@ $(RUN_VENV)/installed: $(SOURCES) tests/constraints.txt
 	@$(PYTHON) tools/install.py $(RUN_VENV)
 	@touch $@
 
-## help: this list
+# A comment with two signs describes one of the usual targets, and one with three a rarer target.
+targets-of = awk '$$1 == "$(1)" { printf "%-19s%s\n", $$2, substr($$0, length($$1 $$2) + 3) }' Makefile
+SIGN := \#
 help:
-	@awk '/^## / { printf "%-19s%s\n", $$2, substr($$0, length($$2) + 5) }' Makefile
+	@$(call targets-of,$(SIGN)$(SIGN))
+	@printf '\nOne file of tests: $(TEST_VENV)/bin/pytest FILE\nThe parts of these targets, and rarer ones: make help-all\n'
+
+help-all: help
+	@echo; $(call targets-of,$(SIGN)$(SIGN)$(SIGN))
 
 ## test: lint, types and the quick tests; needs only Python and pip
 test: lint $(CLIENT_METHODS)
 	@$(MAKE) -j 2 types quick
 	@echo "make test: all passed"
 
-## lint: ruff's rules and its format
+### lint: ruff's rules and its format
 lint: $(TEST_VENV)/installed
 	@$(TEST_VENV)/bin/ruff check .
 	@$(TEST_VENV)/bin/ruff format --check .
 
-## format-c: format the C files that FILES names; ARGS=--lines=FIRST:LAST for a part of one
+### format-c: format the C files that FILES names; ARGS=--lines=FIRST:LAST for a part of one
 format-c: $(TEST_VENV)/installed
 	@test -n "$(FILES)" || { echo "name the files: make format-c FILES=native/PART/NAME.c"; exit 2; }
 	@$(call pip,$(PY),install clang-format)
 	@$(TEST_VENV)/bin/clang-format -i $(ARGS) $(FILES)
 
-## types: mypy, strict, on the source; tests need no annotations
+### types: mypy, strict, on the source; tests need no annotations
 types: $(CLIENT_METHODS)
 	@$(TEST_VENV)/bin/mypy $(TYPED)
 
-## types-macos: the same for macOS, which lacks some names of Linux, and mypyc's translation to C for it
+### types-macos: the same for macOS, which lacks some names of Linux, and mypyc's translation to C for it
 types-macos: $(CLIENT_METHODS)
 	@$(TEST_VENV)/bin/mypy --platform darwin --cache-dir build/mypy-macos miniredis twisted/plugins
 	@$(PY) -m tools.compiler.translate build/mypyc-macos --platform darwin
 
-## types-windows: mypy for Windows
+### types-windows: mypy for Windows
 types-windows: $(CLIENT_METHODS)
 	@$(TEST_VENV)/bin/mypy --platform win32 --cache-dir build/mypy-windows miniredis twisted/plugins
 
-## windows: the pure wheel with Python for Windows under Wine, and the C code built by MinGW-w64
+### windows: the pure wheel with Python for Windows under Wine, and the C code built by MinGW-w64
 windows: $(CLIENT_METHODS)
 	@rm -rf build/wine/exchange
 	@$(PYTHON) tests/windows/wine.py $(ARGS)
 	@$(if $(strip $(ARGS)),:,PYTHONPATH=.:tests $(PY) tests/windows/exchange.py build/wine/exchange)
 
-## quick: the tests that take little time and need no other program, interpreted
+### quick: the tests that take little time and need no other program, interpreted
 quick: $(CLIENT_METHODS)
 	@mkdir -p build/coverage && rm -f build/coverage/quick*
 	@MAKEFLAGS= PYTHONPATH=. COVERAGE_FILE=$(CURDIR)/build/coverage/quick $(call tier,quick $(PARALLEL) $(TRACED))
 
-## extended: the slow tests and those that need a C compiler or real servers, interpreted
+### extended: the slow tests and those that need a C compiler or real servers, interpreted
 extended: $(CLIENT_METHODS) $(TEST_VENV)/complete
 	@mkdir -p build/coverage && rm -f build/coverage/extended*
 	@MAKEFLAGS= PYTHONPATH=. COVERAGE_FILE=$(CURDIR)/build/coverage/extended $(call tier,extended $(PARALLEL) $(TRACED))
 
-## coverage: the gates, on what quick and extended have recorded with COVERAGE=1
+### coverage: the gates, on what quick and extended have recorded with COVERAGE=1
 coverage: $(TEST_VENV)/installed
 	@$(PY) -m coverage combine --rcfile=setup.cfg -q --keep build/coverage/quick build/coverage/extended
 	@$(PY) -m coverage json --rcfile=setup.cfg -q
 	@$(PY) tests/coverage_gate.py build/coverage/coverage.json
 
-## unit: quick and extended with coverage, and its gates
+### unit: quick and extended with coverage, and its gates
 unit:
 	@$(MAKE) quick COVERAGE=1
 	@$(MAKE) extended COVERAGE=1
@@ -127,7 +133,7 @@ compiled: build/compiled/installed $(TEST_VENV)/complete
 
 ON_DISK := $(addprefix tests/,commands modules scripting oracle/datatypes oracle/modules oracle/search)
 
-## on-disk: the tests of commands and their comparisons with real servers, with all values on disk before each command
+### on-disk: the tests of commands and their comparisons with real servers, with all values on disk before each command
 on-disk: build/compiled/installed $(TEST_VENV)/complete
 	@PYTHONPATH=build/compiled:tests $(PY) -P -m pytest --no-skips -q -p no:cacheprovider -p values_on_disk --compiled \
 	$(PARALLEL) -m 'not slow and not nightly' $(ON_DISK) $(ARGS)
@@ -160,7 +166,7 @@ $(TEST_VENV)/system: $(TEST_VENV)/complete
 	@sh tests/debian_packages.sh chromium chromium-driver systemd libseccomp2 iproute2 $$(command -v npm >/dev/null || echo nodejs npm)
 	@touch $@
 
-## system: real clients and real processes, and more seeds of each simulation
+### system: real clients and real processes, and more seeds of each simulation
 system: build/dist/installed $(TEST_VENV)/system
 	@$(MAKE) -j 2 simulations clients
 
@@ -187,7 +193,7 @@ computing:
 	@nice -n 5 $(MAKE) compiled
 	@nice -n 10 $(MAKE) sanitize
 
-## nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients and systems
+### nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients and systems
 nightly:
 	@$(MAKE) -k nightly-coverage nightly-platforms nightly-marked nightly-simulations
 
@@ -233,42 +239,42 @@ build/dist/installed: $(TEST_VENV)/installed $(SOURCES)
 	@$(call pip,build/system-venv/bin/python,install build/dist/*.whl)
 	@touch $@
 
-## sanitize: the tests of the C code and the fuzz targets with ASan and UBSan; fails if a C function is never called
+### sanitize: the tests of the C code and the fuzz targets with ASan and UBSan; fails if a C function is never called
 sanitize: $(CLIENT_METHODS) $(TEST_VENV)/complete
 	@MAKEFLAGS= PYTHONPATH=. $(PY) tests/sanitize.py --no-skips -q $(ARGS)
 
-## sanitize-whole: the whole compiled build with both sanitizers and leak detection
+### sanitize-whole: the whole compiled build with both sanitizers and leak detection
 sanitize-whole: $(CLIENT_METHODS)
 	@MAKEFLAGS= PYTHONPATH=. $(PY) tests/sanitize.py --whole --no-skips -q $(ARGS)
 
-## profile: find the functions that the C compiler is to optimise fully; writes tools/compiler/hot_functions.txt
+### profile: find the functions that the C compiler is to optimise fully; writes tools/compiler/hot_functions.txt
 profile: build/compiled/installed
 	@PYTHONPATH=. $(PY) -m tools.compiler.profiling build/compiled
 
-## crash: many rounds of kill -9, torn logs and flipped bits; prints what was acknowledged and survived
+### crash: many rounds of kill -9, torn logs and flipped bits; prints what was acknowledged and survived
 crash: build/dist/installed
 	@MINIREDIS_SERVER=$(abspath build/system-venv/bin/miniredis-server) \
 	MINIREDIS_CRASH_ROUNDS=$(ROUNDS) MINIREDIS_TORN_STARTS=300 MINIREDIS_FLIPS=3000 PYTHONPATH=. \
 	$(PY) -m pytest --no-skips -q --timeout=3600 $(NIGHTLY_TOO) tests/persistence/test_crash.py tests/persistence/test_crash_steps.py \
 	tests/persistence/test_damage.py tests/persistence/test_faults.py $(ARGS)
 
-## fuzz: mutated inputs for every target, SECONDS each; prints how many (ARGS='--atheris' or names); then mixed commands beside redis-server
+### fuzz: mutated inputs for every target, SECONDS each; prints how many (ARGS='--atheris' or names); then mixed commands beside redis-server
 fuzz: $(TEST_VENV)/complete
 	@PYTHONPATH=.:tests $(PY) -m fuzz --seconds $(SECONDS) $(ARGS)
 	@MINIREDIS_MIXED_SECONDS=$(SECONDS) PYTHONPATH=. $(PY) -m pytest --no-skips -q tests/oracle/datatypes/test_mixed.py
 
-## mutants: change the rules in tests/mutants/rules.py one place at a time; each change must fail a test or have a reason
+### mutants: change the rules in tests/mutants/rules.py one place at a time; each change must fail a test or have a reason
 mutants: $(CLIENT_METHODS)
 	@$(PY) tests/requirements.py mutants > build/requirements-mutants.txt
 	@$(call pip,$(PY),install -r build/requirements-mutants.txt)
 	@PYTHONPATH=.:tests $(PY) -m mutants.run $(ARGS)
 
-## soak: a mixed load for an hour, or SECONDS of it: flat memory, no unhandled error; then crowds of clients
+### soak: a mixed load for an hour, or SECONDS of it: flat memory, no unhandled error; then crowds of clients
 soak: SECONDS = 3600
 soak: build/dist/installed $(TEST_VENV)/complete
 	@MINIREDIS_SOAK_SECONDS=$(SECONDS) $(PY) -P -m pytest --no-skips -q tests/system/server/test_soak.py tests/system/server/test_load.py $(ARGS)
 
-## long: all tests with many more examples and rounds; hours
+### long: all tests with many more examples and rounds; hours
 long: build/dist/installed $(TEST_VENV)/system
 	@MINIREDIS_HYPOTHESIS=soak MINIREDIS_SOAK=1 PYTHONPATH=. $(PY) -m pytest --no-skips -q --timeout=7200 $(NIGHTLY_TOO) $(ARGS)
 
@@ -299,7 +305,7 @@ bench: build/compiled/installed $(TEST_VENV)/complete
 	@PYTHONPATH=. $(PY) bench/search_libraries.py --server '$(BENCHED)' --write docs $(ARGS)
 	@$(MAKE) targets ARGS=
 
-## targets: times and ratios of times beside their targets; fails if one is missed, so it needs an idle machine
+### targets: times and ratios of times beside their targets; fails if one is missed, so it needs an idle machine
 targets: build/compiled/installed $(TEST_VENV)/complete
 	@PYTHONPATH=build/compiled $(PY) -P -m pytest -q -p no:cacheprovider --compiled --targets $(NIGHTLY_TOO) tests/system bench/targets.py bench/room.py $(ARGS)
 
@@ -310,11 +316,11 @@ docs: $(TEST_VENV)/installed
 	@$(PY) -m sphinx -q -W docs docs/_build
 	@$(PY) docs/check_html.py docs docs/_build
 
-## dist: sdist, compiled wheel and pure wheel in dist/, each tried in an empty environment
+### dist: sdist, compiled wheel and pure wheel in dist/, each tried in an empty environment
 dist: $(TEST_VENV)/installed
 	@sh tests/dist.sh $(PYTHON) $(PY)
 
-## news: gather the fragments of newsfragments into NEWS.rst, under the version of the package
+### news: gather the fragments of newsfragments into NEWS.rst, under the version of the package
 news: $(TEST_VENV)/installed
 	@$(call pip,$(PY),install towncrier)
 	@$(TEST_VENV)/bin/towncrier build --yes --version "$$($(PY) -c 'import miniredis; print(miniredis.__version__)')"
@@ -322,7 +328,7 @@ news: $(TEST_VENV)/installed
 # The quick and medium tests, of the package as it was installed.
 TRIED := -P -m pytest -q $(PARALLEL) -p no:cacheprovider --tier quick --medium-is-quick
 
-## newest: types and tests with the newest version of everything, in an environment of its own
+### newest: types and tests with the newest version of everything, in an environment of its own
 newest: export PIP_CONSTRAINT :=
 newest: export PIP_BUILD_CONSTRAINT :=
 newest:
@@ -333,7 +339,7 @@ newest:
 	@build/newest/bin/mypy $(TYPED)
 	@build/newest/bin/python $(TRIED) $(ARGS)
 
-## lowest: the same tests with the lowest versions that setup.cfg allows the server
+### lowest: the same tests with the lowest versions that setup.cfg allows the server
 lowest: export PIP_CONSTRAINT := $(CURDIR)/build/lowest/constraints.txt
 lowest: export PIP_BUILD_CONSTRAINT := $(CURDIR)/tests/constraints.txt
 lowest:
@@ -343,7 +349,7 @@ lowest:
 	@$(call pip,build/lowest/bin/python,install . -r build/lowest/wanted.txt)
 	@build/lowest/bin/python $(TRIED) $(ARGS)
 
-## latest-python: on the newest Python in setup.cfg, from conda-forge: an install without a compiler, then the quick tests
+### latest-python: on the newest Python in setup.cfg, from conda-forge: an install without a compiler, then the quick tests
 latest-python:
 	@rm -rf build/latest-python build/lib* build/temp* && $(PYTHON) tests/latest_python.py build/latest-python
 	@CC=false $(call pip,build/latest-python/bin/python,install .)
@@ -354,24 +360,24 @@ latest-python:
 
 LATEST := build/latest-compiled/bin/python
 
-## latest-compiled: the tests of `make compiled` on the newest Python, whose structs the C code copies
+### latest-compiled: the tests of `make compiled` on the newest Python, whose structs the C code copies
 latest-compiled: $(TEST_VENV)/complete
 	@test -x $(LATEST) || $(PYTHON) tests/latest_python.py build/latest-compiled
 	@$(LATEST) tests/requirements.py quick > build/latest-compiled/wanted.txt
 	@MINIREDIS_COMPILE=1 $(call pip,$(LATEST),install . zstandard -r build/latest-compiled/wanted.txt)
 	@$(LATEST) -P -m pytest --no-skips -q -p no:cacheprovider --tier compiled --compiled $(PARALLEL) $(ARGS)
 
-## arm64: the tests of the containers and vector kernels in C on aarch64, under qemu-user
+### arm64: the tests of the containers and vector kernels in C on aarch64, under qemu-user
 arm64: $(CLIENT_METHODS)
 	@sh tests/debian_packages.sh gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user
 	@$(PY) tests/arm64.py $(ARGS)
 
-## image: build the Dockerfile with buildah, and use the server in it
+### image: build the Dockerfile with buildah, and use the server in it
 image: $(TEST_VENV)/installed
 	@sh tests/debian_packages.sh buildah debootstrap redis-tools
 	@sh tests/image.sh $(PY)
 
-## pins: raise the exact versions of tools, tests and client packages to the newest; run the tests before you commit them
+### pins: raise the exact versions of tools, tests and client packages to the newest; run the tests before you commit them
 pins: $(TEST_VENV)/installed
 	@$(call pip,$(PY),install uv)
 	@$(PY) tests/pins.py

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import ast
 import importlib
+import inspect
 import re
 import sys
 import textwrap
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import cache
 from itertools import groupby
 from pathlib import Path
@@ -24,6 +25,7 @@ from miniredis.config.directives import by_name as directives_by_name
 from miniredis.config.reference import DIFFERENT_DEFAULTS, reference_text
 from miniredis.dispatch.registry import CommandTable
 from miniredis.modules.builtin import BUILT_IN
+from miniredis.public import FORMER_MODULES, PUBLIC_MODULES
 
 from oracle.differences import DIFFERENCES, REDIS, REDIS8, SEARCH, SERIES, VALKEY, Difference
 from oracle.gaps import ABSENT, DIFFERENT, DIFFERENT_DIRECTIVES, NOT_IMPLEMENTED, WITHOUT_EFFECT, by_name
@@ -204,6 +206,54 @@ def machines_page() -> str:
     return "\n".join(lines).rstrip() + "\n"
 
 
+def public_objects() -> Iterator[tuple[str, str, object]]:
+    """(module, name, value) for the whole public API."""
+    for module in PUBLIC_MODULES:
+        for name in module.names():
+            yield module.name, name, getattr(importlib.import_module(module.name), name)
+
+
+def home_of(value: object) -> str:
+    """The full name under which a class or function of this package is defined; empty for anything else."""
+    is_defined = inspect.isclass(value) or inspect.isfunction(value)
+    home = f"{value.__module__}.{getattr(value, '__name__', '')}" if is_defined else ""
+    return home if home.startswith("miniredis.") else ""
+
+
+def api_page() -> str:
+    lines = heading("The public API", "=")
+    lines += [
+        "Programs may import these names; every later release keeps them, with their arguments and methods.  All else"
+        " is internal.  The :doc:`pages of all packages <../api/index>` have the details, and hide what is internal"
+        " until you ask for it.",
+        "",
+        "Modules that import from " + ", ".join(f"``{name}``" for name in FORMER_MODULES) + " keep working too.",
+        "",
+    ]
+    subjects = {module.name: module.subject for module in PUBLIC_MODULES}
+    for module, objects in groupby(public_objects(), key=lambda each: each[0]):
+        lines += [*heading(module, "-"), f"{subjects[module]}.", ""]
+        plain = []
+        for _, name, value in objects:
+            if home_of(value) and value.__doc__:
+                summary = value.__doc__.strip().split("\n\n")[0].replace("`", "``").replace("*", "\\*")
+                lines += [f"``{name}``", f"    {' '.join(summary.split())}", ""]
+            else:
+                plain.append(f"``{name}``")
+        lines += [", ".join(plain), ""] if plain else []
+    return "\n".join(lines).rstrip() + "\n"
+
+
+def privacy_rules() -> list[str]:
+    """For pydoctor, where the last rule that matches counts.  A name is shown only if all that contains it is."""
+    shown: set[str] = set()
+    for module, name, value in public_objects():
+        for full_name in filter(None, [f"{module}.{name}", home_of(value)]):
+            parts = full_name.split(".")
+            shown |= {".".join(parts[:end]) for end in range(1, len(parts) + 1)} | {f"{full_name}.[!_]*"}
+    return ["PRIVATE:miniredis.**", *(f"PUBLIC:{name}" for name in sorted(shown)), "HIDDEN:miniredis.**.static"]
+
+
 def news_page() -> str:
     """The changes since the last release, from newsfragments, then those of the releases, from NEWS.rst."""
     lines = heading("Changes", "=")
@@ -233,6 +283,7 @@ def write_pages(folder: Path) -> None:
 def pages() -> Iterable[tuple[str, str]]:
     yield "directives.rst", reference_text()
     yield "commands.rst", commands_page()
+    yield "api.rst", api_page()
     yield "machines.rst", machines_page()
     yield "news.rst", news_page()
     yield "packages.svg", drawing(ROOT / "miniredis")

@@ -23,6 +23,11 @@ from hypothesis.statistics import collector
 
 import process_state
 
+# A plain `pytest FILE` tests this checkout, unless a package is installed or on the path.
+if find_spec("miniredis") is None:
+    sys.path.insert(0, root := os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [root, os.environ.get("PYTHONPATH")]))
+
 pytest_plugins = ["tiers", "bench_rows", "global_reactor"]
 
 settings.register_profile(

@@ -10,9 +10,17 @@ Numbers are counted by magnitude: each bucket is a tenth wider than the one befo
 
 import math
 
-from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
-from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Module, ModuleValue, read_value, write_value
-from miniredis.resp.errors import error
+from miniredis.modules.api import (
+    CHANGE_KEY,
+    NOTIFY_MODULE,
+    READ_KEY,
+    CommandGroup,
+    Module,
+    ModuleValue,
+    error,
+    read_value,
+    write_value,
+)
 
 STEP = math.log(1.1)
 group = CommandGroup("module")

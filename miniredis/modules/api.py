@@ -18,7 +18,21 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import DENYOOM, NOSCRIPT, CommandGroup
-from miniredis.commands.key_specs import READ
+from miniredis.commands.key_specs import (
+    CHANGE_KEY,
+    DELETE_KEY,
+    INSERT_KEY,
+    OVERWRITE_KEY,
+    READ,
+    READ_KEY,
+    READ_KEYS,
+    REMOVE_KEY,
+    REMOVE_KEYS,
+    TAKE_KEY,
+    TEST_KEY,
+    TEST_KEYS,
+    UPDATE_KEY,
+)
 from miniredis.config.directive import Directive
 from miniredis.dispatch.acl.own_commands import find_for
 from miniredis.dispatch.clients.connection import ClientConnection
@@ -30,9 +44,31 @@ from miniredis.dispatch.sinks import EventSink
 from miniredis.keyspace.effects import NOTIFY_MODULE, Effects
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.values import ModuleValue, read_value, write_value
-from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
+from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments, wrong_type
+from miniredis.resp.replies import NULL_ARRAY, OK, Status, Verbatim
 
 __all__ = [
+    "CHANGE_KEY",
+    "DELETE_KEY",
+    "INSERT_KEY",
+    "OVERWRITE_KEY",
+    "READ_KEY",
+    "READ_KEYS",
+    "REMOVE_KEY",
+    "REMOVE_KEYS",
+    "TAKE_KEY",
+    "TEST_KEY",
+    "TEST_KEYS",
+    "UPDATE_KEY",
+    "ReplyError",
+    "error",
+    "syntax_error",
+    "wrong_number_of_arguments",
+    "wrong_type",
+    "NULL_ARRAY",
+    "OK",
+    "Status",
+    "Verbatim",
     "NOTIFY_MODULE",
     "NOT_READY",
     "CommandGroup",

@@ -5,28 +5,16 @@ from __future__ import annotations
 import importlib
 import inspect
 import re
+from types import ModuleType
 
-#: The modules that the manual uses in programs.
-MODULES = (
-    "miniredis.app.service",
-    "miniredis.client",
-    "miniredis.client.errors",
-    "miniredis.commands.key_specs",
-    "miniredis.config.arguments",
-    "miniredis.modules.api",
-    "miniredis.resp.errors",
-    "miniredis.resp.replies",
-    "miniredis.server.endpoint",
-    "miniredis.testing",
-)
-#: Names that a documented module offers although another one defines them.
-IMPORTED_THERE = {"miniredis.app.service.ListenFailed"}
+from miniredis.public import FORMER_MODULES, PUBLIC_MODULES
 
 
 def describe(own_only: bool = False) -> dict[str, list[str] | None]:
     """Name -> names of its arguments; None if it is not callable or accepts any arguments.
 
-    `own_only` leaves out what the Fake classes inherit from other packages, which depends on their versions.
+    `own_only` gives what a new release promises.  It leaves out what the Fake classes inherit from other packages,
+    which depends on their versions, and the further names that the lists of releases up to 0.6 have.
     """
     from miniredis import testing
     from miniredis.app.assembly import COMMAND_GROUPS
@@ -35,19 +23,12 @@ def describe(own_only: bool = False) -> dict[str, list[str] | None]:
     from miniredis.modules.builtin import BUILT_IN
 
     found: dict[str, list[str] | None] = {}
-    for module_name in MODULES:
+    public = {each.name: each.names() for each in PUBLIC_MODULES}
+    for module_name in [*public, *([] if own_only else FORMER_MODULES)]:
         module = importlib.import_module(module_name)
-        names = getattr(module, "__all__", None) or [
-            name
-            for name, value in vars(module).items()
-            if (getattr(value, "__module__", module_name) == module_name and not inspect.ismodule(value))
-            or f"{module_name}.{name}" in IMPORTED_THERE
-        ]
-        for name in sorted(names):
-            if not name.startswith("_"):
-                _describe(found, f"{module_name}.{name}", getattr(module, name))
-    for name in ("open", "Database", "OpenError"):
-        _describe(found, f"miniredis.{name}", getattr(importlib.import_module("miniredis"), name))
+        names = public.get(module_name, []) + ([] if own_only else _own_names(module))
+        for name in sorted(set(names)):
+            _describe(found, f"{module_name}.{name}", getattr(module, name))
     for name in SUBCOMMANDS:
         found[f"subcommand {name}"] = None
     for name in testing.PLACES:
@@ -63,6 +44,15 @@ def describe(own_only: bool = False) -> dict[str, list[str] | None]:
         for command in group.commands:
             found[f"command {command.full_name.decode()}"] = None
     return found
+
+
+def _own_names(module: ModuleType) -> list[str]:
+    return getattr(module, "__all__", None) or [
+        name
+        for name, value in vars(module).items()
+        if getattr(value, "__module__", module.__name__) == module.__name__
+        and not (inspect.ismodule(value) or name.startswith("_"))
+    ]
 
 
 def _describe(found: dict[str, list[str] | None], name: str, value: object, own_only: bool = False) -> None:

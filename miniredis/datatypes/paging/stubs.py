@@ -14,7 +14,7 @@ from miniredis.datatypes.table import UnreadableValue
 
 
 class PageSource:
-    """Has the contents of pages; see keyspace/pages/cache.py."""
+    """Has the contents of pages; see keyspace/segments/page_cache.py."""
 
     def __init__(self) -> None:
         #: The numbers of the pages that nothing refers to any more.
