@@ -16,10 +16,10 @@ from typing import Final
 
 from miniredis.commands.declaration import MAY_REPLICATE, READONLY, SCRIPT_RUNNER, WRITE, Command
 from miniredis.datatypes.table import UnreadableValue
+from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_SNAPSHOT
-from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.slot_form import SlotForm
@@ -28,13 +28,13 @@ from miniredis.keyspace.snapshot_forms import Form
 from miniredis.keyspace.view import KeyspaceView
 
 #: A slice also ends after this many steps, so that it is short under a simulated clock too.
-SLICE_STEPS: Final = 64
+SLICE_STEPS: int = 64
 #: The pause between slices while no snapshot can go on.
 POLL_S: Final = 0.001
 #: The first limit of the old data is this part of the memory in use, and it rises to at most MAX_LIMIT times that.
 FIRST_LIMIT_PART: Final = 60
 MAX_LIMIT: Final = 4
-MIN_LIMIT_BYTES: Final = 512 << 10
+MIN_LIMIT_BYTES: int = 512 << 10
 #: The limit rises by one byte for so many bytes of output, and by STALL_BYTES for each slice without output.
 OUTPUT_PER_BYTE: Final = 24
 STALL_BYTES: Final = 2 << 10

@@ -16,12 +16,12 @@ from typing import Final
 
 from miniredis.commands.declaration import WRITE, Command
 from miniredis.datatypes.table import UnreadableValue
-from miniredis.dispatch.acl.own_commands import begin_replay, look_up_for
+from miniredis.dispatch.calls import Call, calls_of_block
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import REPLY_OFF, QueuedCommand, Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_DISK, GATE_READ_LOCKS, GATE_WRITES_REFUSED
-from miniredis.dispatch.postponing.footprint import Call, calls_of_block
+from miniredis.dispatch.own_commands import begin_replay, look_up_for
 from miniredis.dispatch.postponing.queues import PostponedRequest
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.first_release import with_default_arguments
@@ -180,6 +180,7 @@ class PrimaryStream:
         engine, session = self.engine, self.session
         queue = engine.reads.queue_for(session, self._calls_of(self._block or [argv])) if self.waits_for_reads else None
         if queue is not None:
+            # rare: the stream of a primary waits for a long read
             engine.replying.postpone(session, argv, queue)
         return queue is not None
 
@@ -311,6 +312,7 @@ class PrimaryStream:
         is_of_disk = isinstance(reply, UnreadableValue)
         if not self._may_fail(argv, is_explained=not is_of_disk) and (is_defect or not has_changed or is_of_disk):
             self.failure = f"the primary's command {name!r} fails here: {self.last_failure}"
+            # rare: a replica stops at a command that fails
             self.is_failure_of_disk = is_of_disk
             return
         if argv[0].upper() not in MAY_FAIL and (is_defect or not has_changed or is_of_disk):

@@ -69,7 +69,7 @@ class Connector:
 
     def __init__(self, network: Network, owner, address: tuple[str, int], factory, timeout_s: float) -> None:
         self.network, self.owner, self.address, self.factory = network, owner, address, factory
-        self.is_over = False
+        self.is_over, self.transport = False, None
         network.world.at(network.arrival(), self._knock)
         network.world.at(network.world.time() + timeout_s, owner.post, self.fail, error.TimeoutError())
 
@@ -85,7 +85,7 @@ class Connector:
         elif port is None:
             owner.post(self.fail, error.ConnectionRefusedError())
         else:
-            near = Transport(network, owner, network.new_address(owner))
+            near = self.transport = Transport(network, owner, network.new_address(owner))
             far = Transport(network, port.owner, port.getHost())
             near.other, far.other = far, near
             port.owner.post(far.begin, port.factory)
@@ -121,6 +121,8 @@ class Transport:
         self.protocol = self.producer = None
         self.connected = True
         self.disconnecting = False
+        #: Whether a mishap has reset this connection.
+        self.was_broken = False
         #: What does not fit into the window.  The server finds it by the name that Twisted has for it.
         self.dataBuffer = bytearray()
         self._in_window = 0

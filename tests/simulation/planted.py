@@ -1,8 +1,11 @@
 """Bugs that `--plant` puts into the interpreted server, to show that each check of the simulation can fail."""
 
+import argparse
 from dataclasses import replace
 from functools import partialmethod
 from pkgutil import resolve_name
+
+from simulation.source import Change
 
 
 def _nothing(self, method, *arguments) -> None:
@@ -18,9 +21,9 @@ def _many_times(self, method, *arguments):
     return [method(self, *arguments) for _ in range(40)][0]
 
 
-def _stale_index(self, method, effects, client_id) -> None:
-    if client_id != 3:
-        method(self, effects, client_id)
+def _stale_index(self, method, record, client) -> None:
+    if client.id % 4 != 3:
+        method(self, record, client)
 
 
 def _padded(self, method) -> bytes:
@@ -49,9 +52,9 @@ def _open_after_ranking(self, method, *arguments):
     return None if self._readers and _reads_rows(self._readers[0]) else method(self, *arguments)
 
 
-def _without_groups(self, method, db_index, argv) -> None:
-    if argv[0] not in (b"XACK", b"XCLAIM", b"XREADGROUP") and argv[:2] != [b"XGROUP", b"SETID"]:
-        method(self, db_index, argv)
+def _without_groups(self, method, call) -> None:
+    if call.argv[0] not in (b"XACK", b"XCLAIM", b"XREADGROUP") and call.argv[:2] != [b"XGROUP", b"SETID"]:
+        method(self, call)
 
 
 def _as_waste(self, method, record, slots, owner):
@@ -80,7 +83,7 @@ BUGS = {
     "greedy-eviction": {"keyspace.eviction:Eviction.evict_one": _many_times},
     "no-eviction": {"dispatch.memory_limit:MemoryLimit.is_exceeded": _nothing},
     "padded-log": {"dispatch.log_buffer:LogBuffer.take": _padded},
-    "stale-index": {"modules.search.ft.indexing.key_listener:KeyListener.on_effects": _stale_index},
+    "stale-index": {"modules.search.ft.indexing.key_listener:KeyListener.on_write": _stale_index},
     "unlocked-searches": {
         "dispatch.postponing.read_locks:ReadLock.queue_for": _nothing,
         "modules.search.ft.indexing.indexer:IndexLock.version": lambda self, method: 0,
@@ -93,7 +96,7 @@ BUGS = {
             lambda self, method, read, end_ns: _reads_rows(read) or method(self, read, end_ns)
         ),
     },
-    "unmoved-acks": {"cluster.migration.slot_stream:SlotStream.add": _without_groups},
+    "unmoved-acks": {"cluster.migration.slot_stream:SlotStream._send": _without_groups},
     "orphaned-slots": {"cluster.ownership.orphans:Orphans.tick": _nothing},
     "deleted-only-copies": {"cluster.ownership.ownership:Ownership._keeping": _as_waste},
     "forgotten-documents": {"modules.search.ft.indexing.deadlines:Deadlines.note_unread": _nothing},
@@ -103,8 +106,93 @@ BUGS = {
     },
 }
 
+#: Bugs as changes of the source.  Most are faults that the server once had.
+CHANGES = {
+    "returning-blocks": [Change("queues.py", "_rest(extent, blocks, first, index)", "_rest(extent, blocks, 0, index)")],
+    "evicted-after-persist": [
+        Change(
+            "eviction.py",
+            "if self._covers(database, best.key) and self._score_of",
+            "if database.table.contains(best.key) and self._score_of",
+        )
+    ],
+    "deposed-reads": [
+        Change(
+            "reply_barrier.py",
+            "has_used_data = True\n        elif self.ping_refusal",
+            "has_used_data |= not command.flags & READONLY\n        elif self.ping_refusal",
+        )
+    ],
+    "unsent-empty-slots": [Change("slot_stream.py", "self.begun[slot] = 1", "self.begun[slot] = 1 if batch else 0")],
+    "overwritten-documents": [Change("indexer.py", "index.remove(new)", "pass")],
+    "empty-takeover": [
+        Change(
+            "replication.py",
+            'return "" if self.group is None or self.group.has_had_data() else NEVER_SYNCHRONISED',
+            'return ""',
+        )
+    ],
+    "hasty-promotion": [
+        Change("primary_link.py", "return self.engine.admission.gates & GATE_STREAM_WAITS != 0", "return False")
+    ],
+    "half-transactions": [
+        Change("stream.py", "if read_values is None or not", "if True or not"),
+        Change("stream.py", "if self.failure and engine.effects.dirty != dirty:", "if False:"),
+    ],
+    "answers-without-copy": [
+        Change(
+            "shares.py",
+            "self.visible = covered = 0",
+            "self.visible = covered = wanted & mask_of(view.myself.head().ranges)",
+        ),
+        Change(
+            "gathering.py",
+            "myself.primary is primary and self._cluster.world.is_in_step() and",
+            "myself.primary is primary and",
+        ),
+    ],
+    "answers-for-moved-slots": [
+        Change("shares.py", "wanted & (world.whole | world.leaving | order.rest & world.coming)", "wanted")
+    ],
+    "twice-moved-keys": [Change("gathering.py", "self._skipped += keys", "pass")],
+    "replayed-under-other-settings": [
+        Change("creation.py", "return (is_needed and ctx.client.is_replaying) or ctx", "return ctx"),
+        Change("creation.py", "for argv in self._commands or []:", "for argv in []:"),
+    ],
+    "failing-searches": [
+        Change(
+            "shards.py",
+            "        return self.gather(SearchQuestion(",
+            "        raise ReplyError(b'NODEFINITIONS')\n        return self.gather(SearchQuestion(",
+        )
+    ],
+    "forgotten-scripts": [
+        Change(
+            "commands.py",
+            "script = runner.cache.get(argv[1])\n    if script is None:\n        raise no_script()\n    return runner.evaluate",
+            "script = runner.cache.get(argv[1])\n    if script is None or ctx.client.id % 2:\n        raise no_script()\n    return runner.evaluate",
+        )
+    ],
+    "unchecked-producers": [Change("room.py", "return SHORT_MAXDISK", 'return b""')],
+    "uncounted-fields": [
+        Change("hashes.py", "def memory(self) -> int:", "def memory(self) -> int:\n        return 100")
+    ],
+    "unlimited-scripts": [
+        Change("largest.py", "self._backing, self.key = backing, key", "pass"),
+    ],
+}
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--plant", choices=[*BUGS, *CHANGES], help="put this bug into the interpreted server")
+    parser.add_argument("--change", nargs=3, metavar=("FILE", "OLD", "NEW"), help="replace a text in its source")
+
+
+def changes_of(options: argparse.Namespace) -> list[Change]:
+    return CHANGES.get(options.plant, []) + ([Change(*options.change)] if options.change else [])
+
 
 def plant(bug: str) -> None:
-    for path, substitute in BUGS[bug].items():
+    for path, substitute in BUGS.get(bug, {}).items():
         owner, _, name = f"miniredis.{path}".rpartition(".")
         setattr(resolve_name(owner), name, partialmethod(substitute, resolve_name(f"miniredis.{path}")))

@@ -28,7 +28,7 @@ from miniredis.cluster.protocol.ranges import mask_of
 from miniredis.cluster.queries.shared_links import TimedOut
 from miniredis.cluster.queries.shares import ALL_SLOTS, Order, Share, mask_in, reply_for
 from miniredis.dispatch.gates import GATE_BUSY
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import ReplyError
 
 #: Errors of a node that cannot answer now.  If no other node of its shard can, the first kind ends the query at once.
@@ -366,12 +366,14 @@ class Gathering:
             these = mask_in(text) & slots
             declined |= these
             if is_final and owner_id:
+                # rare: a query asks again for slots that have moved
                 self._owners[owner_id] = self._owners.get(owner_id, 0) | these
             elif is_final and these & self._unassigned:
                 self._give_up_unassigned(these & self._unassigned)
         for slot, target_id, keys in answer.leaving:
             moving |= 1 << slot
             self._targets[target_id] = self._targets.get(target_id, 0) | 1 << slot
+            # rare: a query meets a move by keys
             self._skipped += keys
         self._open &= ~slots | declined | moving
         if answer.reply is not None:

@@ -23,11 +23,11 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.declaration import WRITE, Command
 from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.environment import EngineLog, TimeSource
 from miniredis.dispatch.gates import GATE_LOADING, GATE_READ_LOCKS
-from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import PostponedRequest, WaitQueue
 from miniredis.dispatch.postponing.read_budget import ReadBudget
 from miniredis.dispatch.rules import Rule
@@ -166,6 +166,7 @@ class ReadLock:
             return None
         for call in calls:
             if self.is_changed_by(call) or (self._is_strict and (call.is_script() or not call.named_keys())):
+                # rare: a write waits for a long read
                 self._writers[session] = None
                 self._job.start(self._run_slice)  # a stop of the server may have cancelled it
                 return self.writes

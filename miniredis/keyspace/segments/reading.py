@@ -15,10 +15,10 @@ from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.rdb_versions import RDB_VERSION
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.segments.backing import TableBacking, stamp_flag
-from miniredis.keyspace.segments.heads import Head
 from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, FIRST_KIND, IS_RETIMING, Block, Entry, KeyList
 from miniredis.keyspace.segments.kinds import PLAIN
-from miniredis.keyspace.segments.page_format import NO_DATABASE
+from miniredis.keyspace.segments.pages.heads import Head
+from miniredis.keyspace.segments.pages.page_format import NO_DATABASE
 from miniredis.keyspace.segments.segment import (
     WHOLE_VALUE,
     WRONG_CHECKSUM,
@@ -34,7 +34,7 @@ from miniredis.keyspace.segments.text import checksum_of
 from miniredis.native import from_native
 
 #: Consecutive blocks are read together, up to this size.
-RUN_BYTES: Final = 1 << 20
+RUN_BYTES: int = 1 << 20
 _NOT_LIVE: Final = bytes([DEAD, CHANGED, DELETION])
 
 #: Encodes the live records of a block for an RDB file: its entries, its states, the type code of each kind, bytes of

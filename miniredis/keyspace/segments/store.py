@@ -13,10 +13,10 @@ from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.backing import Backings, TableBacking
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.largest import LargestValue
-from miniredis.keyspace.segments.page_segments import PageSegments
-from miniredis.keyspace.segments.paged_keys import PagedKeys
+from miniredis.keyspace.segments.pages.page_segments import PageSegments
+from miniredis.keyspace.segments.pages.paged_keys import PagedKeys
+from miniredis.keyspace.segments.pages.sealing import seal
 from miniredis.keyspace.segments.pinned import PinnedValues
-from miniredis.keyspace.segments.sealing import seal
 from miniredis.keyspace.segments.segment import Segment, SegmentFile
 from miniredis.keyspace.segments.segment_set import SegmentSet
 
@@ -37,7 +37,7 @@ CACHE_PART: Final = 4
 #: Its size without hot-memory.
 UNLIMITED_CACHE_BYTES: Final = 16 << 20
 #: Writers do not wait for less.
-MIN_UNSAVED_BYTES: Final = 1 << 20
+MIN_UNSAVED_BYTES: int = 1 << 20
 
 
 def backing_of(database: Database) -> TableBacking | None:

@@ -35,11 +35,18 @@ from miniredis.keyspace.segments.key_list import (
     KeyListWriter,
 )
 from miniredis.keyspace.segments.kinds import PLAIN, Kind, kind_line
-from miniredis.keyspace.segments.page_format import BLOCKS, HEADS_KEY, NO_DATABASE, PAGES_KEY, decode_blocks, summary_of
+from miniredis.keyspace.segments.pages.page_format import (
+    BLOCKS,
+    HEADS_KEY,
+    NO_DATABASE,
+    PAGES_KEY,
+    decode_blocks,
+    summary_of,
+)
 
 #: A block is the work of one step, for all that reads a whole segment.
 BLOCK_BYTES: Final = 1 << 17
-BLOCK_RECORDS: Final = 256
+BLOCK_RECORDS: int = 256
 _RESTORE_END: Final = b"\r\n$7\r\nREPLACE\r\n$6\r\nABSTTL\r\n"
 
 

@@ -15,12 +15,12 @@ from miniredis.commands.declaration import DENYOOM, SCRIPT_RUNNER, WRITE, Comman
 from miniredis.datatypes.paging.queues import Queue, is_one_large_block
 from miniredis.datatypes.paging.stubs import Page
 from miniredis.datatypes.table import Table, UnreadableValue
+from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
-from miniredis.dispatch.postponing.footprint import Call, calls_of
-from miniredis.dispatch.postponing.producers import is_move
 from miniredis.dispatch.postponing.queues import WaitQueue
+from miniredis.dispatch.producers import is_move
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.segments.backing import TableBacking
@@ -145,6 +145,7 @@ class DiskGate(Rule):
             if shortage:
                 calls = calls_of(session, command, argv)
                 if producers.is_producer(calls) or ((is_full or self.refusal) and producers.has_adding_script(calls)):
+                    # rare: a producer is refused
                     producers.unreported = shortage
                     raise ReplyError(shortage)
                 if self.refusal and _needs_room(calls):
@@ -182,10 +183,12 @@ class DiskGate(Rule):
         if session.id == self._forced_id:
             self._forced_id = 0
         elif self.is_behind() and _may_write(calls):
+            # rare: a write waits for a checkpoint
             return self._for_room
         fetch = self._fetch(session.id, calls)
         if not fetch.reads:
             return None
+        # rare: a request waits for its values
         self._fetches[session.id] = fetch
         self._engine.storage.fetching += 1
         self._failed_looks += 1

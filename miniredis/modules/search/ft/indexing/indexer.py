@@ -16,10 +16,10 @@ from struct import Struct
 from typing import Final
 
 from miniredis.datatypes.table import UnavailableValue, UnreadableValue
+from miniredis.dispatch.calls import Call
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.postponing.footprint import Call
 from miniredis.dispatch.postponing.read_locks import Phase, ReadLock
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.crc64 import crc64
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.keyspace.slots import key_slot
@@ -364,6 +364,7 @@ class Indexer:
             entry.deadlines.note(self.engine.keyspace.databases[0], old)
             if is_same and index.documents.find(old) is not None and entry.definition.covers(new):
                 index.remove(new)
+                # rare: an index renames a document
                 index.documents.rename(old, new)
                 entry.deadlines.note(self.engine.keyspace.databases[0], new)
             else:
@@ -498,6 +499,7 @@ class Indexer:
     def _begin_next(self, entry: Entry) -> None:
         """Index the key that has expired, or has waited longest."""
         if entry.deadlines.has_due:
+            # rare: an index drops what has expired
             key = entry.deadlines.take_due()
         else:
             key, _ = entry.changed_keys.popitem(last=False)
@@ -533,6 +535,7 @@ class Indexer:
             index.keep(known, values)
             return None
         if is_long(values):
+            # rare: a long document is indexed in steps
             return LongDocument(key, put_in_steps(index, key, values, score, language, payload, digest))
         index.put(key, values, score, language, payload, digest)
         return None
@@ -542,6 +545,7 @@ class Indexer:
         entry.current_index.deadline_bytes = entry.deadlines.memory()
         self.memory.recount(entry.current_index)
         if entry.current_index.needs_cleaning() and entry.cleaning is None:
+            # rare: an index is cleaned
             entry.cleanings += 1
             entry.cleaned_bytes += entry.current_index.garbage_bytes
             entry.last_cleaning_ns = 0
@@ -622,6 +626,7 @@ class Indexer:
         scan = KeyScan(self.engine.keyspace.databases[0].size())
         for entry in entries:
             entry.scan = scan
+            # rare: an index is rebuilt
             entry.awaits_scan = True
         if entries:
             self.fill_slice(entries[0], scan, self.slice_end_ns())
