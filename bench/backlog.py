@@ -195,7 +195,7 @@ def main() -> None:
     parser.add_argument("--megabytes", type=int, default=2000, help="of the list, and of the stream")
     parser.add_argument("--cap", type=int, default=300, help="RLIMIT_DATA in megabytes")
     parser.add_argument("--alone", action="store_true", help="leave out Kvrocks")
-    parser.add_argument("--write", type=Path, help="folder with backlogs.rst")
+    parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
     options = figures.parse_options(parser, megabytes=400)
     length = options.megabytes * MB // ITEM_BYTES
     command = f"prlimit --data={options.cap * MB} {options.server} --appendonly yes --hot-memory {options.cap // 3}m"
@@ -214,7 +214,7 @@ def main() -> None:
     text = f"{head}\n\n{grid(['figure', *columns], lines)}"
     print(text)
     if options.write is not None:
-        figures.write_figures(options.write / "backlogs.rst", "backlog", text)
+        figures.write_figures(options.write / "benchmark.rst", "backlog", text)
 
 
 if __name__ == "__main__":

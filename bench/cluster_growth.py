@@ -1,4 +1,4 @@
-"""Measures simulated clusters for docs/cluster-reference.rst: frames, bytes, memory and time to agree.
+"""Measures simulated clusters for docs/benchmark.rst: frames, bytes, memory and time to agree.
 
 PYTHONPATH=.:tests python bench/cluster_growth.py 10 30 100
 

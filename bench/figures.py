@@ -77,35 +77,22 @@ def baseline(page: str, part: str) -> str:
 
 def headline(page: str) -> str:
     means = rows(page, "usual commands", "geometric mean")
-    lines = []
-    for figure, column in (("requests a second", 1), ("CPU time of a request", 2)):
-        for mean in means:
-            pipeline = "no pipeline" if mean[0] == "1" else f"pipelines of {mean[0]}"
-            lines.append([f"{figure}, {pipeline}", mean[column], "1"])
-    lines += [["CPU time under application loads", *mean, "1"] for mean in rows(page, "applications", "geometric mean")]
-    plain = rows(page, "sweep", "plain")[0]
-    mean_cost, worst_cost = (rows(page, "large data", name)[0] for name in ("geometric mean", "worst"))
+    lines = [
+        [f"requests a second, {'no pipeline' if mean[0] == '1' else f'pipelines of {mean[0]}'}", mean[1], "1"]
+        for mean in means
+    ]
     lines += [
-        [f"CPU time of a small call, {plain[0]} kinds", plain[1], "1"],
-        ["memory for large data, mean", mean_cost[0], "1"],
-        ["memory for large data, worst measured", worst_cost[0], "1"],
-        ["loading large data, mean", mean_cost[2], "1"],
+        ["CPU time under application loads", *rows(page, "applications", "geometric mean")[0], "1"],
+        ["memory for large data", rows(page, "large data", "geometric mean")[0][0], "1"],
         ["memory of an empty server, MB", *rows(page, "usual commands", "memory while idle, MB")[0]],
-        ["start, seconds", *rows(page, "usual commands", "start to first PONG, s")[0]],
     ]
     return grid(["figure", "miniredis", baseline(page, "usual commands")], lines)
 
 
-def tls(page: str) -> str:
-    lines = [[load, *rows(page, "tls", load)[0][2:4]] for load in ("GET", "GET, pipeline 16", "GET, 50,000 bytes")]
-    return grid([f"over TLS, {baseline(page, 'tls')} = 1", "requests a second", "CPU time of a request"], lines)
-
-
 def quoting_pages(docs: Path) -> dict[Path, str]:
     """The text that each page which quotes benchmark.rst should have."""
-    page = (docs / "benchmark.rst").read_text()
-    quotes = {docs.parent / "README.rst": headline(page), docs / "tls.rst": tls(page)}
-    return {path: with_figures(path.read_text(), "benchmark.rst", quote) for path, quote in quotes.items()}
+    readme = docs.parent / "README.rst"
+    return {readme: with_figures(readme.read_text(), "benchmark.rst", headline((docs / "benchmark.rst").read_text()))}
 
 
 def write_quotes(docs: Path) -> None:

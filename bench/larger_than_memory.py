@@ -222,7 +222,7 @@ def main() -> None:
     text = f"{options.megabytes:,} MB of values under a cap of {options.cap} MB, {figures.machine()}.\n\n{table}"
     print(text)
     if options.write is not None:
-        figures.write_figures(options.write / "disk-reference.rst", "larger than memory", text)
+        figures.write_figures(options.write / "benchmark.rst", "larger than memory", text)
 
 
 if __name__ == "__main__":

@@ -180,7 +180,7 @@ def main() -> None:
     parser.add_argument("--server", required=True)
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--write", type=Path, help="folder of the documentation, whose persistence.rst gets the table")
+    parser.add_argument("--write", type=Path, help="folder of the documentation, whose benchmark.rst gets the table")
     parser.add_argument("--requests", type=int, default=100_000, help="of a round")
     words = parse_options(parser, rounds=3, requests=20_000)
     ours = measure_files(words.server, words.keys)
@@ -193,7 +193,7 @@ def main() -> None:
     table = grid([f"{words.keys:,} keys of 100 bytes", "miniredis", "Redis 8 or Valkey", "ratio"], rows)
     print(table)
     if words.write is not None:
-        write_figures(words.write / "persistence.rst", "bench/persistence.py", table)
+        write_figures(words.write / "benchmark.rst", "bench/persistence.py", table)
 
 
 if __name__ == "__main__":

@@ -244,7 +244,7 @@ def main() -> None:
     parser.add_argument("--words", type=int, default=20, help="in the longer of a document's two texts")
     parser.add_argument("--vectors", type=int, default=50_000)
     parser.add_argument("--dimension", type=int, default=384)
-    parser.add_argument("--write", type=Path, help="folder with search-reference.rst")
+    parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
     options = parse_options(parser, documents=50_000, vectors=10_000)
     rows = []
     for part in options.parts.split(","):
@@ -260,7 +260,7 @@ def main() -> None:
     figures = f"{sizes}\n\n{grid(['figure', 'miniredis', 'RediSearch', 'ratio'], rows)}"
     print(figures)
     if options.write is not None:
-        write_figures(options.write / "search-reference.rst", "bench/search.py", figures)
+        write_figures(options.write / "benchmark.rst", "bench/search.py", figures)
 
 
 if __name__ == "__main__":

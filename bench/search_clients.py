@@ -316,7 +316,7 @@ def main() -> None:
     parser.add_argument("--writers", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=60, help="of load for each server")
     parser.add_argument("--tls", action="store_true", help="all clients use TLS")
-    parser.add_argument("--write", type=Path, help="folder with search-reference.rst")
+    parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
     options = parse_options(parser, seconds=15)
     rows = [start_and_measure("miniredis", options.server, options)]
     if not options.no_peer:
@@ -329,7 +329,7 @@ def main() -> None:
     figures = f"{sizes}\n\n{grid(header, rows)}"
     print(figures)
     if options.write is not None:
-        write_figures(options.write / "search-reference.rst", "bench/search_clients.py", figures)
+        write_figures(options.write / "benchmark.rst", "bench/search_clients.py", figures)
 
 
 if __name__ == "__main__":

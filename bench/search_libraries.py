@@ -172,7 +172,7 @@ def main() -> None:
     parser.add_argument("--sizes", type=int, nargs="+", default=[50_000, 500_000], help="numbers of documents")
     parser.add_argument("--prose", type=Path, nargs="+", default=[], help="English text files to draw sentences from")
     parser.add_argument("--dimension", type=int, default=128)
-    parser.add_argument("--write", type=Path, help="folder with search-reference.rst")
+    parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
     options = parse_options(parser, sizes=[50_000])
     parts = []
     for count in options.sizes:
@@ -183,7 +183,7 @@ def main() -> None:
         parts.append(f"{count:,} documents; vectors of {options.dimension} numbers.\n\n{table_of(rows)}")
         print(parts[-1], end="\n\n", flush=True)
     if options.write is not None:
-        write_figures(options.write / "search-reference.rst", "bench/search_libraries.py", "\n\n".join(parts))
+        write_figures(options.write / "benchmark.rst", "bench/search_libraries.py", "\n\n".join(parts))
 
 
 if __name__ == "__main__":

@@ -134,7 +134,7 @@ def main() -> None:
     figures = f"Median of {options.rounds}; {machine()}.\n\n{grid(header, rows)}"
     print(figures)
     if options.write is not None:
-        write_figures(options.write / "cluster-reference.rst", "bench/slot_moves.py", figures)
+        write_figures(options.write / "benchmark.rst", "bench/slot_moves.py", figures)
 
 
 if __name__ == "__main__":

@@ -93,7 +93,7 @@ def main() -> None:
     parser.add_argument("--server", required=True, help="the program miniredis is beside its first word")
     parser.add_argument("--sqlite-utils", default=str(Path(sys.executable).with_name("sqlite-utils")))
     parser.add_argument("--rows", type=int, default=300_000)
-    parser.add_argument("--write", type=Path, metavar="DOCS", help="write the figures into import.rst there")
+    parser.add_argument("--write", type=Path, metavar="DOCS", help="write the figures into benchmark.rst there")
     options = parse_options(parser, rows=20_000)
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
@@ -110,7 +110,7 @@ def main() -> None:
     text = f"A table of {len(COLUMNS)} columns, beside sqlite-utils {version}.\n\n{grid(header, lines)}"
     print(text)
     if options.write:
-        write_figures(options.write / "import.rst", "bench/transfer.py", text)
+        write_figures(options.write / "benchmark.rst", "bench/transfer.py", text)
 
 
 if __name__ == "__main__":

@@ -99,7 +99,7 @@ def main() -> None:
     parser.add_argument("--vectors", type=int, default=50_000)
     parser.add_argument("--dimension", type=int, default=384)
     parser.add_argument("--searches", type=int, default=1000)
-    parser.add_argument("--write", type=Path, help="folder with search-reference.rst")
+    parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
     arguments = parse_options(parser, vectors=10_000)
     with running_all({"miniredis": arguments.server, "Redis": arguments.peer}) as servers:
         rows = measure(servers, arguments.vectors, arguments.dimension, arguments.searches)
@@ -108,7 +108,7 @@ def main() -> None:
     )
     print(table)
     if arguments.write is not None:
-        write_figures(arguments.write / "search-reference.rst", "bench/vectors.py", table)
+        write_figures(arguments.write / "benchmark.rst", "bench/vectors.py", table)
 
 
 if __name__ == "__main__":

@@ -39,10 +39,10 @@ INTRODUCTION = (
 GENERAL = (
     f"The server reports the version {REDIS_VERSION} of Redis, by which clients look for features.",
     "Modules are Python files; shared libraries cannot be loaded.  JSON, filters, sketches, time series, search and"
-    " vector sets are built in.  Their limits are in ``docs/modules-reference.rst`` and ``docs/search-reference.rst``.",
-    "Most ``search-*`` directives are accepted without effect; ``docs/search-reference.rst`` names those that work.",
-    "Sentinels and nodes of a cluster decide differently in a few cases, which ``docs/sentinel.rst`` and"
-    " ``docs/cluster-reference.rst`` describe.",
+    " vector sets are built in.  Their limits are in ``docs/modules.rst`` and ``docs/searching.rst``.",
+    "Most ``search-*`` directives are accepted without effect; ``docs/searching.rst`` names those that work.",
+    "Sentinels and nodes of a cluster decide differently in a few cases, which ``docs/replication.rst`` and"
+    " ``miniredis/cluster/protocol/__init__.py`` describe.",
     "One thread runs all commands and serves all connections.",
     "In a transaction or a script, a command may return at most 1,048,576 random members.  A larger count"
     " (``SRANDMEMBER key -1048577``) is refused; Redis builds the whole reply in memory.",

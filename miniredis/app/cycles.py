@@ -2,6 +2,10 @@
 
 Only a full garbage collection finds them.  It blocks all clients, so the server runs one only if a type is known to
 have cycles (modules/measuring.py), the data has changed, and much of the process is not counted as used.
+
+The server looks for cycles in samples of each type.  If it has found one, it frees deleted values by a full garbage
+collection whenever the process exceeds `used_memory` by a quarter and 8 MB, and logs a warning once.  Each collection
+blocks all clients, for 0.2 to 0.4 seconds per million objects.
 """
 
 from __future__ import annotations

@@ -4,6 +4,19 @@ Allocators return only whole pages or arenas, and after deletions in random orde
 *pass* walks through the data twice (defrag_walks.py): to find the sparse regions of memory, and to empty some of them.
 The first pass of a *run* moves data into the holes of the others, since new memory may be short.  The next ones may use
 a part of what was gained.  All this runs in slices between commands.
+
+- Defragmentation starts when `used_memory` has fallen by an eighth and by at least 4 MB, and is steady again.
+- It also starts when writes have added *waste*, which is memory of the process beyond `used_memory`.  With `maxmemory`,
+  the new waste must reach both 4 MB and 6% of the data.  Without `maxmemory` it must reach 32 MB and 25%.
+- It uses at most `active-defrag-cycle-max` percent of the time, and afterwards rests for twenty times the time that it
+  took.  With `maxmemory`, new waste of 8 MB and 15% ends the rest.  INFO has `active_defrag_running`,
+  `active_defrag_hits` and `total_active_defrag_time`.
+- It stops, and begins anew later, when a snapshot starts or the data grows or shrinks by an eighth.
+- Where the data consists of small objects, such as streams, filters and indexes, up to about 30 MB stay unused; more if
+  clients replace such values all the while.
+- Values of your own modules do not move.  A JSON object or a list of suggestions with over 4,096 names keeps most of
+  its memory, because these names do not move either.  Streams and vector indexes keep the room of single deleted
+  entries, and count it.
 """
 
 from __future__ import annotations

@@ -1,8 +1,11 @@
 """Delays the execution of modules that Twisted imports but a server seldom uses.
 
 Twisted imports asyncio, for example, for three names in its annotations and checks, and asyncio imports ssl, subprocess
-and logging.  The modules below are executed when something uses a name of theirs for the first time.  docs/tricks.rst
-has the gain.
+and logging.  The modules below are executed when something uses a name of theirs for the first time.
+
+The delay saves 2.6 and 3.0 MB of an empty server's resident memory for asyncio and http.cookiejar, 7 and 8%.  Most of
+the others take 1 to 8 ms to import.  Under `twistd` and in applications it has no effect.
+tests/app/test_late_imports.py fails if Twisted uses these modules earlier, or a substitute in another way.
 """
 
 from __future__ import annotations

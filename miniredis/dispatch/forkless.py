@@ -6,6 +6,24 @@ stalled, so writers slow down to a share of the reader's speed instead of stoppi
 
 Correctness does not depend on this gate: code that cannot wait (a script on keys that it has not declared, expiry,
 a blocked client) goes on, and the guards of the view keep the old data.
+
+The server keeps old data up to a limit: a fifteenth of the memory in use, or 2 MB if that is more.  A quarter of that
+room is available at the start, and more as the snapshot advances.
+
+Some large values make clients wait longer:
+
+- A write to a vector set, a large path hash or a bitmap over 2 MB waits until that value is saved.  The snapshot saves
+  that value next.
+- A write to a stream with over 2,000 pending entries waits until these entries are saved.
+- A write to a large JSON document, filter, sketch or suggestion list waits until that value is copied.
+- A write from a primary cannot wait, and neither can a script that has not declared the key.  In the three cases above,
+  the server then does the work at once, and all clients wait.
+- A time series or a value of your own module is copied in one step, by its `save`; compression and writing then take
+  slices.
+- With `aof-use-rdb-preamble no`, each command is written in one step, also one that holds a long string or a whole
+  value of a module.
+
+Keys that FLUSHDB deletes, and a large value that is deleted, stay in memory until the snapshot has written them.
 """
 
 from __future__ import annotations

@@ -3,6 +3,13 @@
 Twisted's `Cooperator` does not serve here.  It alternates between its tasks after each step, so a task with long steps
 takes most of the time, and it has no priority for loading.  A task does not learn when its slice ends, which most jobs
 need in order to pass on their output once for each slice.  And each step would run through interpreted code.
+
+- All jobs share a budget of 1 ms in each turn of the reactor, so ten jobs delay clients no longer than one.  A step
+  that has begun is finished.
+- Jobs are served round robin.  The next one gets the time that a job leaves.
+- Loading that clients wait for and a replica's catching up are *urgent*.  They raise the budget to 10 ms and run in
+  every turn; the other jobs keep 1 ms of it, so that neither kind starves.
+- A job or periodic task that fails is logged, and the others go on.  `scheduler.stop()` cancels all jobs.
 """
 
 from __future__ import annotations

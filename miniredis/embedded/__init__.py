@@ -2,4 +2,23 @@
 
 The server is a process of its own (`app/folder_server`).  This package imports nothing of it, so it loads quickly and
 leaves the application's process as it is.
+
+Why a process of its own.  A server in a thread of the first process shares the interpreter's lock with it, so one busy
+worker makes the others wait ten times as long for a SET.  Web servers also replace their workers all the time.  If the
+worker with the server ended, all connections would break and the data would have to be loaded again.  The price of a
+process is the memory of one more Python, and a slower start after its own kill.
+
+Why the data is not in SQLite or LMDB.  From Python, a random read among a million keys takes 42 µs in SQLite and 3 µs
+in LMDB, against 1 µs in the server's table.  Each change of a large value would also have to encode the whole value
+again.  Either store would also be a third copy beside the files that Redis reads.
+
+A process with another `/tmp` or an older miniredis cannot reach the server's usual socket.  After about half a second
+the server notices this, and also listens in the subfolder `.miniredis` until the last process has left.  On a file
+system with `noatime` the server does not notice an older miniredis, which then reports that it cannot reach the server.
+
+If the file `.miniredis/sockets-inside` exists, the server always listens in that subfolder.  A folder of release 0.3.0
+gets this file, so that its old `db.url` keeps working.
+
+If your program is the first process of a container, the server becomes its child.  A server that has ended then stays a
+zombie process until the next server starts.
 """

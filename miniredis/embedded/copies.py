@@ -1,4 +1,8 @@
-"""Gives a reader one moment of a folder that a server may be writing.  Nothing is locked or changed."""
+"""Gives a reader one moment of a folder that a server may be writing.  Nothing is locked or changed.
+
+A reader works on a copy in the system's temporary folder, which stays until the last close.  It copies the latest
+commands, and links to the other files where that is possible.  If a reader is killed, the next reader deletes its copy.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""INFO, with one function for each section; other subsystems add fields through `info_sources`."""
+"""INFO, with one function for each section; other subsystems add fields through `info_sources`.
+
+In `INFO stats`, `eventloop_cycles` counts the turns that serve clients and the rounds of periodic work.
+`eventloop_duration_sum` is their time, including receiving and sending, but without the work for replication, the
+cluster's bus and messages between sentinels.  `eventloop_duration_cmd_sum` is the part for parsing and running commands
+and writing their replies.
+"""
 
 from __future__ import annotations
 

@@ -13,6 +13,10 @@ Those bytes were not synced yet, so a power failure can lose them and keep later
 
 `AofReader` receives chunks and returns one event at a time.  It returns commands before it has read the checksum that
 covers them: the caller must discard everything it has loaded if a later call raises FormatError.
+
+Checksums are written after every 2 kB or so, at the end of each completed file and at a regular stop.  Checksums take
+at most a twentieth of the file.  The manifest has a checksum too, and the size of each completed file
+(`#SIZE:<bytes>`).
 """
 
 from __future__ import annotations

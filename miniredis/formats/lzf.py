@@ -4,6 +4,10 @@ The compressed data is a sequence of runs.  A byte below 32 is followed by that 
 byte contains a length (3 bits, 7 meaning "add the next byte", plus 2) and the high 5 bits of a distance, whose low 8
 bits follow.  native/formats/lzf.c has faster versions of both functions, used if they were built; their output is
 identical to that of Redis.
+
+`rdbcompression` wastes time on embeddings, which all have one length and never compress.  So when 32 strings of one
+length in a row have not compressed, a snapshot may try only one in 32 strings of that length.  It tries all of them
+again once one has compressed.
 """
 
 from __future__ import annotations

@@ -8,6 +8,11 @@ does not change reference counts.  `may_fork` checks whether there is enough mem
 The child has no reactor, no log, no signal handlers and none of the server's descriptors.  It reports errors through a
 pipe and its progress through a page of shared memory, and ends with `_exit`.  It runs with a lower priority than the
 server, and is killed when the server ends, because nobody would use its result.
+
+The child reads strings, lists, hashes, sets and sorted sets of up to 2 kB in C (native/store/record_files.h), unless
+their items expire.  That costs no memory.  It reads all other values through Python.  Python changes their reference
+counts, so the system must copy their pages.  Without compiled code, or with `aof-use-rdb-preamble no`, the child reads
+every value through Python.
 """
 
 from __future__ import annotations

@@ -3,6 +3,11 @@
 OFF --start--> ON <--the base is committed-- FIRST_BASE <--CONFIG SET appendonly yes-- OFF
                |                                 ^
                +--files were changed--> LOST ----+
+
+If another program replaces the files of the log, the server moves those that it finds aside, and half a second later
+writes new ones from memory.  The server checks the current file ten times a second, the other files twice a second, and
+all files at a stop.  With `always`, and in a database of `miniredis.open`, it also checks the current file before each
+write, and disconnects the clients that wait for it.
 """
 
 from __future__ import annotations

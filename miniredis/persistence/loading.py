@@ -3,6 +3,25 @@
 Any error raises LoadError with the path, the offset, the reason and a remedy.  Only an incomplete end of the last
 append-only file is repaired, by truncating it after the last complete record.  Zero bytes count as such an end: after a
 power failure a file can have its new size without the data.
+
+When it loads an append-only file, the server
+
+- does not start if a checksum is wrong, and logs the offset;
+- does not start if a base file or a completed file is shorter than it was;
+- accepts data after the last checksum, such as writes just before the process was killed or commands that redis-server
+  appended.  It logs their size, and the next checksum covers them;
+- removes an incomplete record at the end, or the zero bytes that a power failure can leave there
+  (`aof-load-truncated`).  It does not do so if a checksum shows that the record is complete and only its length is
+  damaged.  It keeps the removed record in `FILE.unread-1` if the disk has room;
+- does not start after any other damage.  If the damage is within `aof-load-corrupt-tail-max-size` bytes of the end, it
+  removes everything after the last complete record instead;
+- does not start if a command is unknown, has a wrong number of arguments, or selects a database that does not exist.
+  Any other command that fails is skipped, logged with `== CRITICAL ==` and counted in `unexpected_error_replies`.
+  Limits for clients, such as `proto-max-bulk-len`, do not apply to the file.  It may use the original names of commands
+  that `rename-command` has renamed or disabled, and the new names;
+- deletes the files that an interrupted rewrite left, and moves other files that the manifest does not name to
+  `appendonlydir.unread-1`.  It leaves them in place if the manifest has no checksum, as those of redis-server, because
+  the manifest may have lost lines.
 """
 
 from __future__ import annotations

@@ -23,6 +23,10 @@ its server wrote or loaded, and has only grown since (`AofFiles.note_snapshot`).
 `Startup.plan_load` locks the log if it is on (log_lock.py), and calls `StartFiles.choose`, which gets the log's
 files from its manifest (aof_files.py).  Nothing changes that choice later: loading.py reads the files in order.  A file
 that cannot be loaded ends the start, with the advice of remedies.py.
+
+The server notes its own RDB file in `appendonlydir/appendonly.aof.snapshot`, to tell that file from a backup.  The note
+may be missing, or copying the folder may have changed the file's time.  The server then treats an RDB file that is
+older than the append-only file as a backup, and sets it aside once.
 """
 
 from __future__ import annotations

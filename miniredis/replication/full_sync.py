@@ -6,6 +6,9 @@
                     more replicas can join until then (with min-sync-replicas, only while the stream has not grown)
 
 Writes that happen meanwhile stay in the backlog, where each of these replicas has a reader.
+
+Valkey 9 receives data with expiring hash fields in its own RDB format (`VALKEY080`).  Such a hash that arrives by
+RESTORE is replicated without these times, and HPEXPIREAT then sets them.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 A promoted replica starts a new history, which has the same past as the old one: both IDs are valid up to the offset
 where they separate.  The backlog of a primary contains the commands that it runs; the backlog of a replica contains the
 bytes received from its primary, so offsets are the same in a whole chain of replicas.
+
+A replica that is ahead of its new primary waits until that one has caught up (NOMASTERLINK).  Redis would send a
+snapshot, which reverts writes that the replica has acknowledged.
 """
 
 from __future__ import annotations

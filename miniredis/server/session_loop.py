@@ -3,6 +3,14 @@
 In one turn it runs a limited number of requests and sends the replies.  It goes on while replies are unsent, since many
 clients send a whole pipeline before they read, and stops reading only while the server itself is behind.  A session can
 outlast its transport, until the received requests have run.
+
+While a command waits for the server's own work, such as a snapshot or an index, the server reads 256 kB of that
+client's further requests.  It reads more only while all clients together stay below three limits: 16 MB, 1% of
+`maxmemory`, and a quarter of the limits for their buffers.
+
+A reply that is too large for memory (`SRANDMEMBER key -9223372036854775807`) is a `DrawnReply`: the engine creates it
+piece by piece while it is sent, and up to 16 MB ahead of the reader if requests wait behind it.  Long results of
+searches are a `ListedReply`, which works in the same way.
 """
 
 from __future__ import annotations

@@ -5,6 +5,9 @@ write it, and after a failed write it would refuse to read the requests of a cli
 
 Epoll knows only the socket, so two rules hold.  Every complete record that was received is decrypted at once.  And
 while records are unsent, `send` does not report the last byte of their data as accepted, so it is called again.
+
+After large replies a connection keeps a buffer of about one record.  Links between servers, and clients where the hub
+cannot run, use Twisted's own TLS, which is slower.
 """
 
 from __future__ import annotations

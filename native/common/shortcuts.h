@@ -3,7 +3,7 @@
  * mypyc reaches an item of a list, a method of a built-in type and a function in C through the general calls of its
  * runtime or of Python, which cost more than the work itself.  Each function here handles the usual case in place and
  * leaves every other, and every error, to the call that it replaces.  tests/compiler/test_shortcuts.py compares them,
- * and docs/tricks.rst has the gain of each.
+ * and docs/benchmark.rst has the gain of each.
  */
 
 /* tools/compiler/units.py puts this into the code, since a macro cannot choose by the number of its arguments. */

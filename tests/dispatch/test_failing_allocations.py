@@ -1,4 +1,8 @@
-"""Whichever allocation fails, the server ends, or it goes on serving and its logs reproduce its memory."""
+"""Whichever allocation fails, the server ends, or it goes on serving and its logs reproduce its memory.
+
+The nightly tests check that for each write in the table of costs: with every allocation on the compiled build, and a
+sample on plain Python.
+"""
 
 from __future__ import annotations
 

@@ -36,19 +36,18 @@ INSTALLING = {
     ("README.rst", "$ make run"),
     ("README.rst", "$ . .venv/bin/activate; mkdir ~/try; cp tap.conf ~/try; cd ~/try"),
     ("QUICKSTART.rst", "$ python3 -m venv ~/miniredis"),
-    ("tutorial.rst", "$ python3 -m venv ~/miniredis"),
     ("testing.rst", "$ pip install pytest valkey"),
-    ("embeddings.rst", "$ pip install huggingface_hub onnxruntime tokenizers"),
+    ("searching.rst", "$ pip install huggingface_hub onnxruntime tokenizers"),
 }
 #: A command that is left out of blocks that run, because it would run the test that runs it.
 OWN_TESTS = "make test"
 #: Blocks that no test runs: (page, first line) -> why.
 NOT_RUN = {
-    ("development.rst", "$ make lint"): "they run the tests that would run them",
+    ("development.rst", "$ make test"): "they run the tests that would run them",
     ("testing.rst", "$ miniredis --test --frozen"): "runs until it is stopped; tests/testing/test_program.py starts it",
     ("development.rst", '"""STRREV."""'): "test_recipe.py runs it",
     ("development.rst", "def test_strrev_reverses_a_string(client):"): "test_recipe.py runs it",
-    ("simulation.rst", "$ make simulate SEEDS=1-200"): "takes minutes; tests/system/test_simulations.py runs seeds",
+    ("development.rst", "$ make simulate SEEDS=1-200"): "takes minutes; tests/system/test_simulations.py runs seeds",
     ("development.rst", "$ make news"): "changes the news and this tree",
     ("manual.rst", "$ python3 -m venv /opt/miniredis"): "changes the machine; test_units.py starts the units",
     (

@@ -45,10 +45,11 @@ def test_quoted_figures_are_those_of_the_benchmark(figures: ModuleType) -> None:
 
 def test_quotes_follow_the_benchmark_and_name_its_baseline(figures: ModuleType) -> None:
     report = (ROOT / "docs" / "benchmark.rst").read_text()
-    for quote, part in ((figures.headline, "usual commands"), (figures.tls, "tls")):
-        other = report.replace(figures.baseline(report, part), "Redis 99").replace("0.", "7.").replace("1.", "8.")
-        assert "Redis 99" in quote(other)
-        assert quote(other).splitlines()[3].split() != quote(report).splitlines()[3].split()
+    other = (
+        report.replace(figures.baseline(report, "usual commands"), "Redis 99").replace("0.", "7.").replace("1.", "8.")
+    )
+    assert "Redis 99" in figures.headline(other)
+    assert figures.headline(other).splitlines()[3].split() != figures.headline(report).splitlines()[3].split()
 
 
 def test_a_part_of_the_bench_replaces_only_its_own_figures(figures: ModuleType) -> None:
@@ -59,17 +60,13 @@ def test_a_part_of_the_bench_replaces_only_its_own_figures(figures: ModuleType) 
 
 
 @pytest.mark.parametrize(
-    ("page", "script"),
-    [
-        ("search-reference.rst", "search.py"),
-        ("search-reference.rst", "search_clients.py"),
-        ("search-reference.rst", "vectors.py"),
-        ("benchmark.rst", "search_cluster.py"),
-        ("persistence.rst", "persistence.py"),
-        ("cluster-reference.rst", "slot_moves.py"),
-        ("import.rst", "transfer.py"),
-    ],
+    "script", ["search", "search_clients", "vectors", "search_cluster", "persistence", "slot_moves", "transfer"]
 )
-def test_a_script_of_the_bench_has_its_place_in_a_page(figures: ModuleType, page: str, script: str) -> None:
-    text = figures.with_figures((ROOT / "docs" / page).read_text(), f"bench/{script}", "TABLE")
-    assert f".. figures: bench/{script}\n\nTABLE\n\n.. end of figures\n" in text
+def test_a_script_of_the_bench_has_its_place_in_the_page(figures: ModuleType, script: str) -> None:
+    text = figures.with_figures((ROOT / "docs" / "benchmark.rst").read_text(), f"bench/{script}.py", "TABLE")
+    assert f".. figures: bench/{script}.py\n\nTABLE\n\n.. end of figures\n" in text
+
+
+def test_no_other_page_has_figures_of_the_bench() -> None:
+    pages = [path.name for path in (ROOT / "docs").glob("*.rst") if "\n.. figures:" in path.read_text()]
+    assert pages == ["benchmark.rst"]

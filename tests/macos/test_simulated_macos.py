@@ -1,4 +1,14 @@
-"""The server in a Python that has only what macOS has; site/sitecustomize.py says what is simulated."""
+"""The server in a Python that has only what macOS has; site/sitecustomize.py says what is simulated.
+
+The code has not run on a Mac.  These checks are made on Linux instead:
+
+- mypy checks the source for macOS, and clang compiles the files in `native` with the headers of macOS, for arm64 and
+  x86-64.
+- `tests/macos` simulates it: Python loses epoll, `/proc` and the other names that macOS lacks, and gets its limit of
+  open files and an imitation of kqueue.  There `miniredis-server`, `twistd` and `MiniRedis("thread")` serve 2,000
+  clients, save, rewrite the append-only file, feed a replica and stop.  Folders of `miniredis.open` are killed, read,
+  backed up and restored.
+"""
 
 from __future__ import annotations
 

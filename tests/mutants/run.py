@@ -4,6 +4,11 @@ Cosmic Ray makes the mutants.  Its own runner rewrites the source file and start
 Here pytest collects once, and a forked child replaces the code of one function and runs the tests.
 
     python -m mutants.run [SUBJECT or FUNCTION ...]      (with PYTHONPATH=.:tests)
+
+A simulation rarely meets the boundary of a quorum, or the moment at which a segment must stay, so these rules also have
+tests of their own.  `make mutants` lets Cosmic Ray change the functions in tests/mutants/rules.py in one place at a
+time, and fails unless each mutant fails a test or has a reason in that file.  To add rules, list them there with a file
+of fast tests.  ARGS names subjects or functions, such as `ARGS='sentinels Roster.is_majority'`.
 """
 
 from __future__ import annotations

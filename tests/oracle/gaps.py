@@ -252,7 +252,7 @@ DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
     "``legacy`` is another name for ``text``.  Only miniredis has ``json``.": "log-format",
     "It limits the memory of data, indexes, scripts and clients as the server counts it.": "maxmemory",
     "With ``yes`` the server loads the newer of RDB file and append-only file, and it never overwrites data that it"
-    " has not loaded (``docs/persistence.rst``).  Redis loads the append-only file with ``yes`` and the RDB file with"
+    " has not loaded (``docs/guarantees.rst``).  Redis loads the append-only file with ``yes`` and the RDB file with"
     " ``no``, and later overwrites the other one.": "appendonly",
     "With ``disabled`` a replica keeps its old data until it has loaded the new; Redis deletes the old data first.": "repl-diskless-load",
 }

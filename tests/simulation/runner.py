@@ -1,4 +1,4 @@
-"""Runs seeds of the simulation; docs/simulation.rst describes it.  The last line has a digest of all runs."""
+"""Runs seeds of the simulation; docs/development.rst describes it.  The last line has a digest of all runs."""
 
 import argparse
 import fcntl

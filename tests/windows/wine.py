@@ -3,6 +3,21 @@
 It installs into build/wine what is missing there: conda-forge's Python for Windows, of this Python's version, and the
 wheels for Windows; on Debian as root also Wine and MinGW-w64.  Then it installs the pure wheel of this checkout, builds
 all modules in `native` for Windows, and runs the tests that suite.txt and `TESTS_OF_C` list.
+
+`make windows` runs tests/windows/suite.txt under Wine 8, with the pure wheel and Microsoft's C runtime:
+
+- a server with the paths of docs/windows.rst, 1,100 clients, Lua, search, the console, TLS, BGSAVE, BGREWRITEAOF and
+  Ctrl-C;
+- a replica, a failover by a sentinel, and a local cluster;
+- `miniredis.open` from two processes, `MiniRedis` in all modes, and the `Fake` clients;
+- its saved indexes, checkpoints, `readonly`, `backup`, `linger`, `snapshot=False`, history and restore;
+- a kill after BGSAVE and BGREWRITEAOF; opening a database again after it was closed;
+- kills under load and logs that are cut off or have gaps;
+- files from Linux on Windows, and from Windows on Linux;
+- all modules in C, built by MinGW-w64, are loaded, and the containers are compared with their twins in Python.
+
+Wine allows more with open files than Windows does, so tests/windows/test_file_rules.py runs servers on Linux under
+Microsoft's rules.  mypy checks the source for Windows.
 """
 
 from __future__ import annotations

@@ -1,4 +1,15 @@
-"""The commands of setuptools that build the package; setup.py describes the environment variables that steer them."""
+"""The commands of setuptools that build the package; setup.py describes the environment variables that steer them.
+
+The build is in `tools/compiler`:
+
+    selection.py       lists the compiled modules and those in C
+    hot_functions.txt  the functions that get `-O2`; all others get `-Og`, which compiles in a third of the time
+    profiling.py       `make profile` writes that file from the calls under loads.txt; run it after renaming one
+    flags.py           the options of the C compiler on each system
+    units.py           rearranges mypyc's C files, so that a change in one module compiles only a few of them again
+    commands.py        the commands for setuptools, and the fallback to plain Python
+    requirements.py    requires lupa on every Python if pip can compile it
+"""
 
 from __future__ import annotations
 

@@ -11,7 +11,14 @@ costs, which the units avoid:
 - Literals and labels are numbered through all modules, so one new string changes every file.  A unit numbers its own.
 
 This relies on the form of the generated code, so pyproject.toml fixes the version of mypyc, and the build fails if a
-form is missing.  docs/tricks.rst has the gain of each step.
+form is missing.  docs/benchmark.rst has the gain of each step.
+
+Two defects of mypyc are corrected:
+
+- It would write before the start of an instance of an `acyclic` class that is freed 50 levels deep in other objects.
+  shortcuts.h prevents that, and tests/resp/test_replies.py fails otherwise.
+- It computes `1 << bits` in 32 bits if `bits` is an `i64`.  units.py widens such literals; without that,
+  tests/oracle/datatypes/test_geo.py fails for small areas.
 """
 
 from __future__ import annotations

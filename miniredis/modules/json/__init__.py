@@ -1,4 +1,25 @@
-"""The JSON module: the commands JSON.*."""
+"""The JSON module: the commands JSON.*.
+
+- A small document, with up to 128 values and 64 kB, stays packed however often it is read.  Below 2 kB it is stored in
+  the record of its key.
+- The doubles of an array, such as an embedding, count toward the 128 values only after a command has parsed them.
+  JSON.TYPE and slices parse them.  An index or a JSON.GET of the whole array does not.
+- A small document of up to 4 kB is packed again after every change, even if it was larger before.
+- A small document of over 4 kB becomes a tree of Python objects after two kinds of change.  One uses a path that can
+  match several nodes.  The other must parse an array, object or string of over 256 bytes.
+- Any other document is packed *provisionally*.  The server adds up the work that paths cause in it, except for scans of
+  up to 32 kB and for parsing nodes of up to 1 kB.  When the sum equals parsing the document four times, the document
+  becomes a tree, in which paths are cheap.  It is packed again when it is replaced or loaded.
+
+In a tree, each letter of a string takes as many bytes as its widest letter needs, four with an emoji, and is counted
+so.
+
+The parser and the writer are our own (`native/json`), as is the code for the usual paths and filters.  Functions,
+arithmetic and regular expressions in paths run in Python and take several times as long.  As parser and writer, orjson
+and msgspec are as fast or a little faster.  But orjson writes `1e+16` where RedisJSON writes `1e16`, and msgspec keeps
+integers beyond 64 bits.  Each would need a second pass over every document, and neither can pack one without creating
+its objects.
+"""
 
 from miniredis.formats.registry import TYPE_MODULE_2
 from miniredis.modules.api import Module, ModuleServer

@@ -3,6 +3,13 @@
 A patch has commands from the records of writes, which give the same result at any time and under any settings.  Each
 must name only its own key.  They all have succeeded once, so a failure means that the value is damaged.
 keyspace/segments/pages/paged_keys.py keeps them until the next checkpoint.
+
+Some changes cannot be patches, so the next checkpoint writes the whole value:
+
+- a command that takes data from another key, such as RENAME or SUNIONSTORE (SMOVE is an exception);
+- any change of a time series that is part of a compaction rule, or of a t-digest;
+- a change of the encoding, the first expiry of a field or member, and any new expiry of a sorted set's member;
+- any change while a module of your own is loaded.
 """
 
 from __future__ import annotations

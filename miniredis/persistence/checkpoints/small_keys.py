@@ -2,6 +2,10 @@
 
 The address of such a value and its entries in the lists of warm and changed keys take more memory than the key itself.
 Its entry in a key list is as long as that in an RDB file, so a start gains nothing either.
+
+A folder is rewritten whole from 10,000 keys on, if name and value together average under about 100 bytes.  A folder
+that already has segments gives them up when the average falls below about 80 bytes and a quarter of its keys are in
+use.
 """
 
 from __future__ import annotations

@@ -11,6 +11,10 @@ row.  The key `k` has the value under test, and `j` a copy of it.  Rows may cont
 A request with `<words>` is sent with these words for each item, {b} items at a time, and `<request>` once for each
 item; {m} and {x} are then its number and name.  `<<text>>` repeats a text within a word.  `CLOCK seconds` sets
 the time.
+
+A nightly test counts their instructions with valgrind at one size and at 100 times that size.  What Redis does in
+constant or logarithmic time may grow 3 times, anything else 400 times.  It is marked `only_compiled`; `make compiled
+NIGHTLY=1 ARGS='-k test_costs'` runs it alone.
 """
 
 from __future__ import annotations

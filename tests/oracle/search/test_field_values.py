@@ -48,7 +48,7 @@ def outcome(client, schema, write, query):
 
 
 def is_indexed_only_here(kind, option, path, value):
-    """The arrays that docs/search-reference.rst lists among the differences."""
+    """The arrays that docs/searching.rst lists among the differences."""
     if path == "$.f[*]" and isinstance(value, list) and len(value) < 2:
         value = value[0] if value else None
     if not isinstance(value, list):

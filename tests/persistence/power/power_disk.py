@@ -2,6 +2,12 @@
 
 A sync makes the bytes of one file lasting, or the names in one folder.  Any other change may be there or not, whatever
 its order; a rename within a folder is atomic, and appended bytes may be torn.
+
+Of the changes that were not synced, a cut keeps all, none, only one, all but one, or a part of one.
+
+The nightly tests also let each call fail, and cut the power again during a fifth of the recoveries.  They remove each
+sync of `persistence` and `data_folder` in turn, and expect a scenario to fail.  So a new sync needs a scenario that
+shows its purpose.
 """
 
 import os

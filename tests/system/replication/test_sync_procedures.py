@@ -1,4 +1,4 @@
-"""The procedures of docs/synchronous.rst, with real processes."""
+"""The procedures of synchronous groups in docs/replication.rst, with real processes."""
 
 from __future__ import annotations
 

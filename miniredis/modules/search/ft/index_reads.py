@@ -1,4 +1,14 @@
-"""Run a query so that it sees one moment of its index and of the documents; see dispatch/postponing/read_locks.py."""
+"""Run a query so that it sees one moment of its index and of the documents; see dispatch/postponing/read_locks.py.
+
+Long queries of one index run one after the other, and the waiting writes run between them.  A query that ends within
+its first slice does not wait for long queries, unless the index must first process expired or long documents.
+
+Some changes do not wait: an eviction, a flush, a change of the definition, or a script that writes a document without
+naming it in KEYS.  The query then begins again, and all scripts that may write wait for it.  If it is disturbed once
+more, it runs without a break and delays all clients, as in Redis.
+
+Active expiry waits for the end of a query if a document of its index has expired meanwhile.
+"""
 
 from __future__ import annotations
 
