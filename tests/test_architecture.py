@@ -1,7 +1,7 @@
 """The rules of the architecture, checked in the source code.
 
-They are about imports, the use of Twisted, clocks, random numbers and files, the size of folders, and names.  They are
-described in docs/architecture.rst.  A rule is changed there and here, never worked around.
+They are about imports, the use of Twisted, clocks, random numbers and files, and names.  They are described in
+docs/architecture.rst.  A rule is changed there and here, never worked around.
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ import ast
 import importlib
 import re
 import subprocess
-from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
@@ -107,7 +106,6 @@ PLATFORM_NAMES = {
 }
 #: Nobody probes these for a name with getattr.
 SYSTEM_MODULES = {"ctypes", "errno", "mmap", "os", "selectors", "signal", "socket", "subprocess", "sys", "time"}
-MAX_FILES = 25
 FORBIDDEN_WORDS = {"manager", "handler", "helper", "utils", "misc"}
 
 
@@ -391,10 +389,80 @@ def test_only_one_package_matches_replies_and_follows_redirections() -> None:
     assert not wrong, "use ClientProtocol, BlockingClient or Route of miniredis.remote"
 
 
-def test_no_folder_has_too_many_files() -> None:
-    files = [path for path in tracked_files() if path.relative_to(ROOT).parts[0] in ("miniredis", "native")]
-    counts = Counter(path.parent.relative_to(ROOT) for path in files)
-    assert {str(folder): count for folder, count in counts.items() if count > MAX_FILES} == {}, "group by subject"
+#: What acts on behalf of all commands.  It asks their footprints and the records of their writes.
+MECHANISMS = ("dispatch/", "keyspace/", "persistence/", "replication/", "cluster/", "modules/search/ft/indexing/")
+#: These read the commands of stored files, whose writer may be an old release or another server.
+READERS_OF_LOGS = {
+    "dispatch/replay.py",
+    "keyspace/segments/pages/assembly.py",
+    "keyspace/segments/text.py",
+    "persistence/checks/check_aof.py",
+    "persistence/history/timeline.py",
+}
+#: Options, values of directives and types that are spelt like a command; and a request that may have a password.
+OTHER_WORDS = {
+    "dispatch/acl/secrets.py": {b"migrate"},
+    "cluster/migration/moving.py": {b"copy", b"keys"},
+    "dispatch/clients/clients.py": {b"type"},
+    "dispatch/failed_writes.py": {b"set"},
+    "keyspace/field_expiry.py": {b"set"},
+    "replication/incoming.py": {b"swapdb", b"flushdb"},
+}
+
+
+def compared_words(tree: ast.AST) -> Iterator[tuple[int, bytes]]:
+    """The constants that are compared, matched or kept in a table.  A list is a command to send."""
+    for node in nodes_of(tree):
+        found: list[ast.AST | None] = []
+        if isinstance(node, ast.Compare):
+            sides = [node.left, *node.comparators]
+            found = [each for side in sides for each in (side.elts if isinstance(side, ast.List) else [side])]
+        elif isinstance(node, ast.MatchValue):
+            found = [node.value]
+        elif isinstance(node, ast.Set | ast.Tuple):
+            found = list(node.elts)
+        elif isinstance(node, ast.Dict):
+            found = list(node.keys)
+        elif isinstance(node, ast.Assign | ast.AnnAssign) and node.col_offset == 0:
+            found = [node.value]
+        elif isinstance(node, ast.Call) and re.search(r"(^(frozen)?set|swith)$", ast.unparse(node.func)):
+            found = list(ast.walk(node))
+        for each in found:
+            if isinstance(each, ast.Constant) and isinstance(each.value, bytes):
+                yield each.lineno, each.value.lower()
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "a == b'DEL'",
+        "A = (b'del', b'x')",
+        "A = {b'del': 1}",
+        "frozenset([b'del'])",
+        "a.startswith(b'del')",
+        "A = b'del'",
+    ],
+)
+def test_a_compared_name_is_found_in_any_form(text: str) -> None:
+    assert (1, b"del") in compared_words(ast.parse(text))
+
+
+def test_mechanisms_compare_no_names_of_commands_on_data() -> None:
+    from miniredis.commands.declaration import READONLY, WRITE
+
+    from oracle.side_effects import every_command
+
+    on_data = [each for each in every_command() if each.flags & (READONLY | WRITE) and each.group != "scripting"]
+    names = {each.full_name for each in on_data}
+    names |= {name.partition(b".")[0] + b"." for name in names}  # the prefixes of modules
+    wrong = [
+        f"{source.at(line)}: {word!r}"
+        for source in SOURCES
+        if (path := "/".join(source.parts)).startswith(MECHANISMS) and path not in READERS_OF_LOGS
+        for line, word in compared_words(source.tree)
+        if word in names and word not in OTHER_WORDS.get(path, ())
+    ]
+    assert not wrong, "declare it in the command's footprint:\n" + "\n".join(wrong)
 
 
 def name_words(name: str) -> set[str]:

@@ -6,6 +6,24 @@ stalled, so writers slow down to a share of the reader's speed instead of stoppi
 
 Correctness does not depend on this gate: code that cannot wait (a script on keys that it has not declared, expiry,
 a blocked client) goes on, and the guards of the view keep the old data.
+
+The server keeps old data up to a limit: a fifteenth of the memory in use, or 2 MB if that is more.  A quarter of that
+room is available at the start, and more as the snapshot advances.
+
+Some large values make clients wait longer:
+
+- A write to a vector set, a large path hash or a bitmap over 2 MB waits until that value is saved.  The snapshot saves
+  that value next.
+- A write to a stream with over 2,000 pending entries waits until these entries are saved.
+- A write to a large JSON document, filter, sketch or suggestion list waits until that value is copied.
+- A write from a primary cannot wait, and neither can a script that has not declared the key.  In the three cases above,
+  the server then does the work at once, and all clients wait.
+- A time series or a value of your own module is copied in one step, by its `save`; compression and writing then take
+  slices.
+- With `aof-use-rdb-preamble no`, each command is written in one step, also one that holds a long string or a whole
+  value of a module.
+
+Keys that FLUSHDB deletes, and a large value that is deleted, stay in memory until the snapshot has written them.
 """
 
 from __future__ import annotations
@@ -16,10 +34,10 @@ from typing import Final
 
 from miniredis.commands.declaration import MAY_REPLICATE, READONLY, SCRIPT_RUNNER, WRITE, Command
 from miniredis.datatypes.table import UnreadableValue
+from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_SNAPSHOT
-from miniredis.dispatch.postponing.footprint import Call, calls_of
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.slot_form import SlotForm
@@ -28,13 +46,13 @@ from miniredis.keyspace.snapshot_forms import Form
 from miniredis.keyspace.view import KeyspaceView
 
 #: A slice also ends after this many steps, so that it is short under a simulated clock too.
-SLICE_STEPS: Final = 64
+SLICE_STEPS: int = 64
 #: The pause between slices while no snapshot can go on.
 POLL_S: Final = 0.001
 #: The first limit of the old data is this part of the memory in use, and it rises to at most MAX_LIMIT times that.
 FIRST_LIMIT_PART: Final = 60
 MAX_LIMIT: Final = 4
-MIN_LIMIT_BYTES: Final = 512 << 10
+MIN_LIMIT_BYTES: int = 512 << 10
 #: The limit rises by one byte for so many bytes of output, and by STALL_BYTES for each slice without output.
 OUTPUT_PER_BYTE: Final = 24
 STALL_BYTES: Final = 2 << 10
@@ -267,7 +285,7 @@ class ForklessSnapshots(Rule):
 
     def _queue_for(self, session: Session, calls: list[Call], is_block: bool) -> WaitQueue | None:
         """Where a write must wait: for room for the old data, or until a large value of it is written."""
-        places = [(call.db.table, key) for call in calls for key in call.named_keys()]
+        places = [(db.table, key) for call in calls for db, key in call.places(self.engine.keyspace.databases)]
         is_behind_others = self._for_room.has_older_than(session.retried)
         for snapshot in self.running:
             if (is_behind_others or snapshot.is_full()) and (

@@ -17,22 +17,58 @@ from types import CoroutineType
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import NOT_READY, Context
-from miniredis.commands.declaration import NOSCRIPT, CommandGroup
-from miniredis.commands.key_specs import READ
+from miniredis.commands.declaration import DENYOOM, NOSCRIPT, CommandGroup
+from miniredis.commands.key_specs import (
+    CHANGE_KEY,
+    DELETE_KEY,
+    INSERT_KEY,
+    OVERWRITE_KEY,
+    READ,
+    READ_KEY,
+    READ_KEYS,
+    REMOVE_KEY,
+    REMOVE_KEYS,
+    TAKE_KEY,
+    TEST_KEY,
+    TEST_KEYS,
+    UPDATE_KEY,
+)
 from miniredis.config.directive import Directive
-from miniredis.dispatch.acl.own_commands import find_for
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import QueuedCommand, Session
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.own_commands import find_for
 from miniredis.dispatch.sinks import EventSink
 from miniredis.keyspace.effects import NOTIFY_MODULE, Effects
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.values import ModuleValue, read_value, write_value
-from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
+from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments, wrong_type
+from miniredis.resp.replies import NULL_ARRAY, OK, Status, Verbatim
 
 __all__ = [
+    "CHANGE_KEY",
+    "DELETE_KEY",
+    "INSERT_KEY",
+    "OVERWRITE_KEY",
+    "READ_KEY",
+    "READ_KEYS",
+    "REMOVE_KEY",
+    "REMOVE_KEYS",
+    "TAKE_KEY",
+    "TEST_KEY",
+    "TEST_KEYS",
+    "UPDATE_KEY",
+    "ReplyError",
+    "error",
+    "syntax_error",
+    "wrong_number_of_arguments",
+    "wrong_type",
+    "NULL_ARRAY",
+    "OK",
+    "Status",
+    "Verbatim",
     "NOTIFY_MODULE",
     "NOT_READY",
     "CommandGroup",
@@ -208,7 +244,7 @@ class ModuleServer:
             refuse_coroutine(call(context))
         except (Exception, SystemExit) as defect:
             engine.log.defect(f"defect in module {self.module.name}", defect)
-            if effects.replaying and effects.dirty != dirty and effects.replay is None:
+            if effects.replaying and effects.dirty != dirty and not effects.record.replaces_request:
                 engine.failed_writes.resynchronise(f"a timer of {self.module.name} failed halfway")
         engine.delivery.deliver_background(self._session)
 
@@ -260,7 +296,8 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     """Run commands for the client and return their replies; errors are returned, not raised.
 
     The commands are replicated as one transaction, in place of the command that called them.  Commands with the flag
-    `noscript`, commands that block, and commands that the user may not run are refused.
+    `noscript`, commands that block, and commands that the user may not run are refused.  At a limit of memory or disk,
+    so is a command that adds data, unless the caller has changed something already.
     """
     engine = engine_of(ctx)
     session = session_of(ctx)
@@ -269,13 +306,15 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     may_block, wants_objects = ctx.may_block, ctx.wants_objects
     ctx.may_block, ctx.wants_objects = False, True
     may_sample, engine.timer.may_sample = engine.timer.may_sample, False
+    has_room = session.is_replaying or own is None or own.flags & DENYOOM != 0
     replies: list[object] = []
     engine.delivery.begin_block()
     try:
         # What the caller has recorded so far, also by an earlier call, would be replayed instead of the first command.
         engine.delivery.deliver_background(session)
         for argv in commands:
-            replies.append(_call_command(engine, session, argv))
+            needs_room = not has_room and session.dirty_before_module == engine.effects.dirty
+            replies.append(_call_command(engine, session, argv, needs_room))
     finally:
         engine.timer.may_sample = may_sample
         engine.delivery.end_block()
@@ -284,13 +323,15 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     return replies
 
 
-def _call_command(engine: Engine, session: Session, argv: list[bytes]) -> object:
+def _call_command(engine: Engine, session: Session, argv: list[bytes], needs_room: bool) -> object:
     try:
         command = find_for(session, engine.commands, argv)
         if not command.min_arguments <= len(argv) <= command.max_arguments:
             raise wrong_number_of_arguments(command.name_in_errors)
         if command.flags & NOSCRIPT or command.code is None:
             raise error(b"This command is not allowed from a module")
+        if needs_room:
+            engine.memory_limit.demand_room(command)
     except ReplyError as refusal:
         return refusal
     reply = engine.call_queued(session, QueuedCommand(command, argv))

@@ -19,7 +19,7 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.hooks import IndexFile
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.side_files import content_end, footer
 from miniredis.persistence.file_step import FileStep
@@ -180,7 +180,8 @@ class IndexFiles:
                 return None
             if kind.unsaved() == 0 and disk.identity(path) == state.identity:
                 return None
-        file = SnapshotFile(disk, self._temporary_path(new_label()), 0, lambda temporary: disk.rename(temporary, path))
+        temporary = self._temporary_path(new_label())
+        file = SnapshotFile(disk, temporary, 0, lambda done: disk.rename(done, path), self._writers.before_write)
         return _Writing(kind, path, file, self._engine.time.monotonic_ns())
 
     def _slice(self, writing: _Writing, end_ns: int) -> None:

@@ -4,6 +4,11 @@ Cosmic Ray makes the mutants.  Its own runner rewrites the source file and start
 Here pytest collects once, and a forked child replaces the code of one function and runs the tests.
 
     python -m mutants.run [SUBJECT or FUNCTION ...]      (with PYTHONPATH=.:tests)
+
+A simulation rarely meets the boundary of a quorum, or the moment at which a segment must stay, so these rules also have
+tests of their own.  `make mutants` lets Cosmic Ray change the functions in tests/mutants/rules.py in one place at a
+time, and fails unless each mutant fails a test or has a reason in that file.  To add rules, list them there with a file
+of fast tests.  ARGS names subjects or functions, such as `ARGS='sentinels Roster.is_majority'`.
 """
 
 from __future__ import annotations
@@ -11,7 +16,6 @@ from __future__ import annotations
 import gc
 import inspect
 import os
-import re
 import signal
 import sys
 import textwrap
@@ -20,41 +24,17 @@ from collections.abc import Iterator
 from contextlib import suppress
 from types import CodeType, FunctionType
 
-import parso
 import pytest
 from cosmic_ray.ast import ast_nodes, get_ast
 from cosmic_ray.mutating import mutate_code
-from cosmic_ray.operators.operator import Operator
-from cosmic_ray.operators.provider import OperatorProvider
 
+from mutants.operators import DropCheck, likely_mistakes
 from mutants.rules import REASONS, SUBJECTS
 
-#: Of the replacements of one operator by every other, only the likely mistakes: most of the rest are type errors.
-OPERATORS = re.compile(
-    r"AddNot|Replace(True|False|And|Or|Break|Continue)With.*|NumberReplacer|ZeroIterationForLoop|.*_Delete_(Not|USub)"
-    r"|.*_(Add_Sub|Sub_Add|Sub_BitAnd|Mul_FloorDiv|FloorDiv_Mul|BitAnd_BitOr|BitOr_BitAnd|LShift_RShift|RShift_LShift)"
-    r"|.*_(Eq_NotEq|NotEq_Eq|Is_IsNot|IsNot_Is|Lt_LtE|LtE_Lt|Gt_GtE|GtE_Gt|Lt_Gt|Gt_Lt|LtE_GtE|GtE_LtE)"
-)
 #: A mutant that computes for longer is taken for an endless loop.
 CPU_LIMIT_S = 30
 PASSED = 255
 EXPLAINED = {name for names in REASONS.values() for name in names}
-
-
-class DropCheck(Operator):
-    """Makes the condition of an `if` false, as if the check had been forgotten."""
-
-    def mutation_positions(self, node):
-        if node.type == "if_stmt":
-            yield node.children[1].start_pos, node.children[1].end_pos
-
-    def mutate(self, node, index):
-        node.children[1] = parso.parse(" False")
-        return node
-
-    @classmethod
-    def examples(cls):
-        return ()
 
 
 def code_of(source: str) -> CodeType:
@@ -65,9 +45,9 @@ def code_of(source: str) -> CodeType:
 def mutants_of(function: FunctionType) -> Iterator[tuple[str, CodeType]]:
     """Each mutant, named by its function and its changed line."""
     source = textwrap.dedent(inspect.getsource(function))
-    nodes, provider = list(ast_nodes(get_ast(source))), OperatorProvider()
+    nodes = list(ast_nodes(get_ast(source)))
     body_start = next(node.start_pos for node in nodes if node.type == "suite")
-    for operator in [DropCheck(), *(provider[name]() for name in provider if OPERATORS.fullmatch(name))]:
+    for operator in [DropCheck(), *likely_mistakes()]:
         starts = [start for node in nodes for start, _ in operator.mutation_positions(node)]
         for occurrence, start in enumerate(starts):
             if start < body_start:

@@ -21,7 +21,7 @@ COMPILED = """
     engine_commands.info engine_commands.info_lines engine_commands.key_sizes engine_commands.memory_report
     server.*_loop server.output_queue server.tls_socket
     persistence.aof_log persistence.checkpoints.gate persistence.checkpoints.room persistence.checkpoints.segment_files
-    persistence.checkpoints.first_page persistence.checkpoints.patches
+    persistence.checkpoints.patches
     replication.backlog replication.replica replication.stream cluster.migration.slot_stream
     modules.by_release modules.values
     modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.updates
@@ -52,7 +52,7 @@ INTERPRETED = """
     commands.hashes.path_hashes datatypes.path_hashes formats.codecs.path_hash_codec
     formats.compressed_stream formats.lz4_frame dispatch.clients.exec_conditions
     datatypes.vectors.flat_index datatypes.vectors.hnsw datatypes.vectors.vector_numbers
-    dispatch.acl.acl_log dispatch.acl.acl_rules dispatch.load_delay dispatch.stats.hot_keys dispatch.stats.problems
+    dispatch.acl.acl_log dispatch.acl.acl_rules dispatch.load_delay dispatch.stats.hot_keys dispatch.problems
     formats.codecs.bitmap_loader formats.manifest formats.module_aux formats.compact.ziplist formats.compact.zipmap
     modules.bloom.first_release modules.search.base.display_values modules.search.execution.score_explanation
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
@@ -61,11 +61,12 @@ INTERPRETED = """
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 #: All functions of these modules are hot: the profile lacks the replica, cluster, restart or slow reader they need.
 ALL_HOT = """
+    dispatch.calls dispatch.producers
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
     dispatch.postponing.* modules.search.index.scope modules.search.index.waiting_vectors replication.* server.*
     keyspace.segments.* keyspace.snapshot_forms keyspace.view persistence.checkpoints.gate persistence.checkpoints.room
-    datatypes.paging.* datatypes.lists.paged_list persistence.checkpoints.first_page
-    keyspace.slot_form keyspace.slot_view cluster.migration.slot_stream
+    datatypes.paging.* datatypes.lists.paged_list
+    keyspace.slot_form keyspace.slot_view keyspace.write_record cluster.migration.slot_stream
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 
 

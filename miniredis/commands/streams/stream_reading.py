@@ -8,13 +8,15 @@ position of the group.
 
 from __future__ import annotations
 
-from typing import Final
+from functools import partial
+from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.arguments import parse_int, parse_milliseconds
 from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint
 from miniredis.commands.streams.stream_arguments import (
     active_consumer,
     parse_strict_id,
@@ -26,7 +28,6 @@ from miniredis.datatypes.streams.stream_blocks import StreamEntry
 from miniredis.datatypes.streams.stream_groups import Consumer, ConsumerGroup, Pending
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import StreamValue
-from miniredis.datatypes.table import UnreadableValue
 from miniredis.resp.errors import (
     ReplyError,
     error,
@@ -286,6 +287,14 @@ class Reading:
             b" ID would just return an empty result set."
         )  # fmt: skip
 
+    def first_id(self, key: bytes, stream: StreamValue) -> int | None:
+        """The lowest ID that it may read in one of its streams; None for a consumer's pending entries."""
+        argument = self.id_arguments[self.keys.index(key)] if key in self.keys else b""
+        if not self.of_group:
+            return stream.last_id if argument == b"+" else parse_strict_id(argument) + 1
+        found = stream.groups.get(self.group_name)
+        return found.last_id + 1 if found is not None and argument == b">" else None
+
     def remember_positions(self) -> None:
         """Replace `$` by the present last ID before the client blocks: later tries must not use a newer one."""
         for index in range(len(self.keys)):
@@ -307,7 +316,7 @@ class Reading:
             if self.of_group:
                 try:
                     self._read_for_group(ctx, key, stream, after, reply)
-                except UnreadableValue:
+                except ReplyError:
                     if reply.is_empty():  # otherwise the consumer must get what counts as delivered
                         raise
                     reply.end(shows_nothing=False)
@@ -319,8 +328,9 @@ class Reading:
 
     def _read_for_group(self, ctx: Context, key: bytes, stream: StreamValue, after: int, reply: ReadReply) -> None:
         found = stream.groups[self.group_name]
-        if stream.paging() is not None and after == NEW and self.consumer_name not in found.consumers:
-            stream.range(min(found.last_id + 1, MAX_ID), MAX_ID, reply.room())  # a failed read must create no consumer
+        # All reads precede the first change, which for a new consumer is its creation.
+        is_first = after == NEW and self.consumer_name not in found.consumers
+        unread = _unread(stream, found, reply.room()) if is_first else None
         consumer = active_consumer(ctx, key, self.group_name, found, self.consumer_name)
         if after != NEW:
             self.min_idle_ms = -1  # as in Redis, CLAIM applies only to the streams before this one
@@ -328,8 +338,9 @@ class Reading:
             return
         if self.min_idle_ms >= 0:
             self._claim(ctx, key, stream, found, consumer, reply)
-        if found.last_id < stream.last_id and reply.room() > 0:
-            self._give(ctx, key, stream, found, consumer, reply)
+        unread = _unread(stream, found, reply.room()) if unread is None else unread[: reply.room()]
+        if unread:
+            self._give(ctx, key, stream, found, consumer, reply.add(unread, self.min_idle_ms >= 0))
 
     def _history(
         self, ctx: Context, key: bytes, stream: StreamValue, found: ConsumerGroup, consumer: Consumer, after: int,
@@ -391,11 +402,11 @@ class Reading:
         replay_claim(ctx, key, self.group_name, found, self.consumer_name, pending.id, now_ms, pending.deliveries)
 
     def _give(
-        self, ctx: Context, key: bytes, stream: StreamValue, found: ConsumerGroup, consumer: Consumer, reply: ReadReply
-    ) -> None:
-        """Deliver the entries that the group has not received yet."""
+        self, ctx: Context, key: bytes, stream: StreamValue, found: ConsumerGroup, consumer: Consumer,
+        entries: list[StreamEntry],
+    ) -> None:  # fmt: skip
+        """Deliver entries that the group has not received yet."""
         now_ms = ctx.now_ms
-        entries = reply.add(stream.range(found.last_id + 1, MAX_ID, reply.room()), self.min_idle_ms >= 0)
         if not entries:
             return
         ctx.changed_quietly(key, 1)
@@ -435,16 +446,17 @@ class Reading:
         return max(wait_ms, SHORTEST_WAIT_MS)
 
 
+def _unread(stream: StreamValue, found: ConsumerGroup, count: int) -> list[StreamEntry]:
+    return stream.range(found.last_id + 1, MAX_ID, count) if found.last_id < stream.last_id and count > 0 else []
+
+
 def first_living(stream: StreamValue, found: ConsumerGroup, limit: int) -> Pending | None:
     """The pending entry with the longest idle time that still exists in the stream."""
     after = -1
     while batch := found.longest_idle(after, limit, BATCH):
         for pending in batch:
-            try:
-                if stream.get(pending.id) is not None:
-                    return pending
-            except UnreadableValue:
-                return pending  # its claim will report the error
+            if stream.may_have(pending.id):
+                return pending
         after = batch[-1].age_key
     return None
 
@@ -479,6 +491,10 @@ def read_or_wait(ctx: Context, argv: list[bytes], of_group: bool) -> object:
     return ctx.wait_for_keys(reading.keys, reading.timeout_ms, reading.serve, NULL_ARRAY, of_group, retry_after)
 
 
+def _first_id(argv: list[bytes], key: bytes, value: object, of_group: bool) -> int | None:
+    return Reading(argv, of_group, now_ms=0).first_id(key, cast(StreamValue, value))
+
+
 @group.command(
     "XREAD",
     flags="readonly blocking movablekeys",
@@ -489,6 +505,7 @@ def read_or_wait(ctx: Context, argv: list[bytes], of_group: bool) -> object:
     syntax="[COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] "
     "<STREAMS key [key ...] id [id ...]>",
     reply="streams?",
+    footprint=Footprint(first_item=partial(_first_id, of_group=False)),
 )
 def xread(ctx: Context, argv: list[bytes]) -> object:
     return read_or_wait(ctx, argv, of_group=False)
@@ -504,6 +521,7 @@ def xread(ctx: Context, argv: list[bytes]) -> object:
     syntax="<GROUP group consumer> [COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] "
     "[BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] <STREAMS key [key ...] id [id ...]>",
     reply="streams?; claim: any",
+    footprint=Footprint(first_item=partial(_first_id, of_group=True)),
 )
 def xreadgroup(ctx: Context, argv: list[bytes]) -> object:
     return read_or_wait(ctx, argv, of_group=True)

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.footprint import Footprint, WithoutOptions
 from miniredis.commands.key_specs import DELETE_KEY, READ_KEY, TEST_KEY, UPDATE_KEY
 from miniredis.commands.streams.stream_arguments import (
-    TRIM_NOT,
     Trimming,
     entry_replies,
     parse_end,
@@ -19,16 +19,16 @@ from miniredis.commands.streams.stream_arguments import (
     parse_start,
     parse_strict_id,
     read_stream,
+    record_message,
     write_stream,
 )
 from miniredis.datatypes.streams.stream_entries import encode_entries
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, format_id
-from miniredis.datatypes.streams.streams import EVERYTHING, KEEP_REFERENCES, StreamValue
-from miniredis.datatypes.table import UnreadableValue
+from miniredis.datatypes.streams.streams import EVERYTHING, KEEP_REFERENCES, TRIM_NOT, StreamValue
 from miniredis.formats.xxh3 import digest_fields
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.effects import NOTIFY_STREAM
-from miniredis.resp.errors import error, no_such_key, syntax_error, wrong_number_of_arguments
+from miniredis.resp.errors import ReplyError, error, no_such_key, syntax_error, wrong_number_of_arguments
 from miniredis.resp.replies import EMPTY_ARRAY, NULL_ARRAY, OK, EncodedItems
 
 group = CommandGroup("stream")
@@ -41,7 +41,7 @@ FIRST_LETTER: Final = 65
 class Addition:
     """The arguments of XADD up to the ID."""
 
-    def __init__(self, ctx: Context, argv: list[bytes]) -> None:
+    def __init__(self, argv: list[bytes], is_replayed: bool) -> None:
         self.trimming: Trimming = Trimming()
         self.create: bool = True
         self.entry_id: int = -1  # -1: generate one
@@ -62,10 +62,9 @@ class Addition:
                 index = after
             else:
                 self._parse_id(argv[index])
-                if self.producer and not ctx.client.is_replaying:
+                if self.producer and not is_replayed:
                     raise error(b"syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
                 break
-        self.trimming.finish(ctx.keyspace.limits, ctx.db.expire_policy != EXPIRE_DELETE)
         self.first_field: int = index + 1
 
     def _take_message(self, argv: list[bytes], index: int) -> int:
@@ -96,6 +95,13 @@ class Addition:
         self.entry_id = parse_strict_id(argument)
 
 
+def _adds_and_trims(argv: list[bytes]) -> bool:
+    try:
+        return Addition(argv, is_replayed=False).trimming.strategy != TRIM_NOT
+    except ReplyError:
+        return False
+
+
 @group.command(
     "XADD",
     flags="write denyoom fast",
@@ -106,9 +112,17 @@ class Addition:
     "[<MAXLEN | MINID> [= | ~] threshold:string [LIMIT count]] <* | id> field value [field value ...]",
     reply="text?",
     tips="nondeterministic_output",
+    footprint=Footprint(
+        first_item=lambda argv, key, value: cast(StreamValue, value).last_id,
+        pushes=True,
+        trims=_adds_and_trims,
+        is_common=WithoutOptions("KEEPREF DELREF ACKED IDMP IDMPAUTO").test,
+    ),
 )
 def xadd(ctx: Context, argv: list[bytes]) -> object:
-    addition = None if argv[2] == b"*" else Addition(ctx, argv)
+    addition = None if argv[2] == b"*" else Addition(argv, ctx.client.is_replaying)
+    if addition is not None:
+        addition.trimming.finish(ctx.keyspace.limits, ctx.db.expire_policy != EXPIRE_DELETE)
     first_field = 3 if addition is None else addition.first_field
     fields = len(argv) - first_field
     if fields < 2 or fields % 2 == 1:
@@ -152,25 +166,20 @@ def finish_addition(ctx: Context, stream: StreamValue, addition: Addition, argv:
     """Trim the stream, replay XADD with the final ID, and record the message of a producer."""
     key = argv[1]
     trimming = addition.trimming
-    trims = trimming.strategy != TRIM_NOT
-    try:
-        has_trimmed = trims and trimming.apply(stream) > 0
-    except UnreadableValue:  # old entries that cannot be read must not stop new ones
-        trims = has_trimmed = False
+    has_trimmed = stream.trim_if_possible(trimming) > 0
     if has_trimmed:
         ctx.notify(NOTIFY_STREAM, b"xtrim", key)
     producer = addition.producer
     if ctx.effects.replaying and (addition.entry_id < 0 or not addition.seq_given or addition.first_field > 3):
         # A replica that lacks DELREF and ACKED must still get the entry.
         trims_apart = trimming.references > KEEP_REFERENCES
-        options = trimming.replayed(stream) if trims and not trims_apart else []
+        options = trimming.replayed(stream) if trimming.strategy != TRIM_NOT and not trims_apart else []
         ctx.replay_as([b"XADD", key, *options, format_id(entry_id), *argv[addition.first_field :]])
         if trims_apart and has_trimmed:
             ctx.replay_as([b"XTRIM", key, *trimming.replayed(stream)])
     if producer:
         # Replayed as a separate command: with IDMP in XADD, a server with another clock could find a duplicate.
-        stream.needed_producers().record(producer, addition.message, entry_id, ctx.now_ms)
-        ctx.replay_as([b"XIDMPRECORD", key, producer, addition.message, format_id(entry_id)])
+        record_message(ctx, key, stream, producer, addition.message, entry_id)
 
 
 def find_message(ctx: Context, stream: StreamValue, addition: Addition, argv: list[bytes]) -> int:
@@ -199,6 +208,7 @@ def find_message(ctx: Context, stream: StreamValue, addition: Addition, argv: li
     syntax="key <<MAXLEN | MINID> [= | ~] threshold:string [LIMIT count]> [KEEPREF | DELREF | ACKED]",
     reply="int",
     tips="nondeterministic_output",
+    footprint=Footprint(is_common=WithoutOptions("KEEPREF DELREF ACKED").test),
 )
 def xtrim(ctx: Context, argv: list[bytes]) -> object:
     trimming = Trimming()
@@ -215,7 +225,7 @@ def xtrim(ctx: Context, argv: list[bytes]) -> object:
     stream = write_stream(ctx, key)
     if stream is None:
         return 0
-    deleted = trimming.apply(stream)
+    deleted = stream.trim(trimming)
     if deleted > 0:
         ctx.changed(NOTIFY_STREAM, b"xtrim", key)
         ctx.dirty(deleted - 1)
@@ -232,18 +242,14 @@ def xtrim(ctx: Context, argv: list[bytes]) -> object:
     summary="Deletes entries of a stream.",
     syntax="key id [id ...]",
     reply="int",
+    footprint=Footprint(first_item=lambda argv, key, value: parse_strict_id(argv[2])),
 )
 def xdel(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     stream = write_stream(ctx, key)
     if stream is None:
         return 0
-    ids = [parse_strict_id(argument) for argument in argv[2:]]
-    stream.thaw_entries(ids)
-    deleted = 0
-    for entry_id in ids:
-        if stream.delete(entry_id):
-            deleted += 1
+    deleted = stream.delete_all([parse_strict_id(argument) for argument in argv[2:]]).count(1)
     if deleted > 0:
         ctx.changed(NOTIFY_STREAM, b"xdel", key)
         ctx.dirty(deleted - 1)
@@ -282,6 +288,7 @@ def range_reply(ctx: Context, stream: StreamValue, start: int, end: int, count: 
     summary="Returns the entries with IDs in an interval.",
     syntax="key start:string end:string [COUNT count]",
     reply="entries",
+    footprint=Footprint(first_item=lambda argv, key, value: parse_start(argv[2])),
 )
 def xrange(ctx: Context, argv: list[bytes]) -> object:
     start = parse_start(argv[2])
@@ -295,6 +302,10 @@ def xrange(ctx: Context, argv: list[bytes]) -> object:
     return range_reply(ctx, stream, start, end, count, backwards=False)
 
 
+def _end_of_range(argv: list[bytes], key: bytes, value: object) -> int:
+    return min(parse_end(argv[2]), cast(StreamValue, value).last_id)
+
+
 @group.command(
     "XREVRANGE",
     flags="readonly",
@@ -304,6 +315,7 @@ def xrange(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns the entries with IDs in an interval, the last first.",
     syntax="key end:string start:string [COUNT count]",
     reply="entries",
+    footprint=Footprint(first_item=_end_of_range),
 )
 def xrevrange(ctx: Context, argv: list[bytes]) -> object:
     start = parse_start(argv[3])

@@ -5,6 +5,7 @@ from __future__ import annotations
 from struct import Struct
 from typing import Any, Final
 
+from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import READ
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.keyspace.database import Database
@@ -22,7 +23,7 @@ from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.replies import MapReply, Preencoded, SetReply
 
-label_queries = CommandGroup("module")
+label_queries = CommandGroup("module", NAMED_KEYS)
 
 NOT_READABLE: Final = (
     b"NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter"
@@ -70,7 +71,7 @@ def _read(ctx: Context, argv: list[bytes], filters: list[LabelFilter]) -> list[t
 
 
 class LabelQuery:
-    """One command, parsed.  It replies from the series here, or the *rows* of all shards (timeseries_shards.py)."""
+    """One command, parsed.  It replies from the series here, or the *rows* of all shards (shards.py)."""
 
     def __init__(self, ctx: Context, argv: list[bytes]) -> None:
         self.ctx = ctx
@@ -253,7 +254,7 @@ def _set_reply(ctx: Context, members: list[bytes]) -> object:
 def _run(query: LabelQuery) -> object:
     if engine_of(query.ctx).role.mode != b"cluster":
         return query.reply()
-    from miniredis.modules.timeseries_shards import ask_shards  # only servers in cluster mode need this code
+    from miniredis.modules.timeseries.shards import ask_shards  # only servers in cluster mode need this code
 
     return ask_shards(query.ctx, query.argv, query.rows, query.joined, query.reply)
 
@@ -368,6 +369,6 @@ def _run_here(ctx: Context, argv: list[bytes], wants_rows: bool = True) -> objec
 def ts_shard(ctx: Context, argv: list[bytes]) -> object:
     if argv[1] != b"SLOTS" or engine_of(ctx).role.mode != b"cluster":
         return _run_here(ctx, argv[1:], wants_rows=False)
-    from miniredis.modules.timeseries_shards import answer_order
+    from miniredis.modules.timeseries.shards import answer_order
 
     return answer_order(ctx, argv, _run_here)

@@ -12,21 +12,21 @@ from functools import partial
 from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, SCRIPT_RUNNER, WRITE, Command
+from miniredis.datatypes.paging.queues import Queue, is_one_large_block
 from miniredis.datatypes.paging.stubs import Page
 from miniredis.datatypes.table import Table, UnreadableValue
+from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
-from miniredis.dispatch.postponing.footprint import Call, calls_of
-from miniredis.dispatch.postponing.producers import is_move, pushes
 from miniredis.dispatch.postponing.queues import WaitQueue
+from miniredis.dispatch.producers import is_move
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.key_list import offset_at, size_at
 from miniredis.keyspace.segments.segment import LOCATION, DiskRead
 from miniredis.keyspace.segments.store import SegmentStore
-from miniredis.persistence.checkpoints.first_page import first_extent
 from miniredis.persistence.checkpoints.patches import Patches
 from miniredis.resp.errors import ReplyError
 
@@ -46,19 +46,6 @@ LOOKS: Final = 6
 FUTILE_LOOKS: Final = 16
 #: The bytes that the log adds to an argument, about.
 FRAME_BYTES: Final = 8
-#: These commands name keys whose values they do not read; so does SET with at most an expiry.
-WITHOUT_VALUES: Final = frozenset({
-    b"del", b"unlink", b"exists", b"type", b"ttl", b"pttl", b"expiretime", b"pexpiretime", b"watch", b"mset", b"setex",
-    b"psetex", b"memory|usage", b"object|idletime", b"object|freq", b"object|refcount", b"expire", b"pexpire",
-    b"expireat", b"pexpireat", b"persist",
-})  # fmt: skip
-_EXPIRY_WORDS: Final = (b"EX", b"PX", b"EXAT", b"PXAT")
-
-
-def reads_values(command: Command, argv: list[bytes]) -> bool:
-    if command.full_name == b"set":
-        return len(argv) != 3 and (len(argv) != 5 or argv[3].upper() not in _EXPIRY_WORDS)
-    return command.full_name not in WITHOUT_VALUES
 
 
 class _Fetch:
@@ -105,7 +92,7 @@ class DiskGate(Rule):
         self._fetches: dict[int, _Fetch] = {}
         self._is_closed = False
         patches = Patches(engine)
-        store.run_patch, engine.delivery.collect_commands = patches.run, patches.collect
+        store.run_patch, engine.delivery.patches = patches.run, patches
         store.cache.in_reader = self._read_ahead
 
     def _read_ahead(self, read: DiskRead) -> None:
@@ -151,13 +138,14 @@ class DiskGate(Rule):
         if room is None or session.is_replaying or (self._store.unsaved_limit == 0 and not self.refusal):
             producers.is_short = False
             return
-        if not command.flags & DENYOOM or pushes(command):
+        if not command.flags & DENYOOM or command.footprint.pushes:
             is_full = limit.was_full and room.spares_consumers()
             shortage = self.refusal or (limit.refusal().message if is_full else room.shortage())
             producers.is_short, producers.disk_refusal = len(shortage) > 0, self.refusal
             if shortage:
                 calls = calls_of(session, command, argv)
                 if producers.is_producer(calls) or ((is_full or self.refusal) and producers.has_adding_script(calls)):
+                    # rare: a producer is refused
                     producers.unreported = shortage
                     raise ReplyError(shortage)
                 if self.refusal and _needs_room(calls):
@@ -195,10 +183,12 @@ class DiskGate(Rule):
         if session.id == self._forced_id:
             self._forced_id = 0
         elif self.is_behind() and _may_write(calls):
+            # rare: a write waits for a checkpoint
             return self._for_room
         fetch = self._fetch(session.id, calls)
         if not fetch.reads:
             return None
+        # rare: a request waits for its values
         self._fetches[session.id] = fetch
         self._engine.storage.fetching += 1
         self._failed_looks += 1
@@ -217,7 +207,7 @@ class DiskGate(Rule):
         room = self._store.limit // 2  # more would push the first ones out again
         for call in calls:
             table, backing = call.db.table, call.db.table.backing
-            if not isinstance(backing, TableBacking) or not reads_values(call.command, call.argv):
+            if not isinstance(backing, TableBacking) or not call.command.footprint.reads_value(call.argv):
                 continue
             for key in call.named_keys():
                 if backing.paged.by_key and backing.paged.recorded(key) is not None:
@@ -257,7 +247,7 @@ class DiskGate(Rule):
     def read_values(self, call: Call) -> None:
         """Read the cold values and first pages of a command now.  Raises UnreadableValue."""
         table, backing, cache = call.db.table, call.db.table.backing, self._store.cache
-        if not isinstance(backing, TableBacking) or not reads_values(call.command, call.argv):
+        if not isinstance(backing, TableBacking) or not call.command.footprint.reads_value(call.argv):
             return
         for key in call.named_keys():
             address = table.address(key)
@@ -318,8 +308,15 @@ def _first_pages(table: Table, key: bytes, command: Command, argv: list[bytes]) 
         return []
     if table.address(key) is not None:
         return head.first_pages()
-    extent = first_extent(table.resident(key), command.full_name, argv)
-    return [] if extent is None else [extent.page]
+    value, footprint = table.resident(key), command.footprint
+    if footprint.first_item is None or not isinstance(value, Queue) or value.type_name().decode() != command.group:
+        return []
+    try:
+        first = footprint.first_item(argv, key, value)
+    except ReplyError:
+        return []  # the command will report that
+    extent = None if first is None else value.extent_at(first)
+    return [] if extent is None or (footprint.pushes and is_one_large_block(extent)) else [extent.page]
 
 
 def _may_write(calls: list[Call]) -> bool:

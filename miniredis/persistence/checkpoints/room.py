@@ -14,7 +14,7 @@ Eviction cannot be undone, so keys are evicted only for what lasts and is known:
 Where nothing can be evicted, requests are refused in two stages, and always before their first write:
 
     short   Only a reserve is left of maxdisk, of maxmemory with hot-memory, or of the disk.  Producers are refused
-            (dispatch/postponing/producers.py), so that workers have room for their bookkeeping.
+            (dispatch/producers.py), so that workers have room for their bookkeeping.
     full    The limit is reached, or the file of reserve.py is spent.  All that adds data is refused, except moves and
             scripts that begin by consuming.
 
@@ -32,7 +32,7 @@ from miniredis.commands.declaration import Command
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_DISK, GATE_LOADING
 from miniredis.dispatch.memory_limit import DATA_LIMIT_ON_DISK, RoomPolicy
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats import lzf
 from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.database import Database
@@ -40,7 +40,7 @@ from miniredis.keyspace.eviction import Candidate
 from miniredis.keyspace.segments.key_list import weight_at
 from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.keyspace.segments.store import SegmentStore, backing_of
-from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate, reads_values
+from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate
 from miniredis.persistence.checkpoints.reserve import MARGIN_BYTES, MIN_BYTES, ROOMY_BYTES, Reserve, is_full_disk
 from miniredis.resp.errors import ReplyError
 
@@ -281,7 +281,7 @@ class Room(RoomPolicy):
             raise ReplyError(b"OOM command not allowed when its value > 'maxdisk'.")
         maxmemory = self._engine.memory_limit.limit
         if store.limit > 0 and maxmemory > 0:
-            if command.has_one_key and reads_values(command, argv):
+            if command.has_one_key and command.footprint.reads_value(argv):
                 address = database.table.address(argv[1])
                 size += database.table.memory_of(argv[1]) if address is None else int(weight_at(address, LOCATION))
             if size > maxmemory:
@@ -378,11 +378,14 @@ class Room(RoomPolicy):
                 refusal = self.shortage()
             if not refusal.startswith(b"OOM"):  # a failed checkpoint is a problem of its own
                 return False
-            cause = f"Requests that only add to a list or a stream are refused: {refusal.decode()}"
+            cause = f"Requests that only add to a queue are refused: {refusal.decode()}"
         self._engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause)
         return True
 
     # -- a full disk
+
+    def disk_refusal(self) -> bytes:
+        return self.gate.refusal
 
     def _has_reserve(self) -> bool:
         return not self.is_passive and (self.has_limits() or self._segment_bytes() >= RESERVING_BYTES)

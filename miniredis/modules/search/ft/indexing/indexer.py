@@ -16,10 +16,10 @@ from struct import Struct
 from typing import Final
 
 from miniredis.datatypes.table import UnavailableValue, UnreadableValue
+from miniredis.dispatch.calls import Call
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.postponing.footprint import Call
 from miniredis.dispatch.postponing.read_locks import Phase, ReadLock
-from miniredis.dispatch.stats.problems import ProblemKind
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.crc64 import crc64
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.keyspace.slots import key_slot
@@ -55,8 +55,6 @@ FEW_KEYS: Final = 16
 DAMAGED_DOCUMENTS: Final = ProblemKind(
     "index_lacks_documents", "FT.INFO names the last such key: write it again, restore it from a backup, or DEL it."
 )
-#: Commands that can put a value of any type at a key.
-PLACING: Final = (b"rename", b"renamenx", b"copy", b"restore", b"restore-asking")
 
 
 class Entry:
@@ -189,14 +187,15 @@ class IndexLock(ReadLock):
 
     def is_changed_by(self, call: Call) -> bool:
         entry = self.entry
-        if entry is None or call.db.index != 0:
+        if entry is None:
             return False
-        command, definition = call.command, entry.definition
+        footprint, definition = call.command.footprint, entry.definition
         # Keys of other types may have the prefix too, above all the empty one.
-        has_type = command.name.startswith(b"json.") if definition.on_json else command.group == "hash"
-        may_add = has_type or command.name in PLACING or (call.is_script() and not definition.covers(b""))
-        for key in call.db.without_foreign(call.named_keys()):
-            if definition.covers(key) and (may_add or entry.current_index.documents.find(key) is not None):
+        may_add = footprint.stores_any_type or ("json" if definition.on_json else "hash") in call.command.categories
+        may_add = may_add or (footprint.writes_other_keys and not definition.covers(b""))
+        for database, key in call.places(self._keyspace.databases):
+            is_covered = database.index == 0 and definition.covers(key) and not database.is_foreign(key)
+            if is_covered and (may_add or entry.current_index.documents.find(key) is not None):
                 return True
         return False
 
@@ -365,6 +364,7 @@ class Indexer:
             entry.deadlines.note(self.engine.keyspace.databases[0], old)
             if is_same and index.documents.find(old) is not None and entry.definition.covers(new):
                 index.remove(new)
+                # rare: an index renames a document
                 index.documents.rename(old, new)
                 entry.deadlines.note(self.engine.keyspace.databases[0], new)
             else:
@@ -499,6 +499,7 @@ class Indexer:
     def _begin_next(self, entry: Entry) -> None:
         """Index the key that has expired, or has waited longest."""
         if entry.deadlines.has_due:
+            # rare: an index drops what has expired
             key = entry.deadlines.take_due()
         else:
             key, _ = entry.changed_keys.popitem(last=False)
@@ -534,6 +535,7 @@ class Indexer:
             index.keep(known, values)
             return None
         if is_long(values):
+            # rare: a long document is indexed in steps
             return LongDocument(key, put_in_steps(index, key, values, score, language, payload, digest))
         index.put(key, values, score, language, payload, digest)
         return None
@@ -543,6 +545,7 @@ class Indexer:
         entry.current_index.deadline_bytes = entry.deadlines.memory()
         self.memory.recount(entry.current_index)
         if entry.current_index.needs_cleaning() and entry.cleaning is None:
+            # rare: an index is cleaned
             entry.cleanings += 1
             entry.cleaned_bytes += entry.current_index.garbage_bytes
             entry.last_cleaning_ns = 0
@@ -623,6 +626,7 @@ class Indexer:
         scan = KeyScan(self.engine.keyspace.databases[0].size())
         for entry in entries:
             entry.scan = scan
+            # rare: an index is rebuilt
             entry.awaits_scan = True
         if entries:
             self.fill_slice(entries[0], scan, self.slice_end_ns())
