@@ -3,7 +3,6 @@
 from collections import Counter
 
 from miniredis.commands.declaration import DENYOOM, WRITE
-from miniredis.dispatch.producers import is_move
 from simulation.weights import bounds_of
 from simulation.world import Cause
 
@@ -24,6 +23,10 @@ CONSUMERS = set(b"LPOP RPOP BLPOP BRPOP LMPOP BLMPOP LREM LTRIM XREADGROUP XACK 
 MOVES = {b"LMOVE", b"BLMOVE", b"RPOPLPUSH", b"BRPOPLPUSH"}
 #: A disk with more free space than this, beside three times its data, is not short.
 DISK_MARGIN_BYTES = 2 << 20
+
+
+def _is_move(command) -> bool:
+    return any("delete" in spec.flags for spec in command.key_specs)
 
 
 class Room:
@@ -117,7 +120,7 @@ class Room:
         """These commands are about to run."""
         config = self.engine.config
         self._is_adding = any(
-            each.flags & DENYOOM and not (config.int("hot-memory") and is_move(each)) for each in commands
+            each.flags & DENYOOM and not (config.int("hot-memory") and _is_move(each)) for each in commands
         )
         if not self._is_adding:
             return
@@ -134,7 +137,7 @@ class Room:
         is_producer = argv[0] in PRODUCERS and database.table.contains(argv[1])
         if is_producer and config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction":
             data = int(self.machine.info("persistence").get("disk_data_bytes", 0))
-            is_within = data <= config.int("maxdisk") * 7 // 8 + KEY_BYTES
+            is_within = data <= config.int("maxdisk") * 7 // 8 + KEY_BYTES // 4
             self.world.require(is_within, f"{self.machine} lets a producer use the reserve for consumers")
 
     def check_value(self, place, old: frozenset, new: frozenset) -> None:
