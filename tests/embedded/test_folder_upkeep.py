@@ -25,6 +25,7 @@ def stored(folder: Path) -> bytes:
     return b"".join(path.read_bytes() for path in folder.rglob("*") if path.is_file())
 
 
+@pytest.mark.medium
 def test_keywords_that_shape_the_data_are_remembered_until_others_are_given(tmp_path: Path) -> None:
     with miniredis.open(tmp_path, databases=32, appendfilename="my.aof", maxmemory="1gb", hz=20) as db:
         db.client(db=20).set("key", 1)
@@ -37,6 +38,7 @@ def test_keywords_that_shape_the_data_are_remembered_until_others_are_given(tmp_
     assert found == {"appendfilename": "my.aof", "maxmemory": "0", "maxmemory-policy": "allkeys-lru", "hz": "10"}
 
 
+@pytest.mark.medium
 def test_a_flush_by_a_program_without_keywords_can_be_undone(tmp_path: Path) -> None:
     folder = tmp_path / "data"
     with miniredis.open(folder, aof_history_seconds=1000, aof_history_dir=tmp_path / "far") as db:
@@ -92,6 +94,7 @@ def test_deleted_data_leaves_the_disk_at_the_last_close(tmp_path: Path) -> None:
     assert b"kept" in (tmp_path / "dump.rdb").read_bytes()
 
 
+@pytest.mark.medium
 def test_passwords_outlast_their_giver_and_the_server_but_are_in_no_file(tmp_path: Path) -> None:
     first = miniredis.open(tmp_path, requirepass="sesame-1", user=["ann", "on", ">sesame-2", "+ping"])
     with miniredis.open(tmp_path) as db:
@@ -133,6 +136,7 @@ def test_a_copy_of_an_open_folder_opens_even_as_a_power_cut_leaves_it(
         assert db.client().getset("key", "later") == b"%d" % len(tail)
 
 
+@pytest.mark.medium
 def test_a_failed_last_save_is_reported_to_the_one_who_closes(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -168,6 +172,7 @@ def test_a_kill_during_the_last_save_is_reported_and_loses_nothing(tmp_path: Pat
     assert b"in the log" in (tmp_path / "dump.rdb").read_bytes()
 
 
+@pytest.mark.medium
 def test_a_close_right_after_a_kill_still_writes_the_snapshot(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Membership, "_watch", lambda self, alarm: None)  # as if the thread had not run yet
     with miniredis.open(tmp_path) as db:

@@ -61,6 +61,7 @@ def test_what_cannot_be_opened_leaves_no_folder(temporary: Path) -> None:
     assert list(temporary.parent.rglob("*")) == [temporary]
 
 
+@pytest.mark.medium
 def test_memory_is_private_and_leaves_only_its_backup(temporary: Path) -> None:
     with miniredis.open(":memory:") as db, miniredis.open(":memory:") as other:
         db.client().set("key", "value")

@@ -15,6 +15,7 @@ from miniredis.operating_system import LockMode
 WITHOUT_CLOSE = "import sys, miniredis; print(miniredis.open(sys.argv[1]).client().info()['process_id'])"
 
 
+@pytest.mark.medium
 def test_the_next_open_finds_the_server_unless_its_keywords_differ(tmp_path: Path) -> None:
     with miniredis.open(tmp_path, linger=100, hz=20) as db:
         db.client().set("key", 1)

@@ -51,6 +51,7 @@ def test_data_stays_and_the_last_close_ends_the_server(tmp_path: Path, monkeypat
     assert os.path.samestat((folder / "dump.rdb").stat(), snapshot), "nothing has changed"
 
 
+@pytest.mark.medium
 def test_without_the_hub_close_saves_the_data(tmp_path: Path) -> None:
     with miniredis.open(tmp_path, appendonly=False, fast_endpoint=False) as db:
         db.client().set("k", "v")
@@ -128,6 +129,7 @@ def test_opening_a_path_again_takes_no_thread_and_no_descriptor(shared: miniredi
     assert shared.client().ping()
 
 
+@pytest.mark.medium
 def test_the_last_of_several_opens_in_one_process_ends_the_server(tmp_path: Path) -> None:
     first, second = miniredis.open(tmp_path), miniredis.open(tmp_path)
     first.close()
@@ -222,6 +224,7 @@ def test_a_later_keyword_can_be_refused(shared: miniredis.Database, keywords: di
         miniredis.open(shared.path, **keywords)
 
 
+@pytest.mark.medium
 def test_ports_and_password_are_kept_by_the_next_server_but_not_after_the_last_close(tmp_path: Path) -> None:
     port, web_port = free_port(), free_port()
     first = miniredis.open(tmp_path, port=port, web_port=web_port, requirepass="p@ss/ word")
@@ -307,6 +310,7 @@ def test_a_folder_that_is_being_deleted_gets_no_new_log_file(tmp_path: Path) -> 
         assert not (tmp_path / "miniredis.log").exists()
 
 
+@pytest.mark.medium
 def test_without_unix_sockets_a_loopback_port_needs_the_secret(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(operating_system, "has", lambda feature: False)
     with miniredis.open(tmp_path, requirepass="") as db:

@@ -11,6 +11,7 @@ import miniredis
 from embedded.processes import kill_server
 
 
+@pytest.mark.medium
 def test_a_large_folder_is_loaded_on_demand_and_keeps_its_promises(tmp_path: Path) -> None:
     random = Random(1)
     values = {f"key:{number}": random.randbytes(600) for number in range(2000)}
@@ -36,6 +37,7 @@ def test_a_large_folder_is_loaded_on_demand_and_keeps_its_promises(tmp_path: Pat
         assert db.client().mget([*values, "key:8"]) == [*values.values(), None]
 
 
+@pytest.mark.medium
 def test_without_the_log_the_snapshot_is_written_all_the_same(tmp_path: Path) -> None:
     with miniredis.open(tmp_path, appendonly=False) as db, miniredis.open(tmp_path, snapshot=False):
         db.client().set("a", "1")
@@ -47,6 +49,7 @@ def test_snapshot_must_be_a_bool(tmp_path: Path) -> None:
         miniredis.open(tmp_path, snapshot="no")
 
 
+@pytest.mark.medium
 def test_the_last_close_rewrites_a_long_tail_of_a_folder_with_an_index(tmp_path: Path) -> None:
     random = Random(1)
     with miniredis.open(tmp_path) as db:

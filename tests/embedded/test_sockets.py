@@ -21,6 +21,7 @@ def sockets_in(folder: Path) -> list[Path]:
     return [path for path in folder.rglob("*") if path.is_socket()]
 
 
+@pytest.mark.medium
 def test_a_process_with_another_temporary_folder_shares_the_database(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
