@@ -1,7 +1,8 @@
 """Tells producers from consumers, so that a server that is short of room can stop the producers first.
 
 A *producer* is a request that lengthens a queue, and removes nothing.  All other writes may be the bookkeeping of a
-worker.  The connection tells nothing: workers register before their first job, and use several connections.
+worker, from any connection: workers register before their first job, and use several.  Workers also add jobs, so the
+first half of the reserve refuses only the connections that workers.py knows as those of producers.
 
 A queue is a list or a stream that exists: a new one may be a result.  Or it is a *schedule*, a sorted set of jobs that
 each have a key with their name.  Workers keep such sets too, of their running jobs.  But each worker has a connection,
@@ -21,6 +22,7 @@ from miniredis.commands.declaration import DENYOOM, WRITE, Command
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.dispatch.calls import Call
 from miniredis.dispatch.clients.clients import ClientTable
+from miniredis.dispatch.workers import VERDICT_MS, Workers
 from miniredis.formats.crc64 import crc64
 
 #: The number of shapes that are remembered; the oldest is forgotten first.
@@ -31,6 +33,8 @@ MAX_VERB_BYTES: Final = 24
 MIN_SCHEDULE: Final = 16
 #: Only so many of the keys that a request creates are searched for a job; a bulk of jobs is known by its last ones.
 MAX_NEW_KEYS: Final = 8
+#: At a limit, a script that consumes may have arguments of so many bytes.  More would be data that it stores.
+MAX_BOOKKEEPING_BYTES: Final = 4096
 QUEUE_GROUPS: Final = ("list", "stream", "sorted_set")
 
 
@@ -59,12 +63,14 @@ def is_move(command: Command) -> bool:
     return command.flags & DENYOOM != 0 and _has_key_flag(command, "delete")
 
 
-def _removes(call: Call) -> bool:
+def _may_remove(command: Command) -> bool:
     """A group takes and acknowledges the entries of a stream without deleting them; that counts too."""
-    command = call.command
     is_of_group = command.group == "stream" and command.flags & (WRITE | DENYOOM) == WRITE
-    may_remove = is_of_group or _has_key_flag(command, "delete")
-    return may_remove and any(call.db.table.contains(key) for key in call.named_keys())
+    return is_of_group or _has_key_flag(command, "delete")
+
+
+def _removes(call: Call) -> bool:
+    return _may_remove(call.command) and any(call.db.table.contains(key) for key in call.named_keys())
 
 
 def _new_keys(call: Call) -> list[bytes]:
@@ -104,31 +110,66 @@ class Producers:
         self.disk_refusal: bytes = b""
         #: The last error that a producer has got, until the standing problem has it.
         self.unreported: bytes = b""
+        self._workers = Workers(clients)
+        #: Set while room is short, and for a while after that: `note_request` then wants all writes.
+        self.is_watching = False
+        self._watch_until_ms: int = 0
+
+    def note_shortage(self, is_short: bool) -> None:
+        self.is_short = is_short
+        if is_short:
+            self.is_watching, self._watch_until_ms = True, self._clients.keyspace.now_ms + VERDICT_MS
+
+    def note_request(self, client_id: int, calls: list[Call]) -> None:
+        self.is_watching = self._clients.keyspace.now_ms < self._watch_until_ms
+        for call in calls:
+            takes = call.command.group in QUEUE_GROUPS and _may_remove(call.command)
+            if takes or self._role_of(call) is Role.CONSUMER:
+                self._workers.note_take(client_id, not takes or _removes(call))
+                return
+
+    def stops(self, client_id: int, calls: list[Call], is_first_try: bool, is_half_spent: bool) -> bool:
+        """Whether a request is refused while only the reserve is left, or less than half of it."""
+        workers = self._workers
+        # Finished jobs may keep their room, so a producer must stop even if the workers keep its queue empty.
+        if not self.is_producer(calls, of_any_queue=workers.is_producer(client_id)):
+            return False
+        if is_first_try:
+            workers.note_push(client_id)
+        return is_half_spent or workers.is_producer(client_id)
 
     def _role_of(self, call: Call) -> Role:
         return self._roles.get(_shape_of(call.argv), Role.UNKNOWN) if call.is_script() else Role.UNKNOWN
 
-    def is_producer(self, calls: list[Call]) -> bool:
-        """Whether a request with these commands lengthens a queue, and removes nothing."""
+    def is_producer(self, calls: list[Call], of_any_queue: bool) -> bool:
+        """Whether these commands lengthen a queue, and remove nothing.  `of_any_queue`: also a new or a short one."""
         if any(_removes(call) or self._role_of(call) in (Role.REMOVER, Role.CONSUMER) for call in calls):
             return False
         if any(_lengthens(call) or self._role_of(call) is Role.PRODUCER for call in calls):
             return True
+        if of_any_queue and any(call.command.footprint.pushes for call in calls):
+            return True
         keys = [key for call in calls for key in _new_keys(call)]
-        return any(self.schedules(call, keys) for call in calls)
+        return any(self.schedules(call, keys, of_any_queue) for call in calls)
 
-    def schedules(self, call: Call, new_keys: list[bytes]) -> bool:
+    def schedules(self, call: Call, new_keys: list[bytes], of_any_queue: bool = False) -> bool:
         """Whether a call adds a job to a schedule, and that job has one of these keys."""
         if not call.command.footprint.ranks or not any(call.argv[-1] in key for key in new_keys[-MAX_NEW_KEYS:]):
             return False
         members = _sorted_set_of(call)
-        if members is None or members.size() < len(self._clients.sessions) + MIN_SCHEDULE:
-            return False
-        return members.score(call.argv[-1]) is None
+        if members is None:
+            return of_any_queue
+        is_long = members.size() >= len(self._clients.sessions) + MIN_SCHEDULE
+        return (is_long or of_any_queue) and members.score(call.argv[-1]) is None
 
     def has_adding_script(self, calls: list[Call]) -> bool:
         """Redis lets a script add anything after its first write.  That is safe only for a script that consumes."""
-        return any(self._role_of(call) not in (Role.UNKNOWN, Role.CONSUMER) for call in calls)
+        for call in calls:
+            role = self._role_of(call)
+            is_small = sum([len(word) for word in call.argv[2:]]) <= MAX_BOOKKEEPING_BYTES
+            if role is not Role.UNKNOWN and not (role is Role.CONSUMER and is_small):
+                return True
+        return False
 
     def learn(self, shape: int, role: Role) -> None:
         """A shape that has ever consumed stays a consumer, although its next call may find the queue empty."""

@@ -11,7 +11,7 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.own_commands import begin_replay, look_up_for
 from miniredis.formats.aof import COMMAND, AofReader
-from miniredis.formats.errors import FormatError
+from miniredis.formats.errors import FormatError, MissingDatabase
 from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE, with_default_arguments
 from miniredis.keyspace.segments.segment import WRONG_CHECKSUM
 from miniredis.resp.errors import ReplyError, internal_error, no_lua
@@ -108,7 +108,8 @@ class LogReplay:
         reason = reply.message.decode("utf-8", "replace")
         # The next commands would change another database, or the next rewrite would lose a library of functions.
         if command.name == b"select" or reply.message == no_lua().message:
-            raise FormatError(f"{shown} fails reading the append only file: {reason}")
+            text = f"{shown} fails reading the append only file: {reason}"
+            raise MissingDatabase(text) if "DB index" in reason else FormatError(text)
         if isinstance(reply, UnavailableValue):
             raise FormatError(f"{shown} fails: {reason}. Start again when the system can read that file")
         config = self._engine.config

@@ -26,6 +26,7 @@ from miniredis.embedded.channel import Greeting, Welcome, is_readable
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.keywords import WITHHELD
 from miniredis.embedded.launch import ROOT, await_start, launch, log_warning, no_fork
+from miniredis.embedded.renaming import renamed_files
 from miniredis.embedded.sockets import CLIENTS, CONTROL, Sockets
 from miniredis.embedded.takeover import take_over
 from miniredis.embedded.tcp_port import LOOPBACK, TcpPort, open_port
@@ -141,6 +142,8 @@ class Membership:
                 self._await_stop()
                 if failure := self._failed_save():
                     log_warning(failure)
+                if not self.folder.has_server():
+                    stack.enter_context(renamed_files(self.folder, self._directives))
             self.join()
             for each in own:
                 each._directives = {name: self._directives.get(name, old) for name, old in each._directives.items()}

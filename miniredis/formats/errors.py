@@ -11,5 +11,10 @@ class FormatError(Exception):
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
+class MissingDatabase(FormatError):
+    """The input is whole, but has a database beyond the setting `databases`."""
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
 class IncompleteError(Exception):
     """The input ended within an item; more input may complete it."""

@@ -408,7 +408,10 @@ class ValueRegistry:
         return list(self._by_class)
 
     def codec(self, value: object) -> ValueCodec:
-        return self._by_class[type(value)]
+        codec = self._by_class.get(type(value))
+        if codec is None:
+            raise KeyError(f"no loaded module has {type(value).__name__} in its types=")
+        return codec
 
     def extended(self, value: object, extension: bytes) -> object:
         """See `ValueCodec.extended`; also for a value of a module that was skipped."""

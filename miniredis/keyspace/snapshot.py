@@ -11,7 +11,7 @@ from typing import Final
 
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.formats import rdb_file
-from miniredis.formats.errors import FormatError
+from miniredis.formats.errors import FormatError, MissingDatabase
 from miniredis.formats.notes import NOTE_FIELD, NOTES
 from miniredis.formats.rdb_file import RdbReader
 from miniredis.formats.registry import module_type_name
@@ -145,7 +145,7 @@ class SnapshotLoader:
                 self._module_data.setdefault(module_type_name(reader.module_id), []).append(reader.module_data)
             elif event == rdb_file.DATABASE:
                 if reader.db >= len(self._keyspace.databases):
-                    raise FormatError(f"the data has database {reader.db}, which this server does not have")
+                    raise MissingDatabase(f"the data has database {reader.db}, which this server does not have")
             elif event == rdb_file.UNDER_WAY and reader.is_within_value():
                 return MORE_TO_DO
         return MORE_TO_DO

@@ -45,7 +45,7 @@ from miniredis.dispatch.replay import LogReplay
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
-from miniredis.formats.errors import FormatError
+from miniredis.formats.errors import FormatError, MissingDatabase
 from miniredis.formats.first_release import FirstReleaseScan, is_first_release_base
 from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.segments.pages.assembly import Assembly
@@ -195,7 +195,8 @@ class Loading:
             self.close()
             if self._log is None or not self._may_lose_tail(file, self._log):
                 text = f"{file.path}: {problem} (at offset {self._offset()})"
-                raise LoadError(remedies.explained(text, *self._remedies(file))) from None
+                advice = [remedies.MORE_DATABASES] if isinstance(problem, MissingDatabase) else self._remedies(file)
+                raise LoadError(remedies.explained(text, *advice)) from None
             self.engine.log("warning", f"!!! Warning: {problem} while loading the AOF file {file.name}!!!")
             self._cut_tail(file, self._log, "aof-load-corrupt-tail-max-size allows it")
             self._finish_file()

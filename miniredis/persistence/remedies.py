@@ -50,6 +50,10 @@ def without_snapshot(path: str) -> str:
 
 
 DAMAGED_SEGMENT: Final = "With aof-checkpoints yes the server starts, and only the damaged values give errors"
+MORE_DATABASES: Final = (
+    "Start with a higher value of databases. To lower it, first empty the highest databases with FLUSHDB, then run "
+    "SAVE, and BGREWRITEAOF if appendonly is on"
+)
 #: For a file that this server cannot understand.
 OTHER_WRITER: Final = "If the file is whole, it needs the version, modules or databases of the server that wrote it"
 

@@ -94,6 +94,59 @@ def test_after_an_override_that_cannot_start_the_old_keywords_hold(tmp_path: Pat
             assert ":new@" in db.url and db.client().ping()
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("others", [{"snapshot": False}, {"appendonly": False}], ids=str)
+def test_the_data_follows_an_override_of_its_file_names(tmp_path: Path, others: dict[str, object]) -> None:
+    defaults = {"dbfilename": "dump.rdb", "appenddirname": "appendonlydir", "appendfilename": "appendonly.aof"}
+    own = {name: f"own-{name}" for name in defaults}
+    values = {f"large{number}": os.urandom(200_000) for number in range(20)}
+    with miniredis.open(tmp_path, **others) as db, socket.create_server(("127.0.0.1", 0)) as taken:
+        client = db.client()
+        for count, keywords in enumerate([own, defaults], 1):
+            client.mset(values)
+            if "snapshot" in others:
+                rewrite(client)
+            client.incr("count")
+            with pytest.raises(miniredis.OpenError, match="already in use"):
+                miniredis.open(tmp_path, web_port=taken.getsockname()[1], override=True, **keywords)
+            assert client.get("count") == b"%d" % count
+            miniredis.open(tmp_path, override=True, **keywords).close()
+            assert client.mget("count", *values) == [b"%d" % count, *values.values()]
+    with miniredis.open(tmp_path, **others) as db:
+        assert db.client().mget("count", *values) == [b"2", *values.values()]
+
+
+def rewrite(client: redis.Redis) -> None:
+    client.bgrewriteaof()
+    eventually(lambda: not any(map(client.info().get, ("aof_rewrite_in_progress", "aof_rewrite_scheduled"))))
+
+
+@pytest.mark.medium
+def test_an_override_of_a_file_name_replaces_no_file(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path) as db:
+        db.client().set("key", 1)
+        (tmp_path / "other.rdb").write_text("mine")
+        with pytest.raises(miniredis.OpenError, match="which exists"):
+            miniredis.open(tmp_path, dbfilename="other.rdb", override=True)
+        assert (db.client().get("key"), (tmp_path / "other.rdb").read_text()) == (b"1", "mine")
+
+
+@pytest.mark.slow
+def test_the_advice_for_fewer_databases_keeps_the_data(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path) as db:
+        client = db.client()
+        client.set("key", 1)
+        db.client(db=9).set("key", 1)
+        with pytest.raises(miniredis.OpenError, match=r"FLUSHDB.*BGREWRITEAOF") as refused:
+            miniredis.open(tmp_path, databases=4, override=True)
+        assert "away" not in str(refused.value)
+        db.client(db=9).flushdb()
+        client.save()
+        rewrite(client)
+        with miniredis.open(tmp_path, databases=4, override=True):
+            assert client.get("key") == b"1"
+
+
 @pytest.mark.medium
 def test_override_turns_the_last_snapshot_on_again(tmp_path: Path) -> None:
     with miniredis.open(tmp_path, snapshot=False) as db, miniredis.open(path=tmp_path, snapshot=True, override=True):

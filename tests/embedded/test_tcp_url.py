@@ -122,6 +122,12 @@ def test_the_secret_is_worth_as_much_as_the_unix_socket(shared: miniredis.Databa
 
 
 @pytest.mark.medium
+def test_the_empty_user_name_of_the_url_is_the_default_user(shared: miniredis.Database) -> None:
+    with Visitor(shared.tcp_url) as visitor:
+        assert isinstance(visitor.call([b"AUTH", b"", b"other"]), ReplyError)
+        assert (visitor.call([b"AUTH", b"", visitor.secret.encode()]), visitor("ACL WHOAMI")) == (b"OK", b"default")
+
+
 def test_only_the_owner_can_read_the_secret(tmp_path: Path) -> None:
     with miniredis.open(tmp_path, loglevel="debug", slowlog_log_slower_than=0) as db:
         url = db.tcp_url

@@ -132,12 +132,12 @@ class Room:
             self.world.require(is_within, f"{self.machine} adds data above maxmemory")
 
     def check_producer(self, argv: list[bytes], database) -> None:
-        """A command is about to run alone.  One that lengthens a queue must leave an eighth of maxdisk to consumers."""
+        """A command is about to run alone.  One that lengthens a queue must leave a sixteenth of maxdisk."""
         config = self.engine.config
         is_producer = argv[0] in PRODUCERS and database.table.contains(argv[1])
         if is_producer and config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction":
             data = int(self.machine.info("persistence").get("disk_data_bytes", 0))
-            is_within = data <= config.int("maxdisk") * 7 // 8 + KEY_BYTES // 4
+            is_within = data <= config.int("maxdisk") * 15 // 16 + KEY_BYTES // 4
             self.world.require(is_within, f"{self.machine} lets a producer use the reserve for consumers")
 
     def check_value(self, place, old: frozenset, new: frozenset) -> None:

@@ -148,7 +148,8 @@ class AccessControl(Rule):
     def authenticate(self, session: Session, name: bytes, password: bytes) -> bool:
         """Log the client in as user `name` if the password is right; return whether it was.  Failures go to ACL LOG."""
         secret = self.port_secrets.get(session.connection.local)
-        if secret is not None and name == DEFAULT and compare_digest(secret, password):
+        if secret is not None and name in (DEFAULT, b"") and compare_digest(secret, password):
+            name = DEFAULT  # redis-cli 7.0 sends the empty name of a URL
             password = self._config.text("requirepass")  # so it is worth as much as access to a private address
         elif secret is not None and not session.is_authenticated:
             self._note(session, b"auth", self._context(session), b"AUTH", name)

@@ -116,8 +116,12 @@ class DiskGate(Rule):
         flags = command.flags
         store.may_convert = flags & WRITE != 0
         may_add = flags & (DENYOOM | SCRIPT_RUNNER) != 0 or command.name == b"exec"
-        if may_add and not session.gates & GATE_PRIMARY_LINK and not engine.delivery.nesting:
-            self._refuse_without_room(session, command, argv)
+        if (may_add or flags & WRITE) and not session.gates & GATE_PRIMARY_LINK and not engine.delivery.nesting:
+            if may_add:
+                self._refuse_without_room(session, command, argv)
+            producers = engine.memory_limit.producers
+            if producers.is_watching and session.retried is None:
+                producers.note_request(session.id, calls_of(session, command, argv))
         if store.unsaved_limit == 0:
             return None
         if self._dirty != engine.effects.dirty:
@@ -140,11 +144,17 @@ class DiskGate(Rule):
             return
         if not command.flags & DENYOOM or command.footprint.pushes:
             is_full = limit.was_full and room.spares_consumers()
-            shortage = self.refusal or (limit.refusal().message if is_full else room.shortage())
-            producers.is_short, producers.disk_refusal = len(shortage) > 0, self.refusal
+            shortage = self.refusal or (limit.refusal().message if is_full else room.shortage(of_half=False))
+            producers.note_shortage(len(shortage) > 0)
+            producers.disk_refusal = self.refusal
             if shortage:
                 calls = calls_of(session, command, argv)
-                if producers.is_producer(calls) or ((is_full or self.refusal) and producers.has_adding_script(calls)):
+                if is_full or self.refusal:
+                    is_stopped = producers.is_producer(calls, of_any_queue=False) or producers.has_adding_script(calls)
+                else:
+                    is_half_spent = len(room.shortage(of_half=True)) > 0
+                    is_stopped = producers.stops(session.id, calls, session.retried is None, is_half_spent)
+                if is_stopped:
                     # rare: a producer is refused
                     producers.unreported = shortage
                     raise ReplyError(shortage)

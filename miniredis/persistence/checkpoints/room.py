@@ -285,6 +285,9 @@ class Room(RoomPolicy):
                 address = database.table.address(argv[1])
                 size += database.table.memory_of(argv[1]) if address is None else int(weight_at(address, LOCATION))
             if size > maxmemory:
+                if size > sum([len(word) for word in argv]):
+                    cause = f"Commands that add to the key {shown_key(argv[1])} are refused: its value > 'maxmemory'."
+                    self._engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause)
                 raise ReplyError(b"OOM command not allowed when its value > 'maxmemory'.")
 
     def _record_bytes(self, value: bytes) -> int:
@@ -316,21 +319,21 @@ class Room(RoomPolicy):
     def spares_consumers(self) -> bool:
         return self._store.limit > 0 or self._engine.memory_limit.limit == 0 or not self._is_memory_full
 
-    def shortage(self) -> bytes:
-        engine, store = self._engine, self._store
+    def shortage(self, of_half: bool) -> bytes:
+        engine, store, part = self._engine, self._store, CONSUMERS_PART * (2 if of_half else 1)
         if store.unsaved_limit == 0 or self.is_passive or engine.role.is_replica:
             return b""
-        if self.is_disk_short():
+        if self._spare_bytes() + (self._consumers_bytes // 2 if of_half else 0) < 0:
             return SHORT_DISK
         maxmemory = engine.memory_limit.limit if store.limit > 0 else 0
         if (maxmemory == 0 and store.disk_limit == 0) or engine.memory_limit.eviction.has_candidates():
             return b""
-        if store.disk_limit > 0 and self.disk_bytes() > store.disk_limit - store.disk_limit // CONSUMERS_PART:
+        if store.disk_limit > 0 and self.disk_bytes() > store.disk_limit - store.disk_limit // part:
             return SHORT_MAXDISK
         if maxmemory > 0:
             # Saving or loading a value makes a copy of it.
             used = self._fixed_bytes + max(self._least_hot(maxmemory), 2 * store.largest.weight(even_if_cold=True))
-            if used > maxmemory - maxmemory // CONSUMERS_PART:
+            if used > maxmemory - maxmemory // part:
                 return SHORT_MAXMEMORY
         return b""
 
@@ -375,7 +378,7 @@ class Room(RoomPolicy):
         else:
             # Room is short for a moment during many a merge, so the problem begins only with a refusal.
             if not refusal and self._engine.problems.find(DATA_LIMIT_ON_DISK) is not None:
-                refusal = self.shortage()
+                refusal = self.shortage(of_half=False)
             if not refusal.startswith(b"OOM"):  # a failed checkpoint is a problem of its own
                 return False
             cause = f"Requests that only add to a queue are refused: {refusal.decode()}"

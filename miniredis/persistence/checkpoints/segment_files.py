@@ -12,7 +12,7 @@ from miniredis import operating_system
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
-from miniredis.formats.errors import FormatError
+from miniredis.formats.errors import FormatError, MissingDatabase
 from miniredis.formats.manifest import INCREMENT, SEGMENT_SUFFIX, Manifest, ManifestEntry
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.output import NewSegment, Output
@@ -225,7 +225,7 @@ class SegmentFiles:
         file = DiskSegment(self._disk, loaded.path, loaded.sequence, loaded.size, self.time)
         keys = key_list_of(file, file.read_key_list(), keyspace.values)
         if len(keyspace.databases) <= keys.database != NO_DATABASE:
-            raise FormatError(f"the data has database {keys.database}, which this server does not have")
+            raise MissingDatabase(f"the data has database {keys.database}, which this server does not have")
         for kind in keys.kinds:
             if kind.module_id and keyspace.values.module_codec(kind.module_id) is None:
                 raise FormatError(keyspace.values.why_unknown(kind.module_id))

@@ -7,7 +7,7 @@ import { isBinary, bytesOf } from "./values.js";
 // The server reads no more of a value.
 export const MOST_BYTES = 256 * 1024;
 // Texts that may have a layer: Base64, an old pickle, a message of Celery.
-const MAY_BE_ENCODED = /^(g[A-F]|e[AFJN]|H4sI)[\w+/]{6}|^(\([dl]p\d|c[\w.]+\n|[\]}]q)|"body_encoding"/;
+const MAY_BE_ENCODED = /^(g[A-F]|e[AFJN]|H4sI)[\w+/]{4}|^(\([dl]p\d|c[\w.]+\n|[\]}]q)|"body_encoding"/;
 
 // Values are sent one after the other, so that the server serves its clients between them.
 let lastRequest = Promise.resolve();

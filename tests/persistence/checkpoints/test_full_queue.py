@@ -350,3 +350,37 @@ def test_other_files_leave_room_for_the_log(begin, tmp_path, writer):
     for _ in range(50):
         server.poll(0.01)
     assert server.said("No space left") and disk.least > 60_000
+
+
+def test_workers_add_jobs_while_the_producer_is_refused(begin):
+    server = begin(maxdisk="3mb", **PLAIN)
+    producer, worker, helper = server.client(), server.client(), server.client()
+
+    def puts(client, key=b"jobs"):
+        return b"OOM" not in send(server, client, [[b"LPUSH", key, VALUE]])
+
+    while puts(producer):
+        server.poll(0.01)
+    for _ in range(5):  # each fails, and a further connection retries it
+        send(server, worker, [[b"RPOP", b"jobs"]])
+        assert not puts(producer) and puts(helper)
+    assert all(puts(worker) for _ in range(4))  # delayed jobs are due
+    assert not puts(producer, b"new") and puts(helper, b"result")
+    assert not all(puts(worker) for _ in range(10))
+    assert figure(server, "disk_data_bytes") < 3 * MB * 0.96
+
+
+def test_a_script_that_consumes_stores_no_large_value_at_the_limit(begin):
+    client = (server := begin(maxdisk="100kb", **PLAIN)).client()
+    client.run("RPUSH jobs a b c d")
+    client.call(b"MSET", *[word for number in range(6) for word in (b"%d" % number, VALUE)])
+    script = b"redis.call('LPOP', 'jobs') return redis.call('SET', 'result', ARGV[1])"
+    replies = [send(server, client, [[b"EVAL", script, b"0", value]]) for value in (VALUE, VALUE, b"12")]
+    assert [reply[:3] for reply in replies] == [b"+OK", b"-OO", b"+OK"]
+
+
+def test_a_value_that_is_too_large_to_grow_is_a_standing_problem(begin):
+    client = (server := begin(maxmemory="1mb", **PLAIN)).client()
+    assert send(server, client, [[b"HSET", b"k", b"a", VALUE * 20]]) == b":1\r\n"
+    assert b"its value >" in send(server, client, [[b"HSET", b"k", b"b", VALUE * 35]])
+    assert listed(server) == ["data_limit"]

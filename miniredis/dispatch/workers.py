@@ -1,0 +1,63 @@
+"""Tells the connections of workers from those of producers, while room is short.
+
+Workers add jobs too: they retry a job that has failed, or pass on a delayed one.  Their libraries drop a job whose
+request is refused, and that request is the same as a producer's (producers.py).  So the connection decides:
+
+- One that takes jobs belongs to a worker.
+- One that adds jobs faster than all workers take them belongs to a producer.
+- Any other may be a further connection of a worker, since it adds at most one job for each that was taken.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.dispatch.clients.clients import ClientTable
+
+#: A verdict holds for this time after its last evidence.
+VERDICT_MS: Final = 60_000
+#: The jobs that a connection may add beyond those that were taken.
+MAX_DEBT: Final = 2
+
+
+class _Habit:
+    def __init__(self, takes: int) -> None:
+        self.worker_until_ms: int = 0
+        self.producer_until_ms: int = 0
+        #: The jobs that it has added beyond those that were taken, as of this count of takes.
+        self.debt: int = 0
+        self.takes: int = takes
+
+
+class Workers:
+    def __init__(self, clients: ClientTable) -> None:
+        self._clients = clients
+        #: By client ID.
+        self._habits: dict[int, _Habit] = {}
+        self._takes: int = 0
+
+    def _habit_of(self, client_id: int) -> _Habit:
+        habit = self._habits.get(client_id)
+        if habit is None:
+            sessions = self._clients.sessions
+            if len(self._habits) > 2 * len(sessions):
+                self._habits = {each: kept for each, kept in self._habits.items() if each in sessions}
+            habit = self._habits[client_id] = _Habit(self._takes)
+        return habit
+
+    def note_take(self, client_id: int, finds_queue: bool) -> None:
+        """A client asks for a job, or acknowledges one."""
+        habit = self._habit_of(client_id)
+        habit.worker_until_ms, habit.producer_until_ms = self._clients.keyspace.now_ms + VERDICT_MS, 0
+        self._takes += 1 if finds_queue else 0
+
+    def note_push(self, client_id: int) -> None:
+        """A client tries to add a job."""
+        habit = self._habit_of(client_id)
+        habit.debt, habit.takes = max(habit.debt - (self._takes - habit.takes), 0) + 1, self._takes
+        now_ms = self._clients.keyspace.now_ms
+        if (habit.debt > MAX_DEBT or now_ms < habit.producer_until_ms) and now_ms >= habit.worker_until_ms:
+            habit.debt, habit.producer_until_ms = 0, now_ms + VERDICT_MS
+
+    def is_producer(self, client_id: int) -> bool:
+        return self._clients.keyspace.now_ms < self._habit_of(client_id).producer_until_ms
