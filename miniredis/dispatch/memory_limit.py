@@ -89,8 +89,8 @@ class RoomPolicy:
         """False while maxmemory is exceeded without hot-memory: that limit works as in Redis."""
         raise NotImplementedError
 
-    def shortage(self, of_half: bool) -> bytes:
-        """The error for producers while only the reserve for consumers is left, or half of it; otherwise empty."""
+    def shortage(self, eighths: int) -> bytes:
+        """The error for a producer that may use so many eighths of the reserve for consumers; empty if it has room."""
         raise NotImplementedError
 
     def disk_refusal(self) -> bytes:

@@ -1,8 +1,8 @@
 """Tells producers from consumers, so that a server that is short of room can stop the producers first.
 
 A *producer* is a request that lengthens a queue, and removes nothing.  All other writes may be the bookkeeping of a
-worker, from any connection: workers register before their first job, and use several.  Workers also add jobs, so the
-first half of the reserve refuses only the connections that workers.py knows as those of producers.
+worker, from any connection: workers register before their first job, and use several.  Workers also add jobs, so
+workers.py gives each connection a share of the reserve for that.
 
 A queue is a list or a stream that exists: a new one may be a result.  Or it is a *schedule*, a sorted set of jobs that
 each have a key with their name.  Workers keep such sets too, of their running jobs.  But each worker has a connection,
@@ -110,7 +110,7 @@ class Producers:
         self.disk_refusal: bytes = b""
         #: The last error that a producer has got, until the standing problem has it.
         self.unreported: bytes = b""
-        self._workers = Workers(clients)
+        self.workers = Workers(clients)
         #: Set while room is short, and for a while after that: `note_request` then wants all writes.
         self.is_watching = False
         self._watch_until_ms: int = 0
@@ -125,18 +125,18 @@ class Producers:
         for call in calls:
             takes = call.command.group in QUEUE_GROUPS and _may_remove(call.command)
             if takes or self._role_of(call) is Role.CONSUMER:
-                self._workers.note_take(client_id, not takes or _removes(call))
+                self.workers.note_take(client_id, not takes or _removes(call))
                 return
 
-    def stops(self, client_id: int, calls: list[Call], is_first_try: bool, is_half_spent: bool) -> bool:
-        """Whether a request is refused while only the reserve is left, or less than half of it."""
-        workers = self._workers
+    def share_of(self, client_id: int, calls: list[Call], is_first_try: bool) -> int | None:
+        """The eighths of the reserve that a request may use; None if it is no producer."""
+        workers = self.workers
         # Finished jobs may keep their room, so a producer must stop even if the workers keep its queue empty.
         if not self.is_producer(calls, of_any_queue=workers.is_producer(client_id)):
-            return False
+            return None
         if is_first_try:
             workers.note_push(client_id)
-        return is_half_spent or workers.is_producer(client_id)
+        return workers.share_of(client_id)
 
     def _role_of(self, call: Call) -> Role:
         return self._roles.get(_shape_of(call.argv), Role.UNKNOWN) if call.is_script() else Role.UNKNOWN
@@ -200,6 +200,8 @@ class ScriptWatch:
         if self._began_freely is None:
             self._began_freely = not command.flags & DENYOOM or is_move(command)
         if _removes(call):
+            if self._role is Role.WRITER:  # perhaps it acknowledges a job
+                self._producers.workers.count_take()
             self._become(Role.CONSUMER if command.group in QUEUE_GROUPS else Role.REMOVER)
         elif command.flags & DENYOOM:
             self._is_notable = self._is_notable or self._began_freely

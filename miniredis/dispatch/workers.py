@@ -6,6 +6,9 @@ request is refused, and that request is the same as a producer's (producers.py).
 - One that takes jobs belongs to a worker.
 - One that adds jobs faster than all workers take them belongs to a producer.
 - Any other may be a further connection of a worker, since it adds at most one job for each that was taken.
+
+The likelier a worker, the more of the reserve a connection may use for jobs.  A new one gets least, because Celery's
+producers connect again after each refusal, and so escape their verdict.
 """
 
 from __future__ import annotations
@@ -18,6 +21,11 @@ from miniredis.dispatch.clients.clients import ClientTable
 VERDICT_MS: Final = 60_000
 #: The jobs that a connection may add beyond those that were taken.
 MAX_DEBT: Final = 2
+#: The eighths of the reserve for the jobs of a connection.  The last two are for the bookkeeping of workers alone.
+OF_NEW_WITHOUT_WORKERS: Final = 1
+OF_NEW: Final = 4
+OF_KNOWN: Final = 5
+OF_WORKER: Final = 6
 
 
 class _Habit:
@@ -27,6 +35,8 @@ class _Habit:
         #: The jobs that it has added beyond those that were taken, as of this count of takes.
         self.debt: int = 0
         self.takes: int = takes
+        #: Whether it has added a job to the reserve, or took one.
+        self.is_known = False
 
 
 class Workers:
@@ -35,6 +45,7 @@ class Workers:
         #: By client ID.
         self._habits: dict[int, _Habit] = {}
         self._takes: int = 0
+        self._active_until_ms: int = 0
 
     def _habit_of(self, client_id: int) -> _Habit:
         habit = self._habits.get(client_id)
@@ -49,7 +60,27 @@ class Workers:
         """A client asks for a job, or acknowledges one."""
         habit = self._habit_of(client_id)
         habit.worker_until_ms, habit.producer_until_ms = self._clients.keyspace.now_ms + VERDICT_MS, 0
-        self._takes += 1 if finds_queue else 0
+        habit.is_known = True
+        if finds_queue:
+            self.count_take()
+
+    def count_take(self) -> None:
+        self._takes += 1
+        self._active_until_ms = self._clients.keyspace.now_ms + VERDICT_MS
+
+    def note_accepted(self, client_id: int) -> None:
+        self._habit_of(client_id).is_known = True
+
+    def share_of(self, client_id: int) -> int:
+        """The eighths of the reserve that a client may use for jobs."""
+        habit, now_ms = self._habit_of(client_id), self._clients.keyspace.now_ms
+        if now_ms < habit.producer_until_ms:
+            return 0
+        if now_ms < habit.worker_until_ms:
+            return OF_WORKER
+        if now_ms >= self._active_until_ms:
+            return OF_NEW_WITHOUT_WORKERS
+        return OF_KNOWN if habit.is_known else OF_NEW
 
     def note_push(self, client_id: int) -> None:
         """A client tries to add a job."""

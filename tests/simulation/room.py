@@ -137,7 +137,7 @@ class Room:
         is_producer = argv[0] in PRODUCERS and database.table.contains(argv[1])
         if is_producer and config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction":
             data = int(self.machine.info("persistence").get("disk_data_bytes", 0))
-            is_within = data <= config.int("maxdisk") * 15 // 16 + KEY_BYTES // 4
+            is_within = data <= config.int("maxdisk") * 31 // 32 + KEY_BYTES // 4
             self.world.require(is_within, f"{self.machine} lets a producer use the reserve for consumers")
 
     def check_value(self, place, old: frozenset, new: frozenset) -> None:

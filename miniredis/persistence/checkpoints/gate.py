@@ -144,7 +144,7 @@ class DiskGate(Rule):
             return
         if not command.flags & DENYOOM or command.footprint.pushes:
             is_full = limit.was_full and room.spares_consumers()
-            shortage = self.refusal or (limit.refusal().message if is_full else room.shortage(of_half=False))
+            shortage = self.refusal or (limit.refusal().message if is_full else room.shortage(eighths=0))
             producers.note_shortage(len(shortage) > 0)
             producers.disk_refusal = self.refusal
             if shortage:
@@ -152,8 +152,10 @@ class DiskGate(Rule):
                 if is_full or self.refusal:
                     is_stopped = producers.is_producer(calls, of_any_queue=False) or producers.has_adding_script(calls)
                 else:
-                    is_half_spent = len(room.shortage(of_half=True)) > 0
-                    is_stopped = producers.stops(session.id, calls, session.retried is None, is_half_spent)
+                    eighths = producers.share_of(session.id, calls, session.retried is None)
+                    is_stopped = eighths is not None and len(room.shortage(eighths)) > 0
+                    if eighths is not None and not is_stopped:
+                        producers.workers.note_accepted(session.id)
                 if is_stopped:
                     # rare: a producer is refused
                     producers.unreported = shortage

@@ -319,21 +319,21 @@ class Room(RoomPolicy):
     def spares_consumers(self) -> bool:
         return self._store.limit > 0 or self._engine.memory_limit.limit == 0 or not self._is_memory_full
 
-    def shortage(self, of_half: bool) -> bytes:
-        engine, store, part = self._engine, self._store, CONSUMERS_PART * (2 if of_half else 1)
+    def shortage(self, eighths: int) -> bytes:
+        engine, store, left, parts = self._engine, self._store, 8 - eighths, 8 * CONSUMERS_PART
         if store.unsaved_limit == 0 or self.is_passive or engine.role.is_replica:
             return b""
-        if self._spare_bytes() + (self._consumers_bytes // 2 if of_half else 0) < 0:
+        if self._spare_bytes() + self._consumers_bytes * eighths // 8 < 0:
             return SHORT_DISK
         maxmemory = engine.memory_limit.limit if store.limit > 0 else 0
         if (maxmemory == 0 and store.disk_limit == 0) or engine.memory_limit.eviction.has_candidates():
             return b""
-        if store.disk_limit > 0 and self.disk_bytes() > store.disk_limit - store.disk_limit // part:
+        if store.disk_limit > 0 and self.disk_bytes() > store.disk_limit - store.disk_limit // parts * left:
             return SHORT_MAXDISK
         if maxmemory > 0:
             # Saving or loading a value makes a copy of it.
             used = self._fixed_bytes + max(self._least_hot(maxmemory), 2 * store.largest.weight(even_if_cold=True))
-            if used > maxmemory - maxmemory // part:
+            if used > maxmemory - maxmemory // parts * left:
                 return SHORT_MAXMEMORY
         return b""
 
@@ -378,7 +378,7 @@ class Room(RoomPolicy):
         else:
             # Room is short for a moment during many a merge, so the problem begins only with a refusal.
             if not refusal and self._engine.problems.find(DATA_LIMIT_ON_DISK) is not None:
-                refusal = self.shortage(of_half=False)
+                refusal = self.shortage(eighths=0)
             if not refusal.startswith(b"OOM"):  # a failed checkpoint is a problem of its own
                 return False
             cause = f"Requests that only add to a queue are refused: {refusal.decode()}"

@@ -366,8 +366,17 @@ def test_workers_add_jobs_while_the_producer_is_refused(begin):
         assert not puts(producer) and puts(helper)
     assert all(puts(worker) for _ in range(4))  # delayed jobs are due
     assert not puts(producer, b"new") and puts(helper, b"result")
-    assert not all(puts(worker) for _ in range(10))
-    assert figure(server, "disk_data_bytes") < 3 * MB * 0.96
+    assert not all(puts(worker) for _ in range(14))
+    assert figure(server, "disk_data_bytes") < 3 * MB * 31 / 32 + len(VALUE)
+
+
+def test_producers_that_connect_again_leave_room_for_retries(begin):
+    server = begin(maxdisk="3mb", **PLAIN)
+    while b"OOM" not in send(server, server.client(), [[b"LPUSH", b"jobs", VALUE]]):
+        server.poll(0.01)
+    send(server, server.client(), [[b"RPOP", b"jobs"]])
+    assert b"OOM" not in send(server, server.client(), [[b"SET", b"taken", VALUE * 2]])
+    assert b"OOM" not in send(server, server.client(), [[b"LPUSH", b"jobs", VALUE]])
 
 
 def test_a_script_that_consumes_stores_no_large_value_at_the_limit(begin):
