@@ -24,9 +24,9 @@ from hypothesis.statistics import collector
 import process_state
 
 # A plain `pytest FILE` tests this checkout, unless a package is installed or on the path.
-if find_spec("miniredis") is None:
-    sys.path.insert(0, root := os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [root, os.environ.get("PYTHONPATH")]))
+CHECKOUT = "" if find_spec("miniredis") else os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+if CHECKOUT:
+    sys.path.insert(0, CHECKOUT)
 
 pytest_plugins = ["tiers", "bench_rows", "global_reactor"]
 
@@ -48,6 +48,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    if CHECKOUT and not config.getoption("--tier"):  # the processes of a tier run the installed wheel
+        os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [CHECKOUT, os.environ.get("PYTHONPATH")]))
     config.stash[COUNTS] = Counter()
     # Full collections are rare, since there is one after each module.
     gc.set_threshold(*gc.get_threshold()[:2], 200)

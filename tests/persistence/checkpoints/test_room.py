@@ -278,6 +278,7 @@ def test_a_long_string_is_compressed_whatever_was_saved_before_it(begin, middle)
 def test_a_stop_keeps_a_snapshot_current_that_is_too_large_for_a_save_point(begin):
     store(server := begin(maxdisk="300kb", rdbcompression="no", save="3600 1"), range(9))
     server.checkpoint()
-    run(server, "SAVE; SET later 1")
+    server.wait_for_child()
+    assert run(server, "SAVE") == run(server, "SET later 1") == OK
     assert server.persistence.stop(save=None)
     assert b"later" in (server.folder / "dump.rdb").read_bytes()
