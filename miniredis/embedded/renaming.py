@@ -10,6 +10,7 @@ from miniredis.data_folder import names
 from miniredis.data_folder.folder import Directives, Folder
 from miniredis.data_folder.settings import DamagedSettings, file_name, read_settings
 from miniredis.embedded.errors import OpenError, cause_of
+from miniredis.operating_system import replace_file, sync_folder
 
 
 def _moves(old: Directives, new: Directives) -> list[tuple[str, str]]:
@@ -37,8 +38,9 @@ def renamed_files(folder: Folder, keywords: Directives) -> Iterator[None]:
                     continue
                 if os.path.lexists(target):
                     raise OpenError(folder.path, f"{source} cannot get the name {target}, which exists; move that away")
-                os.rename(source, target)
-                undo.callback(os.rename, target, source)
+                replace_file(source, target)
+                undo.callback(replace_file, target, source)
+                sync_folder(os.path.dirname(target))
         except DamagedSettings as problem:
             raise OpenError(folder.path, str(problem)) from problem
         except OSError as problem:
