@@ -113,7 +113,7 @@ class Footprint:
         #: Whether it sends its keys to another server, and so must run where they are while their slot moves.
         self.migrates = migrates
 
-        # What it stores.
+        # The values that the command stores.
         #: Whether it may store a value of another type than that of its group, as RENAME does.
         self.stores_any_type = stores_any_type
         #: Whether it lengthens a list or a stream; and whether a call also limits that length.

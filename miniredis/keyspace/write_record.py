@@ -73,7 +73,7 @@ class WriteRecord:
         #: In their order.  The engine adds the request, unless the command `replaces_request`.
         self.commands: list[Replay] = []
         self.replaces_request = False
-        #: So many of `commands` precede those of the request: what has expired or was evicted in its lookups.
+        #: The number of `commands` before the request's own; they delete keys that its lookups expired or evicted.
         self.earlier: i64 = 0
 
     def is_empty(self) -> bool:
