@@ -22,6 +22,7 @@ from miniredis.commands.declaration import DENYOOM, WRITE, Command
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.dispatch.calls import Call
 from miniredis.dispatch.clients.clients import ClientTable
+from miniredis.dispatch.retries import Retries
 from miniredis.dispatch.workers import VERDICT_MS, Workers
 from miniredis.formats.crc64 import crc64
 
@@ -111,6 +112,7 @@ class Producers:
         #: The last error that a producer has got, until the standing problem has it.
         self.unreported: bytes = b""
         self.workers = Workers(clients)
+        self.retries = Retries()
         #: Set while room is short, and for a while after that: `note_request` then wants all writes.
         self.is_watching = False
         self._watch_until_ms: int = 0
@@ -135,7 +137,8 @@ class Producers:
         if not self.is_producer(calls, of_any_queue=workers.is_producer(client_id)):
             return None
         if is_first_try:
-            workers.note_push(client_id)
+            jobs = [call.argv[-1] for call in calls if call.command.footprint.pushes]
+            workers.note_push(client_id, is_retry=len(jobs) == 1 and self.retries.claim(jobs[0]))
         return workers.share_of(client_id)
 
     def _role_of(self, call: Call) -> Role:

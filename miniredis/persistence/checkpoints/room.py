@@ -109,6 +109,7 @@ class Room(RoomPolicy):
         store.limit, store.disk_limit = engine.config.int("hot-memory"), engine.config.int("maxdisk")
         self._grant(store.limit)
         engine.memory_limit.set_disk_limit(store.disk_limit)
+        engine.on_take = engine.memory_limit.producers.retries.note_taken if self.has_limits() else None
         if store.limit and engine.keyspace.databases[0].access is None:
             engine.keyspace.track_access(counts=False)
         if self.has_limits():

@@ -1,7 +1,7 @@
 """Limits hold for every way to write, and stop the producers of a queue before its consumers."""
 
 import tracemalloc
-from itertools import count
+from itertools import count, takewhile
 
 import pytest
 
@@ -377,6 +377,30 @@ def test_producers_that_connect_again_leave_room_for_retries(begin):
     send(server, server.client(), [[b"RPOP", b"jobs"]])
     assert b"OOM" not in send(server, server.client(), [[b"SET", b"taken", VALUE * 2]])
     assert b"OOM" not in send(server, server.client(), [[b"LPUSH", b"jobs", VALUE]])
+
+
+@pytest.mark.parametrize("is_taken_early", [False, True])
+def test_a_retry_on_a_new_connection_passes_producers_that_connect_again(begin, is_taken_early):
+    server, numbers = begin(maxdisk="3mb", **PLAIN), count()
+
+    def puts(number):
+        job = b'%b "id": "%032x", "reply_to": "%b"' % (VALUE, number, b"ab" * 16)
+        server.poll(0.01)
+        return b"OOM" not in send(server, server.client(), [[b"LPUSH", b"jobs", job]])
+
+    def fills():
+        return len(list(takewhile(puts, numbers)))
+
+    def take():
+        reply = send(server, server.client(), [[b"BRPOP", b"jobs", b"1"]])
+        return int(reply.rpartition(b'"id": "')[2][:32], 16)
+
+    assert puts(next(numbers)) and (is_taken_early or fills() > 100)
+    for _ in range(8):
+        taken = take()
+        fills()
+        assert puts(taken) and not puts(taken)
+    assert fills() == 0 and figure(server, "disk_data_bytes") < 3 * MB * 31 / 32
 
 
 def test_a_script_that_consumes_stores_no_large_value_at_the_limit(begin):

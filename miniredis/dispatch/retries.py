@@ -1,0 +1,59 @@
+"""Recognises the retry of a job by its ID, whatever connection sends it.
+
+A worker may open a connection for its first retry, and a producer may open one after each refusal.  Only the job tells
+them apart: a retry has the ID of a job that was just taken.  So has the next job of a chain.
+
+An *ID* is a long hexadecimal word or a UUID near either end of a job.  Jobs also have the IDs of their producers.  But
+such an ID is in many jobs, while that of a job returns once after each take, and only a few times.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from typing import Final
+
+#: The bytes at the start and at the end of a job that are searched; its arguments are usually between them.
+HEAD_BYTES: Final = 256
+TAIL_BYTES: Final = 512
+#: The number of taken jobs that are remembered, and that of their IDs.
+MAX_JOBS: Final = 256
+MAX_IDS: Final = 1024
+#: An ID that was taken more often may be that of a producer.
+MAX_TAKES: Final = 4
+_ID: Final = re.compile(rb"[0-9a-fA-F][0-9a-fA-F-]{19,63}")
+
+
+def _ends_of(job: bytes) -> bytes:
+    return job if len(job) <= HEAD_BYTES + TAIL_BYTES else job[:HEAD_BYTES] + b" " + job[-TAIL_BYTES:]
+
+
+def _ids_in(ends: bytes) -> list[bytes]:
+    return list(dict.fromkeys(_ID.findall(ends)))
+
+
+class Retries:
+    def __init__(self) -> None:
+        #: The ends of the last jobs.  They are searched only when room is short.
+        self._taken: deque[bytes] = deque(maxlen=MAX_JOBS)
+        #: For each ID: how often it was taken, and how often retried.  The least recently taken is first.
+        self._counts: dict[bytes, tuple[int, int]] = {}
+
+    def note_taken(self, job: bytes) -> None:
+        self._taken.append(_ends_of(job))
+
+    def claim(self, job: bytes) -> bool:
+        """Whether a job is a retry.  That is true at most once for each take."""
+        counts = self._counts
+        while self._taken:
+            for name in _ids_in(self._taken.popleft()):
+                takes, retries = counts.pop(name, (0, 0))
+                counts[name] = takes + 1, retries
+                if len(counts) > MAX_IDS:
+                    del counts[next(iter(counts))]
+        is_retry = False
+        for name in _ids_in(_ends_of(job)) if counts else []:
+            takes, retries = counts.get(name, (0, 0))
+            if takes == retries + 1 and takes <= MAX_TAKES:
+                counts[name], is_retry = (takes, takes), True
+        return is_retry
