@@ -15,7 +15,7 @@ from sphinx.application import Sphinx
 HERE = Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent), str(HERE.parent / "tests")]
 
-from docs.pages import privacy_rules, write_pages  # noqa: E402
+from docs.pages import write_pages  # noqa: E402
 from miniredis import __version__  # noqa: E402
 
 project = "miniredis"
@@ -33,7 +33,7 @@ pydoctor_args = [
     "--html-output={outdir}/api",
     "--docformat=plaintext",
     "--theme=base",
-    *(f"--privacy={rule}" for rule in privacy_rules()),
+    "--system-class=docs.api_privacy.PublicApiSystem",
     "-W",
     "-q",
     str(HERE.parent / "miniredis"),

@@ -244,16 +244,6 @@ def api_page() -> str:
     return "\n".join(lines).rstrip() + "\n"
 
 
-def privacy_rules() -> list[str]:
-    """For pydoctor, where the last rule that matches counts.  A name is shown only if all that contains it is."""
-    shown: set[str] = set()
-    for module, name, value in public_objects():
-        for full_name in filter(None, [f"{module}.{name}", home_of(value)]):
-            parts = full_name.split(".")
-            shown |= {".".join(parts[:end]) for end in range(1, len(parts) + 1)} | {f"{full_name}.[!_]*"}
-    return ["PRIVATE:miniredis.**", *(f"PUBLIC:{name}" for name in sorted(shown)), "HIDDEN:miniredis.**.static"]
-
-
 def news_page() -> str:
     """The changes since the last release, from newsfragments, then those of the releases, from NEWS.rst."""
     lines = heading("Changes", "=")
