@@ -4,7 +4,7 @@ A worker may open a connection for its first retry, and a producer may open one 
 them apart: a retry has the ID of a job that was just taken.  So has the next job of a chain.
 
 An *ID* is a long hexadecimal word or a UUID near either end of a job.  Jobs also have the IDs of their producers.  But
-such an ID is in many jobs, while that of a job returns once after each take, and only a few times.
+such an ID is in many jobs that are added or taken.  That of a job returns once after each take, and only a few times.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ TAIL_BYTES: Final = 512
 #: The number of taken jobs that are remembered, and that of their IDs.
 MAX_JOBS: Final = 256
 MAX_IDS: Final = 1024
-#: An ID that was taken more often may be that of a producer.
+#: An ID that was taken more often, or sent more often without being a retry, may be that of a producer.
 MAX_TAKES: Final = 4
+MAX_ATTEMPTS: Final = 4
 _ID: Final = re.compile(rb"[0-9a-fA-F][0-9a-fA-F-]{19,63}")
 
 
@@ -38,6 +39,8 @@ class Retries:
         self._taken: deque[bytes] = deque(maxlen=MAX_JOBS)
         #: For each ID: how often it was taken, and how often retried.  The least recently taken is first.
         self._counts: dict[bytes, tuple[int, int]] = {}
+        #: For each ID: how often it was sent without being a retry.  A flood of jobs must not push out the counts.
+        self._attempts: dict[bytes, int] = {}
 
     def note_taken(self, job: bytes) -> None:
         self._taken.append(_ends_of(job))
@@ -51,9 +54,13 @@ class Retries:
                 counts[name] = takes + 1, retries
                 if len(counts) > MAX_IDS:
                     del counts[next(iter(counts))]
-        is_retry = False
-        for name in _ids_in(_ends_of(job)) if counts else []:
+        names, attempts, is_retry = _ids_in(_ends_of(job)), self._attempts, False
+        for name in names:
             takes, retries = counts.get(name, (0, 0))
-            if takes == retries + 1 and takes <= MAX_TAKES:
+            if takes == retries + 1 and takes <= MAX_TAKES and attempts.get(name, 0) <= MAX_ATTEMPTS:
                 counts[name], is_retry = (takes, takes), True
+        for name in [] if is_retry else names:
+            attempts[name] = attempts.pop(name, 0) + 1
+            if len(attempts) > MAX_IDS:
+                del attempts[next(iter(attempts))]
         return is_retry

@@ -61,7 +61,7 @@ INTERPRETED = """
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 #: All functions of these modules are hot: the profile lacks the replica, cluster, restart or slow reader they need.
 ALL_HOT = """
-    dispatch.calls dispatch.producers dispatch.workers
+    dispatch.calls dispatch.producers dispatch.retries dispatch.workers
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
     dispatch.postponing.* modules.search.index.scope modules.search.index.waiting_vectors replication.* server.*
     keyspace.segments.* keyspace.snapshot_forms keyspace.view persistence.checkpoints.gate persistence.checkpoints.room
