@@ -34,6 +34,7 @@ from miniredis.formats.codecs.item_codec import (
     save_expiring,
     save_expiring_head,
 )
+from miniredis.formats.deflated import DeflatedText
 from miniredis.formats.dump import seal_payload
 from miniredis.formats.long_strings import STEP_BYTES, StepSink, write_long_string, write_texts
 from miniredis.formats.member_expiry import save_expiries
@@ -272,8 +273,7 @@ class _Stream(_Queue):
 
     def save(self, sink: RdbSink) -> Iterator[None]:
         # What follows the entries is encoded first, so that writers wait only for that.
-        rest = RdbSink(sink.compress)
-        chunks: list[bytes] = []
+        rest, chunks = RdbSink(sink.compress), DeflatedText()
         for _ in stream_codec.save_rest(self._rest, rest, self._code):
             if rest.size >= STEP_BYTES:
                 chunks.append(rest.take())
@@ -286,7 +286,7 @@ class _Stream(_Queue):
             if isinstance(block, StreamBlock):
                 stream_codec.save_node(block, steps)
             yield from steps.pass_on()
-        for chunk in chunks:
+        for chunk in chunks.pieces():
             sink.write_bytes(chunk)
             yield
 

@@ -48,6 +48,8 @@ class Page:
         #: -1 until `PageCache.disk_bytes` has looked it up.
         self.disk_bytes: int = -1
         self.is_read_ahead = False
+        #: Whether it has so many pending entries that it is read in pieces.
+        self.is_long = False
 
     def __del__(self) -> None:
         self.source.dropped.append(self.number)

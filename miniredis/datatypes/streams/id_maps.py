@@ -9,6 +9,9 @@ from typing import Any, Final
 from miniredis.native import from_native
 
 CHUNK: Final = 256  # a chunk is split when it has more than twice this number of keys
+#: The memory in Python of a key, and of each integer of its row.
+KEY_BYTES: Final = 80
+INTEGER_BYTES: Final = 18
 
 Row = tuple[int, ...]
 
@@ -20,9 +23,20 @@ class IdMapInPython:
         self._lowest: list[int] = []
         self._chunks: list[list[int]] = []
         self._rows: dict[int, Row] = {}
+        self._row_bytes = KEY_BYTES + width * INTEGER_BYTES
+        self._reported: int = 0
 
     def size(self) -> int:
         return len(self._rows)
+
+    def growth(self) -> int:
+        """The bytes by which its memory has grown since the last call.  In C, a read may change that too."""
+        before, self._reported = self._reported, len(self._rows) * self._row_bytes
+        return self._reported - before
+
+    def reported(self) -> int:
+        """The sum of all results of `growth`."""
+        return self._reported
 
     def get(self, key: int) -> Row | None:
         return self._rows.get(key)
@@ -107,3 +121,4 @@ IS_COMPACT: Final[bool] = IdMap is not IdMapInPython
 # The methods that each delivery calls, as functions: that saves looking them up.
 id_map_put: Final[Callable[[object, int, object], Row | None]] = IdMap.put
 id_map_remove: Final[Callable[[object, int], Row | None]] = IdMap.remove
+id_map_growth: Final[Callable[[object], int]] = IdMap.growth

@@ -12,7 +12,7 @@ from collections import OrderedDict
 from collections.abc import Iterator
 from typing import Any, Final
 
-from miniredis.datatypes.streams.id_maps import IS_COMPACT, IdMap, Row, id_map_put, id_map_remove
+from miniredis.datatypes.streams.id_maps import IS_COMPACT, IdMap, Row, id_map_growth, id_map_put, id_map_remove
 from miniredis.datatypes.streams.stream_entries import signed
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, make_id
 
@@ -29,11 +29,9 @@ DELIVERIES: Final = 2
 RANK: Final = 3
 NO_ROW: Final[Row] = ()
 
-#: Memory in bytes: a group, a consumer, a pending entry, and what it takes more if it is ordered by time or released.
+#: Memory in bytes, beside what the maps report: a group, a consumer, and an entry that is released.
 GROUP_BYTES: Final[int] = 1000 if IS_COMPACT else 700
-CONSUMER_BYTES: Final[int] = 390 if IS_COMPACT else 600
-PENDING_BYTES: Final[int] = 68 if IS_COMPACT else 230
-AGE_BYTES: Final[int] = 36 if IS_COMPACT else 200
+CONSUMER_BYTES: Final[int] = 440 if IS_COMPACT else 600
 RELEASED_BYTES: Final = 200
 
 
@@ -182,10 +180,10 @@ class ConsumerGroup:
         consumer = self.consumers.pop(name, None)
         if consumer is None:
             return -1
-        owned = consumer.pending
-        count = owned.size()
-        for entry_id in owned.ids(0, MAX_ID, count):
-            self.acknowledge(entry_id)
+        count = consumer.pending.size()
+        for batch in consumer.pending.batches():
+            for row in batch:
+                self.acknowledge(row[0])
         del self._owners[consumer.number]
         self._grow(-CONSUMER_BYTES - len(name))
         return count
@@ -195,6 +193,7 @@ class ConsumerGroup:
         rank = 0 if self._by_age is None else self._note_age(entry_id, delivered_ms)
         self._store(entry_id, consumer.number, delivered_ms, deliveries, rank)
         id_map_put(consumer.ids, entry_id, NO_ROW)
+        self._grow(id_map_growth(self._rows) + id_map_growth(consumer.ids))
 
     def give_again(self, pending: Pending, delivered_ms: int) -> None:
         """Record that the entry was delivered to its consumer once more."""
@@ -206,7 +205,7 @@ class ConsumerGroup:
         """Remove the entry from its consumer, if any; the next consumer that claims entries gets it."""
         self._store(entry_id, 0, 0, deliveries, 0)
         self.released[entry_id] = Pending(entry_id, None, 0, deliveries, 0)
-        self._grow(RELEASED_BYTES)
+        self._grow(id_map_growth(self._rows) + RELEASED_BYTES)
 
     def acknowledge(self, entry_id: int) -> bool:
         """Remove an entry from the pending ones; False if it was not pending."""
@@ -214,40 +213,42 @@ class ConsumerGroup:
         if old is None:
             return False
         self._take_from_owner(entry_id, old)
-        self._grow(-PENDING_BYTES)
+        self._grow(id_map_growth(self._rows))
         return True
 
     def _store(self, entry_id: int, owner: int, delivered_ms: int, deliveries: int, rank: int) -> None:
         old = id_map_put(self._rows, entry_id, (owner, delivered_ms, deliveries, rank))
-        if old is None:
-            self._grow(PENDING_BYTES)
-        else:
+        if old is not None:
             self._take_from_owner(entry_id, old)
 
     def _take_from_owner(self, entry_id: int, row: Row) -> None:
         if row[OWNER] != 0:
-            id_map_remove(self._owners[row[OWNER]].ids, entry_id)
+            owned = self._owners[row[OWNER]].ids
+            id_map_remove(owned, entry_id)
+            self._grow(id_map_growth(owned))
         elif self.released.pop(entry_id, None) is not None:
             self._grow(-RELEASED_BYTES)
         if row[RANK] != 0:
             id_map_remove(self._by_age, _age_key(row[DELIVERED_MS], row[RANK]))
-            self._grow(-AGE_BYTES)
+            self._grow(id_map_growth(self._by_age))
 
     # Loading: a file has all entries first, and then says who has each.
 
     def add_unowned(self, entry_id: int, delivered_ms: int, deliveries: int) -> None:
         """Add an entry that will be given or released."""
         self._store(entry_id, 0, delivered_ms, deliveries, 0)
+        self._grow(id_map_growth(self._rows))
 
     def load_pending(self, data: bytes, position: int, most: int) -> tuple[int, int]:
         """`add_unowned` for many entries, as `IdMap.load_pending` describes."""
         found: tuple[int, int] = self._rows.load_pending(data, position, most)
-        self._grow(found[1] * PENDING_BYTES)
+        self._grow(id_map_growth(self._rows))
         return found
 
     def load_owned(self, data: bytes, position: int, most: int, consumer: Consumer) -> tuple[int, int]:
         """`give` for many entries without an owner, as `IdMap.load_owned` describes."""
         found: tuple[int, int] = self._rows.load_owned(data, position, most, consumer.ids, consumer.number)
+        self._grow(id_map_growth(self._rows) + id_map_growth(consumer.ids))
         return found
 
     # Order by the time of the last delivery.
@@ -278,7 +279,7 @@ class ConsumerGroup:
         self._last_rank += 1
         halves = (signed(entry_id >> SEQ_BITS), signed(entry_id))
         id_map_put(self._by_age, _age_key(delivered_ms, self._last_rank), halves)
-        self._grow(AGE_BYTES)
+        self._grow(id_map_growth(self._by_age))
         return self._last_rank
 
     def copy(self) -> ConsumerGroup:
@@ -297,17 +298,17 @@ class ConsumerGroup:
 
     def _check(self) -> None:
         owned = 0
-        size = GROUP_BYTES + self.pending.size() * PENDING_BYTES + len(self.released) * RELEASED_BYTES
+        size = GROUP_BYTES + self._rows.reported() + len(self.released) * RELEASED_BYTES
         for name, consumer in self.consumers.items():
             assert consumer.name == name and self._owners[consumer.number] is consumer
             assert all(pending.consumer is consumer for pending in consumer.pending.all())
             owned += consumer.pending.size()
-            size += CONSUMER_BYTES + len(name)
+            size += CONSUMER_BYTES + len(name) + consumer.ids.reported()
         assert owned + len(self.released) == self.pending.size() and len(self._owners) == len(self.consumers)
         for entry_id, pending in self.released.items():
             assert self._rows.get(entry_id) == (0, 0, pending.deliveries, 0)
         if self._by_age is not None:
             keys = [row[0] for row in self._by_age.range(0, MAX_ID, owned + 1)]
             assert len(keys) == owned and keys == [each.age_key for each in self.longest_idle(-1, MAX_ID, owned)]
-            size += owned * AGE_BYTES
+            size += self._by_age.reported()
         assert size == self._bytes

@@ -196,11 +196,12 @@ def replay_rest(key: bytes, value: StreamValue, sink: CommandSink) -> Iterator[N
         for consumer in group.consumers.values():
             sink.command([b"XGROUP", b"CREATECONSUMER", key, name, consumer.name])
             head = [b"XCLAIM", key, name, consumer.name, b"0"]
-            for pending in consumer.pending.all():
-                time = b"%d" % pending.delivered_ms
-                tail = [b"TIME", time, b"RETRYCOUNT", b"%d" % pending.deliveries, b"JUSTID", b"FORCE"]
-                sink.command([*head, format_id(pending.id), *tail])
-                yield
+            for batch in consumer.pending.batches():
+                for pending in consumer.pending.range(batch[0][0], batch[-1][0], len(batch)):
+                    time = b"%d" % pending.delivered_ms
+                    tail = [b"TIME", time, b"RETRYCOUNT", b"%d" % pending.deliveries, b"JUSTID", b"FORCE"]
+                    sink.command([*head, format_id(pending.id), *tail])
+                    yield
         for pending in group.released.values():
             times = b"%d" % pending.deliveries
             released = format_id(pending.id)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from miniredis.datatypes.table import Table
@@ -53,6 +54,20 @@ class Output:
         self.waiting += int(text.size - before)
         if text.size >= self._size or text.keys.is_full():
             self._complete(backing)
+
+    def add_page(self, table: Table, backing: SegmentSet, entry: Entry, pieces: Iterator[bytes]) -> Iterator[None]:
+        """As `add`.  A page that fills a segment is added in steps, so that it is never whole in memory."""
+        if entry.size < self._size:
+            self.add(table, backing, entry, list(pieces))
+            return
+        segment = NewSegment(table, backing)
+        self._unwritten.append(segment)
+        before = segment.text.size
+        for _ in segment.text.add_long_page(entry, pieces):
+            self.waiting += int(segment.text.size - before)
+            before = segment.text.size
+            yield
+        segment.key_list = segment.text.finish()
 
     def _complete(self, backing: SegmentSet) -> None:
         segment = self._open.pop(backing)

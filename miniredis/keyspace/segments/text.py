@@ -9,7 +9,7 @@ PING #CRC64:...                                                                 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from hashlib import sha1
 from typing import Final
 
@@ -94,6 +94,11 @@ def _head_record(entry: Entry) -> bytes:
     return encode_command([b"HSET", HEADS_KEY, entry.key, head]) + marking
 
 
+def _page_start(entry: Entry) -> bytes:
+    start = b"*4\r\n$4\r\nHSET\r\n$%d\r\n%b\r\n" % (len(PAGES_KEY), PAGES_KEY)
+    return start + b"$%d\r\n%b\r\n$%d\r\n" % (len(entry.key), entry.key, int(entry.size))
+
+
 def _set_end(expiry_ms: int) -> bytes:
     if expiry_ms < 0:
         return b"\r\n"
@@ -111,6 +116,8 @@ class SegmentText:
         self._parts: list[bytes] = [encode_command([b"SELECT", b"%d" % (0 if database == NO_DATABASE else database)])]
         self.size: i64 = len(self._parts[0])
         self._block_start: i64 = 0
+        #: The CRC64 of that part of the block which is in `output` already.
+        self._block_crc: int = 0
 
     def add(self, entry: Entry, value: list[bytes]) -> None:
         """Add a record, whose entry lacks only the offset."""
@@ -121,8 +128,7 @@ class SegmentText:
             time = b"%d" % entry.expiry_ms
             self._put(encode_command([b"PERSIST", key] if entry.expiry_ms < 0 else [b"PEXPIREAT", key, time]))
         elif self._database == NO_DATABASE:
-            self._put(b"*4\r\n$4\r\nHSET\r\n$%d\r\n%b\r\n" % (len(PAGES_KEY), PAGES_KEY))
-            self._put(b"$%d\r\n%b\r\n$%d\r\n" % (len(key), key, int(entry.size)))
+            self._put(_page_start(entry))
             self._put_value(entry, value, b"\r\n")
         elif entry.flags & HAS_PAGES:
             self._put(_head_record(entry))
@@ -135,6 +141,18 @@ class SegmentText:
         self.keys.add(entry)
         if self.size - self._block_start >= BLOCK_BYTES or self.keys.records % BLOCK_RECORDS == 0:
             self._end_block()
+
+    def add_long_page(self, entry: Entry, pieces: Iterator[bytes]) -> Iterator[None]:
+        """As `add`, but each step passes one piece on to `output`."""
+        self._put(_page_start(entry))
+        entry.offset = self.size
+        for piece in pieces:
+            self._put(piece)
+            self._pass_on()
+            yield
+        self._put(b"\r\n")
+        self.keys.add(entry)
+        self._end_block()
 
     def _add_restore(self, entry: Entry, value: list[bytes]) -> None:
         code, version = entry.kind.code.to_bytes(1, "little"), entry.kind.version.to_bytes(2, "little")
@@ -161,15 +179,17 @@ class SegmentText:
         size = self.size - self._block_start
         if size <= 4 * BLOCK_BYTES:  # a large value is not copied
             self._parts = [b"".join(self._parts)]
-        crc = 0
+        self._pass_on()
+        self._put(checksum_record(self._block_crc, size))
+        self._pass_on()
+        self.keys.end_block(self.size, self._block_crc)
+        self._block_start, self._block_crc = self.size, 0
+
+    def _pass_on(self) -> None:
         for part in self._parts:
-            crc = crc64(part, crc)
-        record = checksum_record(crc, size)
-        self._put(record)
-        self.keys.end_block(self.size, crc64(record, crc))
+            self._block_crc = crc64(part, self._block_crc)
         self.output += self._parts
         self._parts = []
-        self._block_start = self.size
 
     def finish(self) -> bytes:
         """Complete the text, and return the key list."""

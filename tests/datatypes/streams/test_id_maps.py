@@ -39,18 +39,37 @@ def test_both_versions_behave_like_a_sorted_dict(native, width: int) -> None:
                 assert each.last() == max(model, default=-1)
 
 
-def test_the_memory_of_c_follows_the_number_of_keys(native) -> None:
+@pytest.mark.parametrize("kept", [1, 4, 100])
+def test_the_memory_of_c_follows_the_number_of_keys_and_is_reported(native, kept) -> None:
     tracemalloc.start()
     rows = native(4)
-    for key in range(6400):
-        rows.put(key, (1, 2, 3, 4))
-    full = tracemalloc.get_traced_memory()[0]
-    for key in range(6400):
-        if key % 4:
-            rows.remove(key)
-    thinned = tracemalloc.get_traced_memory()[0]
+    for number in range(20_000 * min(kept, 4)):
+        rows.put(number << 64, (1 + number % 3, 1_800_000_000_000 + number, 1, 0))
+        if number >= 500 and number % kept:
+            rows.remove(number - 500 << 64)
+    used = tracemalloc.get_traced_memory()[0]
     tracemalloc.stop()
-    assert full < 6400 * 50 and thinned < 1600 * 68
+    assert used < 60_000 + 9 * rows.size() and 0.95 * used < rows.growth() < 1.1 * used + 2000
+    for number in range(80_000):
+        rows.remove(number << 64)
+    assert -rows.reported() == rows.growth() and rows.reported() == 0
+
+
+@pytest.mark.parametrize("width", [0, 4])
+def test_packed_blocks_keep_all_rows_under_random_changes(native, width: int) -> None:
+    random, maps = Random(width), [native(width), IdMapInPython(width)]
+    keys = sorted({0, MAX_ID, *(random.getrandbits(random.choice([9, 14, 70, 128])) for _ in range(5000))})
+    changes = [(key, True) for key in keys[::2]] + [(random.choice(keys), step % 5 > 1) for step in range(9000)]
+    changes += [(key, False) for key in keys if random.random() < 0.9] + [(key, True) for key in keys[::-3]]
+    for step, (key, stores) in enumerate(changes):
+        row = tuple(random.choice([0, 1, -(1 << 63), (1 << 63) - 1, step]) for _ in range(width))
+        ours, plain = ((each.put(key, row) if stores else each.remove(key), each.last()) for each in maps)
+        assert ours == plain
+        if step % 500 == 0:
+            start, end = sorted(random.sample(keys, 2))
+            assert maps[0].range(start, end, 9999) == maps[1].range(start, end, 9999)
+            assert maps[0].get(start) == maps[1].get(start)
+    assert maps[0].range(0, MAX_ID, 9999) == maps[1].range(0, MAX_ID, 9999)
 
 
 def test_c_loads_pending_entries_up_to_one_that_is_cut_off_or_invalid(native) -> None:
@@ -73,7 +92,7 @@ def test_c_loads_pending_entries_up_to_one_that_is_cut_off_or_invalid(native) ->
 def test_both_versions_find_the_idle_and_released_entries(native) -> None:
     for kind in (native, IdMapInPython):
         rows, owned = kind(4), kind(0)
-        for key in range(600):
+        for key in range(6000):
             rows.put(key, (int(key != 7), key % 200, 1, 0))
             owned.put(key - key % 2, ())
         assert [row[0] for row in rows.range(1, 400, 9, rows, 1)] == [1, 7, 200, 201, 400]

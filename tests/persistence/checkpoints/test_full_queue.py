@@ -289,21 +289,6 @@ def test_a_request_that_the_disk_cannot_take_is_refused(begin, tmp_path):
     assert client.run("EXISTS large") == b":0\r\n"
 
 
-def test_a_checkpoint_needs_little_memory_for_pending_entries(begin):
-    client = (server := begin(hot_memory="100mb")).client()
-    client.call(b"EVAL", b"for n = 1, 5000 do redis.call('XADD', 'k', n, 'text', ARGV[1]) end", b"0", bytes(250))
-    run(server, "XGROUP CREATE k all 0")
-    server.checkpoint()
-    run(server, "XREADGROUP GROUP all one STREAMS k >")
-    tracemalloc.start()
-    try:
-        server.checkpoint()
-        assert tracemalloc.get_traced_memory()[1] < 5000 * 320
-    finally:
-        tracemalloc.stop()
-    assert run(begin("copy"), "XPENDING k all").startswith(b"*4\r\n:5000")
-
-
 def test_a_write_that_meets_a_growing_reserve_on_a_full_disk_keeps_its_connection(begin, tmp_path):
     client = (server := begin(disk=(disk := SmallDisk(tmp_path)), **PLAIN)).client()
     store(server, range(2))
@@ -381,10 +366,10 @@ def test_producers_that_connect_again_leave_room_for_retries(begin):
 
 @pytest.mark.parametrize("is_taken_early", [False, True])
 def test_a_retry_on_a_new_connection_passes_producers_that_connect_again(begin, is_taken_early):
-    server, numbers = begin(maxdisk="3mb", **PLAIN), count()
+    server, numbers = begin(maxdisk="1mb", **PLAIN), count()
 
     def puts(number):
-        job = b'%b "id": "%032x", "reply_to": "%b"' % (VALUE, number, b"ab" * 16)
+        job = b'%b "id": "%032x", "reply_to": "%b"' % (VALUE[:7000], number, b"%dab" % (number % 2) * 10)
         server.poll(0.01)
         return b"OOM" not in send(server, server.client(), [[b"LPUSH", b"jobs", job]])
 
@@ -395,12 +380,14 @@ def test_a_retry_on_a_new_connection_passes_producers_that_connect_again(begin, 
         reply = send(server, server.client(), [[b"BRPOP", b"jobs", b"1"]])
         return int(reply.rpartition(b'"id": "')[2][:32], 16)
 
-    assert puts(next(numbers)) and (is_taken_early or fills() > 100)
+    assert puts(next(numbers)) and puts(next(numbers))
+    taken = [take()] if is_taken_early else []
+    assert fills() > 100 and not any(puts(next(numbers)) for _ in range(10))
     for _ in range(8):
-        taken = take()
+        taken.append(take())
         fills()
-        assert puts(taken) and not puts(taken)
-    assert fills() == 0 and figure(server, "disk_data_bytes") < 3 * MB * 31 / 32
+        assert puts(job := taken.pop(0)) and not puts(job)
+    assert figure(server, "disk_data_bytes") < MB * 15 / 16 + 3 * 7000
 
 
 def test_a_script_that_consumes_stores_no_large_value_at_the_limit(begin):

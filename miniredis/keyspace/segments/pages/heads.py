@@ -11,7 +11,7 @@ A head does not change once it is complete, and it keeps its pages alive.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Final, cast
 
 from miniredis.datatypes.lists.lists import ListValue
@@ -19,7 +19,9 @@ from miniredis.datatypes.paging.stubs import Extent, Page, QueueBlock
 from miniredis.datatypes.streams.stream_ids import format_id, parse_id
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats.dump import FOOTER_SIZE
-from miniredis.formats.registry import ValueRegistry
+from miniredis.formats.errors import FormatError, IncompleteError
+from miniredis.formats.rdb_primitives import RdbSource
+from miniredis.formats.registry import WITHOUT_LIMIT, ValueRegistry
 from miniredis.keyspace.segments.kinds import PLAIN, Kind
 from miniredis.keyspace.segments.pages.page_cache import PageCache
 from miniredis.keyspace.segments.pages.page_format import (
@@ -38,6 +40,8 @@ from miniredis.keyspace.segments.segment import WHOLE_VALUE
 RunPatch = Callable[[bytes, object, list[list[bytes]]], object]
 SOME_BLOCKS: Final = b"p"
 STREAM_IDS: Final = b"x"
+#: From this size on, the page with the groups of a stream is read in pieces.
+LONG_BYTES: int = 2 << 20
 
 
 def stream_ids(stream: StreamValue) -> bytes:
@@ -64,6 +68,8 @@ class Head:
 
     def measure(self, cache: PageCache) -> None:
         self.base_bytes = 0 if self.base is None else cache.disk_bytes(self.base)
+        if self.base is not None and self.ids:
+            self.base.is_long = self.base_bytes >= LONG_BYTES
         self.patch_bytes = sum([cache.disk_bytes(page) for page in self.patches])
         self.disk_bytes = self.base_bytes + self.patch_bytes
         for stub in self.stubs:
@@ -102,7 +108,11 @@ class Head:
             queue = ListValue(registry.limits)
             queue.set_parts(self.stubs, key)
             return queue
-        value = self.kind.decode(registry, self.base_data(key, cache))
+        if self.base.is_long:
+            # rare: the groups of a stream are read in pieces
+            value = _load_in_pieces(self.kind, registry, cache.pieces_of(self.base, key))
+        else:
+            value = self.kind.decode(registry, self.base_data(key, cache))
         if isinstance(value, StreamValue):
             value.set_parts(self.stubs, key)
             value.find_first()
@@ -111,6 +121,27 @@ class Head:
         for page in self.patches:
             value = run_patch(key, value, commands_in(_read(page, key, cache)))
         return value
+
+
+def _load_in_pieces(kind: Kind, registry: ValueRegistry, payload: Iterator[bytes]) -> object:
+    """Takes all pieces in any case, since damage shows only after the last."""
+    source, loader = RdbSource(), registry.loader(kind.code, kind.version)
+    is_done, problem, skipped = False, "the groups of a stream are cut off", 1  # the type is known
+    for piece in payload:
+        source.feed(piece[skipped:])
+        skipped = 0
+        try:
+            is_done = is_done or (source.refill() and loader.advance(source, WITHOUT_LIMIT))
+        except IncompleteError:
+            continue
+        except FormatError as error:
+            problem = str(error)
+            break
+    for _ in payload:
+        pass
+    if not is_done:
+        raise FormatError(problem)
+    return loader.value
 
 
 def _is_whole_page(stub: QueueBlock, number: int) -> bool:

@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Final
 
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.paging.stubs import Page, PageSource, QueueBlock
 from miniredis.datatypes.table import UnreadableValue
-from miniredis.keyspace.segments.key_list import offset_at, size_at
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.deflated import DeflatedText
+from miniredis.keyspace.segments.key_list import CHECKSUM_MASK, checksum_at, offset_at, size_at
 from miniredis.keyspace.segments.pages.page_format import BLOCKS, decode_blocks
 from miniredis.keyspace.segments.segment import (
     LOCATION,
+    WHOLE_VALUE,
     WRONG_CHECKSUM,
     DiskRead,
     ReadFailures,
     Segment,
+    SegmentFile,
     is_intact,
     slot_of,
 )
@@ -28,6 +32,8 @@ PAGE_BYTES: Final = 500
 BLOCK_BYTES: Final = 200
 #: The cache and the finished reads may each have so many pages, whatever their size is.
 MIN_PAGES: Final = 4
+#: A long page of a stream's groups is read in pieces of this size.
+PIECE_BYTES: int = 1 << 20
 
 
 def _memory_of(blocks: list[QueueBlock]) -> int:
@@ -35,15 +41,37 @@ def _memory_of(blocks: list[QueueBlock]) -> int:
 
 
 class NewPage:
-    """The contents of a page that no segment has yet: blocks, or else its bytes in parts."""
+    """The contents of a page that no segment has yet: blocks, or else its bytes in parts or as `text`."""
 
     def __init__(self, name: bytes, blocks: list[QueueBlock], parts: list[bytes]) -> None:
         self.name = name
         self.blocks = blocks
         self.parts = parts
+        self.text: DeflatedText | None = None
         self.memory: int = _memory_of(blocks)
         #: Exact once the blocks are encoded.
         self.disk_bytes: int = self.memory + sum([len(part) for part in parts])
+
+
+def _pieces(file: SegmentFile, address: bytes) -> Iterator[bytes]:
+    start = int(offset_at(address, LOCATION))
+    end = start + int(size_at(address, LOCATION))
+    while start < end:
+        yield file.read(start, min(PIECE_BYTES, end - start))
+        start += PIECE_BYTES
+
+
+class _Prefetch(DiskRead):
+    """Only brings a page into the system's cache."""
+
+    def __init__(self, file: SegmentFile, address: bytes) -> None:
+        super().__init__(file, offset_at(address, LOCATION), size_at(address, LOCATION))
+        self._address = address
+
+    def result(self) -> bytes:
+        for _ in _pieces(self._file, self._address):
+            pass
+        return b""
 
 
 class PageCache(PageSource):
@@ -76,6 +104,12 @@ class PageCache(PageSource):
 
     def add_bytes(self, letter: bytes, parts: list[bytes]) -> Page:
         return self._add(letter, [], parts)
+
+    def add_text(self, letter: bytes, text: DeflatedText) -> Page:
+        page = self._add(letter, [], [])
+        new = self.unwritten[page.number]
+        new.text, new.disk_bytes = text, text.size
+        return page
 
     def add_blocks(self, blocks: list[QueueBlock]) -> Page:
         """Nothing may change these blocks afterwards."""
@@ -122,7 +156,8 @@ class PageCache(PageSource):
         address, begun = self.addresses.get(page.number), self._reads.get(page.number)
         if address is None or page.number in self._cached or (begun is not None and begun.is_done):
             return None
-        read = self._reads[page.number] = self._new_read(address)
+        read = _Prefetch(self._segments[slot_of(address)].file, address) if page.is_long else self._new_read(address)
+        self._reads[page.number] = read
         return read
 
     def begin_read(self, page: Page) -> object:
@@ -151,7 +186,7 @@ class PageCache(PageSource):
         """None if the page cannot be read."""
         new, address = self.unwritten.get(page.number), self.addresses.get(page.number)
         if new is not None:
-            return b"".join(new.parts)
+            return b"".join(new.parts if new.text is None else new.text.pieces())
         if address is None:
             self._failures.note("the append only files", "its page is missing", may_pass=False)
             return None
@@ -171,6 +206,28 @@ class PageCache(PageSource):
             return data
         self._failures.note(path, WRONG_CHECKSUM, may_pass=False, page=page.number)
         return None
+
+    def pieces_of(self, page: Page, key: bytes) -> Iterator[bytes]:
+        """The bytes of a long page.  Raises UnreadableValue, for damage only after the last piece."""
+        new, address = self.unwritten.get(page.number), self.addresses.get(page.number)
+        self._reads.pop(page.number, None)
+        if new is not None:
+            yield from new.parts if new.text is None else new.text.pieces()
+            return
+        if address is None:
+            self._failures.note("the append only files", "its page is missing", may_pass=False)
+            raise self.error(key, WHOLE_VALUE)
+        file, crc = self._segments[slot_of(address)].file, 0
+        try:
+            for piece in _pieces(file, address):
+                crc = crc64(piece, crc)
+                yield piece
+        except (OSError, MemoryError) as problem:
+            self._failures.note_problem(file.path, problem)
+            raise self.error(key, WHOLE_VALUE) from None
+        if crc & CHECKSUM_MASK != checksum_at(address, LOCATION):
+            self._failures.note(file.path, WRONG_CHECKSUM, may_pass=False, page=page.number)
+            raise self.error(key, WHOLE_VALUE)
 
     def blocks_of(self, page: Page, keeps: bool) -> list[QueueBlock] | None:
         blocks = self._cached.get(page.number)

@@ -16,6 +16,7 @@ from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.formats.codecs import stream_codec
 from miniredis.formats.crc64 import crc64
+from miniredis.formats.deflated import DeflatedText
 from miniredis.formats.dump import seal_payload
 from miniredis.formats.long_strings import STEP_BYTES
 from miniredis.formats.rdb_primitives import RdbSink
@@ -24,7 +25,7 @@ from miniredis.formats.registry import LargeValue
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
-from miniredis.keyspace.segments.key_list import HAS_PAGES, Entry
+from miniredis.keyspace.segments.key_list import CHECKSUM_MASK, HAS_PAGES, Entry
 from miniredis.keyspace.segments.kinds import PLAIN, Kind, kind_line
 from miniredis.keyspace.segments.output import Output
 from miniredis.keyspace.segments.pages.heads import Head, stream_ids
@@ -70,6 +71,10 @@ class PagedForm(CheckpointForm):
                 sink = RdbSink(self.compress)
                 yield from save_blocks(new.blocks, self.registry.limits, sink)
                 self._write_page(new, [seal_payload(sink, RDB_VERSION)])
+            elif new is not None and new.text is not None:
+                entry = Entry(new.name, HAS_PAGES)
+                entry.size, entry.checksum = new.text.size, new.text.crc & CHECKSUM_MASK
+                yield from self.output.add_page(self.store.pages.no_table, self.store.pages, entry, new.text.pieces())
             elif new is not None:
                 self._write_page(new, new.parts)
 
@@ -137,14 +142,16 @@ class PagedForm(CheckpointForm):
         head.stubs = value.parts()
         if isinstance(value, StreamValue):
             head.ids, large.is_live = stream_ids(value), True
-            sink = RdbSink(compress=False)
-            parts: list[bytes] = []
+            sink, payload = RdbSink(compress=False), DeflatedText()
+            sink.write_byte(code)
             for _ in stream_codec.save_emptied(value, sink, code):
                 if sink.size >= STEP_BYTES:
-                    parts.append(sink.take())  # the tiny pieces of pending entries take many times their bytes
+                    payload.append(sink.take())
                     yield
-            parts.append(sink.take())
-            head.base, large.is_live = self._write_new_page(PAYLOAD, _payload(code, parts, version)), False
+            payload.append(sink.take() + version.to_bytes(2, "little"))
+            payload.append(payload.crc.to_bytes(8, "little"))
+            head.base, large.is_live = cache.add_text(PAYLOAD, payload), False
+            numbers.append(head.base.number)
         yield from self._write_pages(numbers)
         yield
         head.measure(cache)
