@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import pickle
 import signal
 import struct
@@ -126,6 +127,9 @@ def test_pickles_are_readable_and_stay_text(browser: Browser, client: SocketConn
         assert texts(browser, ".layers .badge") == ["zlib", "pickle"] and not texts(browser, ".detail img")
     browser.find(".editable").click()
     assert browser.field("value").get_property("value").startswith("x\\x9c")
+    client(b"HSET", b"short", b"result", base64.b64encode(pickle.dumps(1)))
+    browser.open("keys/0/short")
+    browser.wait(lambda: texts(browser, ".readable") == ["1"])
 
 
 def test_similar_documents_and_elements_are_found(browser: Browser, client: SocketConnection) -> None:
