@@ -1,10 +1,13 @@
-"""Tells pydoctor which names are public.  With a pattern for each, it would take many minutes to match them."""
+"""Tells pydoctor what to show: the public API, and the docstrings of all modules, which are marked as private.
+
+Pages for all internal classes and functions would take many minutes, and so would a pattern for each public name.
+"""
 
 from __future__ import annotations
 
 from functools import cache
 
-from pydoctor.model import Documentable, PrivacyClass, System
+from pydoctor.model import Documentable, Module, PrivacyClass, System
 
 from docs.pages import home_of, public_objects
 
@@ -21,10 +24,18 @@ def _containers() -> set[str]:
     return {name.rsplit(".", depth)[0] for name in _public_names() for depth in range(name.count(".") + 1)}
 
 
+@cache
+def _bases() -> set[str]:
+    """Public classes inherit methods from these."""
+    return {home_of(base) for _, _, value in public_objects() if isinstance(value, type) for base in value.__mro__}
+
+
 class PublicApiSystem(System):
     def privacyClass(self, ob: Documentable) -> PrivacyClass:
         name = ob.fullName()
+        owner = "" if ob.name.startswith("_") and ob.name != "__init__" else name.rpartition(".")[0]
         if ob.kind is None:
             return PrivacyClass.HIDDEN
-        is_member = name.rpartition(".")[0] in _public_names() and not ob.name.startswith("_")
-        return PrivacyClass.PUBLIC if is_member or name in _containers() else PrivacyClass.PRIVATE
+        if name in _containers() or (owner and (owner in _public_names() or owner in _bases())):
+            return PrivacyClass.PUBLIC
+        return PrivacyClass.PRIVATE if isinstance(ob, Module) or name in _bases() else PrivacyClass.HIDDEN

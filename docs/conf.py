@@ -33,6 +33,7 @@ pydoctor_args = [
     "--html-output={outdir}/api",
     "--docformat=plaintext",
     "--theme=base",
+    f"--template-dir={HERE / 'api_theme'}",
     "--system-class=docs.api_privacy.PublicApiSystem",
     "-W",
     "-q",

@@ -224,8 +224,8 @@ def api_page() -> str:
     lines = heading("The public API", "=")
     lines += [
         "Programs may import these names; every later release keeps them, with their arguments and methods.  All else"
-        " is internal.  The :doc:`pages of all packages <../api/index>` have the details, and hide what is internal"
-        " until you ask for it.",
+        " is internal.  The :doc:`pages of all packages <../api/index>` have the details.  They show the"
+        " descriptions of internal modules if you ask for them.",
         "",
         "Modules that import from " + ", ".join(f"``{name}``" for name in FORMER_MODULES) + " keep working too.",
         "",
