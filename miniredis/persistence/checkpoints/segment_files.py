@@ -26,7 +26,7 @@ from miniredis.persistence.loading import LoadedFile, warn_of_lost_pages
 from miniredis.persistence.task import in_background
 
 #: The size of the pieces of text that are passed to the writing thread.
-PIECE_BYTES: Final = 1 << 20
+PIECE_BYTES: int = 1 << 20
 #: A read is slow if it takes longer than this, and a nanosecond for each byte.
 SLOW_READ_NS: Final = 500_000
 #: One slow read may only have lost the CPU.  After a second within QUICK_READS reads, threads do the reading for this

@@ -12,10 +12,12 @@ from miniredis.keyspace.segments.segment import LOCATION
 from persistence.checkpoints.test_changes import run
 from persistence.checkpoints.test_limits import SmallDisk
 from persistence.checkpoints.test_segment_repair import check
+from tiers import is_compiled
 
 pytestmark = pytest.mark.medium
 LIMIT = {"hot_memory": "100mb"}
-PENDING = 5000
+#: Compiled code takes longer steps.
+PENDING = 40_000 if is_compiled() else 5000
 #: Their bytes in a file.
 SIZE = 41 * PENDING
 FILL = b"for n = 1, %d do redis.call('XADD', 'k', n, 'text', ARGV[1]) end" % PENDING
@@ -31,7 +33,7 @@ def server(begin, tmp_path, monkeypatch):
     for name, size in sizes.items():
         monkeypatch.setattr(f"miniredis.{name}", size)
     server = begin(disk=SmallDisk(tmp_path), **LIMIT)
-    server.client().call(b"EVAL", FILL, b"0", bytes(250))
+    server.client().call(b"EVAL", FILL, b"0", bytes(1_250_000 // PENDING))
     run(server, "XGROUP CREATE k all 0")
     server.checkpoint()
     run(server, "XREADGROUP GROUP all one COUNT 99 STREAMS k >")
