@@ -22,6 +22,14 @@ class Drill(Worker):
             await self.follow(self.primary(), self.pipeline(self.plan.aim.calls))
 
 
+class Producer(Drill):
+    """Only adds jobs, and faster than the others take them."""
+
+    async def step(self) -> None:
+        self.calls.tag = "a"
+        await self.follow(self.primary(), self.pipeline(" & ".join(["RPUSH <queue> <job>"] * 5)))
+
+
 class Onlooker(Drill):
     """Sends the reads of the aim to any server that runs, also to one that is in the middle of a change of its role."""
 
@@ -69,6 +77,6 @@ def clients_of(site) -> list[Client]:
     classes += [Subscriber] * 2 * ("messages" in features) + [Cache] * ("caching" in features)
     classes += [Flood] * ("flood" in features) + [Hoarder] * ("hoard" in features)
     classes += [Librarian] * 3 * (site.plan.kinds.count("doc") > 1 and not aimed)
-    named = {each.__name__: each for each in (Drill, Onlooker, Loyalist, Settler, Librarian)}
+    named = {each.__name__: each for each in (Drill, Producer, Onlooker, Loyalist, Settler, Librarian)}
     classes += [named[name] for name in aimed or ["Settler"] * site.is_cluster]
     return [each(site, f"{each.__name__.lower()}{number}") for number, each in enumerate(classes)]

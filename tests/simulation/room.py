@@ -131,13 +131,14 @@ class Room:
             is_within = self.engine.memory.counted() <= config.int("maxmemory") + KEY_BYTES + slack
             self.world.require(is_within, f"{self.machine} adds data above maxmemory")
 
-    def check_producer(self, argv: list[bytes], database) -> None:
-        """A command is about to run alone.  One that lengthens a queue must leave a sixteenth of maxdisk."""
+    def check_producer(self, argv: list[bytes], session) -> None:
+        """A command is about to run alone.  A known producer must leave the reserve, and a worker a quarter of it."""
         config = self.engine.config
-        is_producer = argv[0] in PRODUCERS and database.table.contains(argv[1])
+        is_producer = argv[0] in PRODUCERS and session.context.db.table.contains(argv[1])
         if is_producer and config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction":
             data = int(self.machine.info("persistence").get("disk_data_bytes", 0))
-            is_within = data <= config.int("maxdisk") * 31 // 32 + KEY_BYTES // 4
+            is_known = self.engine.memory_limit.producers.workers.is_producer(session.id)
+            is_within = data <= config.int("maxdisk") * (28 if is_known else 31) // 32 + KEY_BYTES // 4
             self.world.require(is_within, f"{self.machine} lets a producer use the reserve for consumers")
 
     def check_value(self, place, old: frozenset, new: frozenset) -> None:

@@ -182,7 +182,7 @@ class Witness:
         request.has_run, request.offset = True, self.machine.offset()
         request.had_log = self.engine.config.flag("appendonly")
         if command.flags & WRITE and command.name != b"migrate":
-            self._check_write(command, call.argv, session.context.db)
+            self._check_write(command, call.argv, session)
         self.world.tell(f"{self.machine} {connection.name} db{session.context.db.index}", call.argv)
         if command.name in (b"watch", b"unwatch"):
             self._watched_at[connection] = None  # until the plain engine has the data
@@ -233,12 +233,12 @@ class Witness:
         catalog = self.plain.engine.parts.find(Catalog)
         return [] if scan.is_judged(argv) and catalog and argv[1] in catalog.entries else argv
 
-    def _check_write(self, command, argv: list[bytes], database) -> None:
+    def _check_write(self, command, argv: list[bytes], session) -> None:
         areas = {self.site.area_of((0, argv[at])) for at in command.key_positions(argv)} - {None}
         if self.engine.keyspace.is_frozen or not all(map(self.mirror.leads, areas)):
             self.world.fail(f"{self.machine} runs {shown(argv)} in a pause, or without being its primary")
         self.room.check_growth([command])
-        self.room.check_producer(argv, database)
+        self.room.check_producer(argv, session)
 
     def _session_of(self, connection, session):
         """The same client in the plain engine."""
