@@ -10,7 +10,7 @@ from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.own_commands import begin_replay, look_up_for
-from miniredis.formats.aof import COMMAND, AofReader
+from miniredis.formats.aof import COMMAND, END, NEED_INPUT, TORN, AofReader
 from miniredis.formats.errors import FormatError, MissingDatabase
 from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE, with_default_arguments
 from miniredis.keyspace.segments.segment import WRONG_CHECKSUM
@@ -53,14 +53,18 @@ class LogReplay:
         self._block = None
 
     def run(self, log: AofReader, most: int) -> int:
-        """Run up to `most` commands; return COMMAND if there may be more, else the reader's event that ended it."""
+        """Take up to `most` records; return COMMAND if there may be more, else NEED_INPUT, END or TORN."""
         session = self._session
         self._engine.timer.begin(session)
         while most > 0:
-            event = log.next_event()
-            if event != COMMAND:
-                return event
             most -= 1
+            event = log.next_event()
+            if event in (NEED_INPUT, END, TORN):
+                return event
+            if event != COMMAND:
+                continue
+            if log.has_upcoming:
+                session.context.db.fetch(log.upcoming())
             if self.first_release_end > 0:
                 session.replays_first_release = log.offset() <= self.first_release_end
             self._take(log.argv)

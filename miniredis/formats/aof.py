@@ -28,7 +28,9 @@ from mypy_extensions import i64
 
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError, IncompleteError
-from miniredis.resp.bytework import split_requests
+from miniredis.resp.bytework import release_requests, split_requests
+from miniredis.resp.decoder import SPLIT
+from miniredis.resp.encoder import command_size
 
 # Events of AofReader, with the attributes that are set.
 NEED_INPUT: Final = 0  # call feed() or finish()
@@ -120,7 +122,11 @@ class AofReader:
         self._verify: bool = verify
         self._needed: int = 0  # size of _data at which another attempt can succeed
         self._after: i64 = 0  # start of the line after the number that _number has parsed
-        self._parsed: list[list[bytes]] = []  # receives a command from the parser in C
+        #: The commands that the parser in C has read at once.  The first `_taken` lie before `_position`.
+        self._parsed: list[list[bytes]] = []
+        self._taken: i64 = 0
+        #: Whether there are such commands that `upcoming` has not returned yet.
+        self.has_upcoming: bool = False
         self._waiting: list[bytes] = []
         self._waiting_size: int = 0
         self._fed: int = base  # offset in the file of the next chunk
@@ -156,6 +162,11 @@ class AofReader:
     def offset(self) -> int:
         """The offset in the file of the next record."""
         return self._base + self._position
+
+    def upcoming(self) -> list[list[bytes]]:
+        """The commands that were parsed together with the last one, for prefetching; not to be changed."""
+        self.has_upcoming = False
+        return self._parsed
 
     def uncovered_size(self) -> int:
         """The number of bytes before `valid_offset` that no checksum covers."""
@@ -217,6 +228,10 @@ class AofReader:
         raise self._damaged("Bad file format")
 
     def _next(self) -> int:
+        if self._taken < len(self._parsed):
+            return self._take_parsed()
+        release_requests(self._parsed)
+        self._taken = 0
         data = self._data
         position = self._position
         if position >= len(data):
@@ -225,9 +240,10 @@ class AofReader:
             self._needed = position + 1
             raise IncompleteError
         if split_requests is not None:
-            after = split_requests(data, position, 1, len(data), self._parsed)
-            if after > position:
-                return self._take_command(self._parsed.pop(), after)
+            split_requests(data, position, SPLIT, len(data), self._parsed)
+            self.has_upcoming = len(self._parsed) > 1
+            if len(self._parsed) > 0:
+                return self._take_parsed()
         first = data[position]
         if first == 35:  # "#"
             return self._read_annotation()
@@ -257,6 +273,13 @@ class AofReader:
             place = end + 2
             count -= 1
         return self._take_command(argv, int(place))
+
+    def _take_parsed(self) -> int:
+        """C parses only commands in their usual spelling, so their arguments tell their size."""
+        argv = self._parsed[self._taken]
+        event = self._take_command(argv, self._position + command_size(argv))
+        self._taken += 1
+        return event
 
     def _take_command(self, argv: list[bytes], end: int) -> int:
         """The event for a command that ends at this position."""

@@ -14,6 +14,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from mypy_extensions import i64
+
 from miniredis.commands.declaration import WRITE, Command
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.dispatch.calls import Call, calls_of_block
@@ -27,6 +29,7 @@ from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.first_release import with_default_arguments
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.replication.problems import REPLICA_DIFFERS
+from miniredis.resp.encoder import command_size
 from miniredis.resp.errors import ProtocolError, ReplyError, internal_error
 
 
@@ -87,6 +90,7 @@ class PrimaryStream:
         self._warned_ms: int = NEVER_MS
         self._pending: list[bytes] = []  # received, but not sent to our replicas yet
         self._block: list[list[bytes]] | None = None
+        self._ahead_bytes: i64 = 0  # of the commands that the decoder has parsed, and not returned yet
         take_over(session)
         engine.clients.limit_arguments(session)
 
@@ -111,7 +115,6 @@ class PrimaryStream:
         session = self.session
         if session.closed or self.is_stopped or self.failure:
             return False
-        decoder = session.decoder
         keyspace = engine.keyspace
         is_replica = engine.role.is_replica
         if is_replica:
@@ -126,7 +129,7 @@ class PrimaryStream:
                 if most <= 0:
                     more = True
                     break
-                argv = decoder.next() if session.waiting is None else self._take_postponed()
+                argv = self._next() if session.waiting is None else self._take_postponed()
                 if argv is None:
                     break
                 most -= 1
@@ -174,6 +177,17 @@ class PrimaryStream:
                 keyspace.set_expire_policy(EXPIRE_HIDE)
             self._forward()
         return more
+
+    def _next(self) -> list[bytes] | None:
+        """The next command.  The decoder parses several at once, so that their keys can be prefetched together."""
+        decoder = self.session.decoder
+        argv = decoder.next()
+        if decoder.has_upcoming:
+            self._ahead_bytes = decoder.position - decoder.start
+            self.session.context.db.fetch(decoder.upcoming())
+        if self._ahead_bytes > 0 and argv is not None:
+            self._ahead_bytes -= command_size(argv)  # only commands in their usual spelling are parsed ahead
+        return argv
 
     def _postpones(self, argv: list[bytes]) -> bool:
         """Postpone a command, or the EXEC of the open transaction, if it writes what a long read is reading."""
@@ -224,8 +238,7 @@ class PrimaryStream:
 
     def _mark(self) -> None:
         """Count the command that was read last as applied."""
-        decoder = self.session.decoder
-        self.applied = self.received - decoder.unparsed_bytes()
+        self.applied = self.received - self.session.decoder.unparsed_bytes() - int(self._ahead_bytes)
 
     def _fails_with_disk(self, commands: list[list[bytes]]) -> bool:
         """Whether to stop because these commands write data while our disk fails; if so, end the server.
@@ -364,4 +377,3 @@ def take_over(session: Session) -> None:
     begin_replay(session)
     session.is_primary = True
     session.set_reply_mode(REPLY_OFF)
-    session.decoder.may_split = False  # offsets are counted request by request

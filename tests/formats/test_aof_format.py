@@ -193,3 +193,14 @@ def test_offsets_include_the_base_of_the_reader() -> None:
     while reader.next_event() != aof.END:
         pass
     assert reader.valid_offset == reader.offset() == 1000 + len(LOG)
+
+
+def test_the_offset_follows_each_of_many_commands() -> None:
+    """The parser in C reads several at once."""
+    records = [aof.encode_command([b"SET", b"k", b"x" * number**2]) for number in range(70)]
+    records[40] = b"*01\r\n$004\r\nPING\r\n"
+    reader = aof.AofReader(base=9)
+    reader.feed(b"".join(records))
+    for count in range(1, len(records) + 1):
+        assert reader.next_event() == aof.COMMAND
+        assert reader.offset() == reader.valid_offset == 9 + sum(map(len, records[:count]))
