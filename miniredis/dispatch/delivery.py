@@ -106,12 +106,18 @@ class Delivery:
         The caller must panic if this raises an exception.
         """
         effects = self._effects
-        only_sink = self.only_sink
-        if only_sink is not None and self.nesting == 0 and effects.is_empty():
-            if is_dirty:
-                only_sink.append(session.context.db.index, argv, session.decoder.raw())
-            return
         record = effects.record
+        only_sink = self.only_sink
+        if only_sink is not None and self.nesting == 0 and effects.is_only_for_logs():
+            if not record.replaces_request:
+                if is_dirty:
+                    only_sink.append(session.context.db.index, argv, session.decoder.raw())
+                return
+            if len(record.commands) == 1 and record.commands[0].audience & self.audience == FOR_ALL:
+                replay = record.commands[0]
+                only_sink.append(replay.db_index, replay.argv, replay.raw)
+                record.clear_commands()
+                return
         if is_dirty and not record.replaces_request:
             self._add_request(session, argv)
         if effects.wants_commands and self.patches is not None:

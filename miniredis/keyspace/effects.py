@@ -280,11 +280,11 @@ class Effects:
 
     # -- the end of a command
 
-    def is_empty(self) -> bool:
-        """Whether nothing was recorded since `clear`, and only the logs need the request."""
+    def is_only_for_logs(self) -> bool:
+        """Whether nothing was recorded since `clear` but commands that replace the request."""
         if self.concerns_follower or self.wants_commands or self.lists_keys or self.events:
             return False
-        return not self.record.replaces_request and self.record.earlier == 0
+        return self.record.earlier == 0
 
     def clear(self) -> None:
         """Prepare for the next command."""

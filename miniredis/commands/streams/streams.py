@@ -158,7 +158,9 @@ def xadd(ctx: Context, argv: list[bytes]) -> object:
     if addition is not None:
         finish_addition(ctx, stream, addition, argv, entry_id)
     elif ctx.effects.replaying:
-        ctx.replay_as([b"XADD", key, reply, *argv[3:]])
+        replayed = argv.copy()
+        replayed[0], replayed[2] = b"XADD", reply
+        ctx.replay_as(replayed)
     return reply
 
 
