@@ -42,6 +42,8 @@ class AofFiles:
         self.config: Config = config
         self.disk: Disk = disk
         self.manifest: Manifest = Manifest()
+        #: The last manifest that this server has begun to write, with its text.
+        self._written: tuple[bytes, Manifest] | None = None
         self._folder: str = ""
         #: Sequence of the last base that was started.  The manifest on disk may contain it even if that attempt failed.
         self._base_sequence: int = 0
@@ -183,7 +185,7 @@ class AofFiles:
 
     def on_disk(self) -> LogOnDisk:
         """Raises OSError."""
-        return LogOnDisk(self.disk, self.manifest_path())
+        return LogOnDisk(self.disk, self.manifest_path(), self._written)
 
     # -- the RDB file
 
@@ -377,6 +379,7 @@ class AofFiles:
         path = self.manifest_path()
         manifest.record_format()
         text = manifest.format(self.config.flag("aof-checksum"))
+        self._written = text, manifest.copy()
         has_new_names = not set(self.manifest.files()).issuperset(manifest.files())
 
         def write() -> None:

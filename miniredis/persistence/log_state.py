@@ -41,15 +41,22 @@ def _parsed(text: bytes) -> Manifest:
 
 
 class LogOnDisk:
-    """The log that a manifest describes now, from any server.  All methods raise OSError."""
+    """The log that a manifest describes now, from any server.  All methods raise OSError.
 
-    def __init__(self, disk: Disk, manifest_path: str) -> None:
+    `written` is the last manifest of this server, with its text.  Each checkpoint and each merge writes one, and
+    parsing that again would delay the clients by milliseconds.
+    """
+
+    def __init__(self, disk: Disk, manifest_path: str, written: tuple[bytes, Manifest] | None = None) -> None:
         self._disk: Disk = disk
         self._folder: str = os.path.dirname(manifest_path)
         self._text: bytes | None = disk.read_file(manifest_path) if disk.exists(manifest_path) else None
         self._manifest: Manifest | None = None
-        with suppress(FormatError):
-            self._manifest = Manifest() if self._text is None else _parsed(self._text)
+        if written is not None and self._text == written[0]:
+            self._manifest = written[1]
+        else:
+            with suppress(FormatError):
+                self._manifest = Manifest() if self._text is None else _parsed(self._text)
 
     def state(self) -> bytes:
         """A text that changes with every byte written to the log; empty if there is no log."""

@@ -59,3 +59,11 @@ def test_a_module_need_not_name_the_keys_that_it_changes(begin, tmp_path):
         run(server, line)
         server.checkpoint()
     assert run(begin("copy"), "SCARD k") == b":1\r\n"
+
+
+def test_a_server_does_not_parse_the_manifests_that_it_has_written(begin, monkeypatch):
+    """With hundreds of segments, that would delay its clients after each checkpoint and merge."""
+    run(server := begin(), "SET k 1")
+    monkeypatch.setattr("miniredis.persistence.log_state._parsed", None)
+    server.checkpoint()
+    assert server.persistence.live.check_files()
