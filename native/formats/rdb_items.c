@@ -5,6 +5,7 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
+#include "crc64.h"
 #include "rdb_reading.h"
 #include "stream_loading.h"
 
@@ -129,6 +130,19 @@ encode_node(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return end_listpack(&records, add_node(&records, args[0], args[1], master_seq, living, deleted));
 }
 
+/* crc64(data, crc) -> int; see miniredis/formats/crc64.py */
+static PyObject *
+crc64(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    uint64_t crc;
+    if (nargs != 2 || !PyBytes_CheckExact(args[0]) || !PyLong_CheckExact(args[1])) {
+        PyErr_SetString(PyExc_TypeError, "crc64(bytes, int)");
+        return NULL;
+    }
+    crc = PyLong_AsUnsignedLongLongMask(args[1]);
+    return PyLong_FromUnsignedLongLong(crc64_of(PyBytes_AS_STRING(args[0]), (size_t)PyBytes_GET_SIZE(args[0]), crc));
+}
+
 static PyMethodDef methods[] = {
     {"encode_strings", (PyCFunction)(void (*)(void))encode_strings, METH_FASTCALL, NULL},
     {"decode_strings", decode_strings, METH_VARARGS, NULL},
@@ -136,6 +150,7 @@ static PyMethodDef methods[] = {
     {"check_short_stream", check_short_stream, METH_O, NULL},
     {"decode_node", (PyCFunction)(void (*)(void))decode_node, METH_FASTCALL, NULL},
     {"encode_node", (PyCFunction)(void (*)(void))encode_node, METH_FASTCALL, NULL},
+    {"crc64", (PyCFunction)(void (*)(void))crc64, METH_FASTCALL, NULL},
     {NULL, NULL, 0, NULL},
 };
 
@@ -147,5 +162,6 @@ static struct PyModuleDef module = {
 PyMODINIT_FUNC
 PyInit__rdb_items(void)
 {
+    crc64_prepare();
     return PyModule_Create(&module);
 }
