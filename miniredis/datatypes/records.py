@@ -366,6 +366,30 @@ class RecordsInPython:
         """
         return position, record, b""
 
+    def write_strings(
+        self, keys: list[bytes], longest: int, room: int, offset: int, kind: int, stamp_flag: int, others: list[bytes]
+    ) -> tuple[bytes, bytes, int, int]:
+        """Encode keys for a segment that has `offset` bytes so far, and in which plain strings have this kind.
+
+        Returns their text, their entries for the key list, and the sums of their values' bytes and of their weights.
+        C takes strings of at most `longest` bytes until the text has `room` bytes.  The other keys are appended to
+        `others`; here these are all.
+        """
+        others += keys
+        return b"", b"", 0, 0
+
+    def move_saved(
+        self, data: bytes, position: int, record: int, last: int, prefix: bytes, shortest: int,
+        warm: RecordsInPython, recent: RecordsInPython, retimed: RecordsInPython,
+    ) -> tuple[int, int, bytes, int, int]:  # fmt: skip
+        """For the table of changed keys: move those of a key list to `warm`, each with its new address.
+
+        Takes entries and returns the first three results as `load_cold` does; then the sums of `write_strings`.
+        C also stops at another kind than the first, at a value below `shortest` bytes, and at a key that has a stamp
+        here or is in one of the three tables.  This version stops at once.
+        """
+        return position, record, b"", 0, 0
+
     # -- random keys
 
     def _draw(self, random: Random) -> bytes:
@@ -430,6 +454,13 @@ class RecordsInPython:
         other._heap = self._heap[:]
         other._stamps = dict(self._stamps)
         other._bytes = self._bytes
+        return other
+
+    def copy_keys(self) -> RecordsInPython:
+        """The same keys, with empty strings as values and without expiries and stamps."""
+        other = RecordsInPython()
+        for block in self._blocks:
+            other.put_all(list(block), [b""] * len(block))
         return other
 
     def free(self, steps: int) -> bool:

@@ -116,6 +116,9 @@ class Backing:
         """The bytes that used_memory counts beside those of the table."""
         return 0
 
+    def fetch(self, requests: list[list[bytes]], word: int) -> None:
+        """As `Table.fetch`, for its own tables."""
+
 
 class Table:
     """Maps byte strings to values other than None.  With `forms`, small values are stored flat and all are measured.
@@ -277,6 +280,26 @@ class Table:
         finally:
             self._size = len(self._records)
 
+    def write_strings(
+        self, keys: list[bytes], longest: int, room: int, offset: int, kind: int, stamp_flag: int, others: list[bytes]
+    ) -> tuple[bytes, bytes, int, int]:
+        """Encode keys for a segment, as `RecordsInPython.write_strings` describes."""
+        found = self._records.write_strings(keys, longest, room, offset, kind, stamp_flag, others)
+        return cast("tuple[bytes, bytes, int, int]", found)
+
+    def move_saved(
+        self, data: bytes, position: int, record: int, last: int, prefix: bytes, shortest: int,
+        warm: Table, recent: Table, retimed: Table,
+    ) -> tuple[int, int, bytes, int, int]:  # fmt: skip
+        """Move keys to `warm`, as `RecordsInPython.move_saved` describes; not for tables with guards."""
+        try:
+            found = self._records.move_saved(
+                data, position, record, last, prefix, shortest, warm._records, recent._records, retimed._records
+            )
+            return cast("tuple[int, int, bytes, int, int]", found)
+        finally:
+            self._size, warm._size = len(self._records), len(warm._records)
+
     # -- expiries and stamps
 
     def expiry(self, key: bytes) -> int:
@@ -336,6 +359,8 @@ class Table:
         """Prefetch the memory that looking up this word of each request will read, unless the table is small."""
         if self._size >= LARGE:
             self._records.fetch(requests, word)
+            if self.backing is not None:
+                self.backing.fetch(requests, word)
 
     def choose(self, keys: list[bytes], wanted: bool) -> list[bytes]:
         """Those of `keys` that are in the table, or if `wanted` is false, those that are not."""
@@ -372,6 +397,13 @@ class Table:
         """An independent table with the same values and expiries; not for a table with forms."""
         other = Table()
         other._records = self._records.copy()
+        other._size = self._size
+        return other
+
+    def copy_keys(self) -> Table:
+        """A table that has an empty string for each of these keys."""
+        other = Table()
+        other._records = self._records.copy_keys()
         other._size = self._size
         return other
 

@@ -127,6 +127,10 @@ class Form:
         """A count that grows with the bytes of each key that is written to this sink."""
         return sink.size
 
+    def write_chosen(self, table: Table, keys: list[bytes]) -> list[bytes]:
+        """Of these keys of `parts_of`, write those that the table can encode; return the others."""
+        return keys
+
     def write_missing(self, table: Table, key: bytes) -> None:
         """One of the keys of `parts_of` does not exist."""
 

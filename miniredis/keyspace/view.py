@@ -21,7 +21,7 @@ from typing import Final, cast
 from miniredis.datatypes.frozen import ABSENT, END, FrozenTable, HeldBytes, add_guard, remove_guard
 from miniredis.datatypes.guards import TableGuard
 from miniredis.datatypes.records import IS_FLAT, ColdValue
-from miniredis.datatypes.table import Table
+from miniredis.datatypes.table import Table, position_of
 from miniredis.datatypes.value import Value
 from miniredis.formats.long_strings import STEP_BYTES
 from miniredis.formats.rdb_primitives import Incompressible, RdbSink
@@ -67,7 +67,7 @@ class DatabaseView(TableGuard):
         self.keys: FrozenTable = FrozenTable(database.table, view.held)
         remove_guard(database.table, self.keys)  # it keeps records, not values
         chosen, stored = form.parts_of(database)
-        #: The keys that the walk has yet to visit; None if it visits all.
+        #: The keys that the walk visits; None for all.  A key leaves this table only if it is taken out of the walk.
         self.chosen: Table | None = chosen
         self.stored: StoredKeys | None = stored
         if chosen is not None:
@@ -80,7 +80,9 @@ class DatabaseView(TableGuard):
             add_guard(table, self)
 
     def is_unread(self, key: bytes) -> bool:
-        return self.keys.is_unread(key) if self.chosen is None else self.chosen.contains(key)
+        if self.chosen is None:
+            return self.keys.is_unread(key)
+        return position_of(key) >= self.keys.position and self.chosen.contains(key)
 
     def take_out(self, key: bytes, record: bytes) -> None:
         """Let the walk write this record, which may be empty, in place of a key."""
@@ -423,11 +425,13 @@ class KeyspaceView:
         return has_room and form.written(sink) - before < STEP_BYTES // 2
 
     def _take_chosen(self, database: DatabaseView, chosen: Table, count: int, found: list[object]) -> int:
-        """Append the next keys, each followed by its value, and return the position after them."""
+        """Write the next keys, or append each followed by its value; return the position after them."""
         keys = database.keys
         end = min(chosen.advance(keys.position, count), keys.old.advance(keys.position, count))
-        for key in cast("list[bytes]", chosen.between(keys.position, end, None, with_values=False)):
-            chosen.discard(key)
+        taken = cast("list[bytes]", chosen.between(keys.position, end, None, with_values=False))
+        unwritten = self._form.write_chosen(keys.table, taken)
+        self.keys += len(taken) - len(unwritten)
+        for key in unwritten:
             value = keys.table.peek(key)
             if value is None:
                 self._form.write_missing(keys.table, key)

@@ -27,6 +27,8 @@
 
 #define TABLE_OPEN_VALUES 32 /* so many values stay open, so that a key that is used again and again is opened once */
 #define TABLE_FORMS 256
+#define CACHE_LINE 64
+#define PREFETCHED_RECORD 256 /* the bytes at the start of a record that are prefetched, beside its end */
 #define SLOT_BYTES 10 /* a slot, with its share of its segment and of the chunks' headers */
 #define BYTES_OVERHEAD 48 /* of a `bytes` object, with its allocation */
 
@@ -498,8 +500,11 @@ table_prefetch(const Table *table, const uint32_t *positions, size_t count)
         const uint32_t rank = index_rank(index, place, positions[at]);
         if (rank < segment->count && segment->slots[rank].position == positions[at]) {
             const char *record = (const char *)table_record(table, &segment->slots[rank]);
+            const size_t size = table->chunks.chunks[segment->slots[rank].ref / CHUNK_RECORDS].record_size;
             prefetch_to_read(record);
-            prefetch_to_read(record + table->chunks.chunks[segment->slots[rank].ref / CHUNK_RECORDS].record_size - 1);
+            for (size_t offset = CACHE_LINE; offset < size && offset < PREFETCHED_RECORD; offset += CACHE_LINE)
+                prefetch_to_read(record + offset);
+            prefetch_to_read(record + size - 1);
         }
     }
 }

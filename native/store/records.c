@@ -249,18 +249,21 @@ METHOD(discard)
     Py_RETURN_TRUE;
 }
 
+static inline int64_t
+memory_of_slot(const Table *table, const Slot *slot)
+{
+    const Record *record = table_record(table, slot);
+    return SLOT_BYTES + table->chunks.chunks[slot->ref / CHUNK_RECORDS].record_size + table_owned(table, record).open.counted
+        + (record_long_key(record) == NULL ? 0 : Py_SIZE(record_long_key(record)) + BYTES_OVERHEAD);
+}
+
 METHOD(memory_of)
 {
     const Slot *slot;
-    const Record *record;
     if (check_call(table, args, nargs, "b") < 0)
         return NULL;
-    if ((slot = find_key(table, args[0])) == NULL)
-        return PyLong_FromLong(0);
-    record = table_record(table, slot);
-    return PyLong_FromLongLong(
-        SLOT_BYTES + table->chunks.chunks[slot->ref / CHUNK_RECORDS].record_size + table_owned(table, record).open.counted
-        + (record_long_key(record) == NULL ? 0 : Py_SIZE(args[0]) + BYTES_OVERHEAD));
+    slot = find_key(table, args[0]);
+    return PyLong_FromLongLong(slot == NULL ? 0 : memory_of_slot(table, slot));
 }
 
 /* -- expiries and stamps */
@@ -739,6 +742,71 @@ METHOD(load_cold)
     return Py_BuildValue("LLN", (long long)position, (long long)record, take_bytes(&replaced));
 }
 
+METHOD(write_strings)
+{
+    NewStrings out = {{NULL, 0}, {NULL, 0}, 0, 0, 0, 0, 0};
+    int64_t longest, room;
+    int outcome = 0;
+    if (check_call(table, args, nargs, "l.....l") < 0 || parse_number(args[1], &longest) < 0 || parse_number(args[2], &room) < 0
+        || parse_number(args[3], &out.offset) < 0 || parse_number(args[4], &out.kind) < 0 || parse_number(args[5], &out.stamp_flag) < 0
+        || (out.text.bytes = PyBytes_FromStringAndSize(NULL, REPLY_PIECE / 2)) == NULL
+        || (out.entries.bytes = PyBytes_FromStringAndSize(NULL, REPLY_PIECE / 8)) == NULL)
+        return failed(out.text.bytes);
+    for (Py_ssize_t at = 0, count = PyList_GET_SIZE(args[0]); at < count && outcome == 0; at++) {
+        PyObject *key = key_in(table, args[0], 0, at);
+        const Slot *slot = key == NULL || out.text.size >= room ? NULL : find_key(table, key);
+        const Record *record = slot == NULL ? NULL : table_record(table, slot);
+        if (record != NULL && record->kind == KIND_BYTES && record->value_size <= longest)
+            outcome = listed_add(&out, record, (uint64_t)memory_of_slot(table, slot));
+        else
+            outcome = key == NULL ? -1 : PyList_Append(args[6], key);
+    }
+    if (outcome == 0)
+        return Py_BuildValue("NNKK", take_bytes(&out.text), take_bytes(&out.entries), (unsigned long long)out.value_bytes,
+                             (unsigned long long)out.weight);
+    Py_XDECREF(out.entries.bytes);
+    return failed(out.text.bytes);
+}
+
+METHOD(move_saved)
+{
+    unsigned long long value_bytes = 0, weight = 0;
+    int64_t position, record, last, shortest;
+    const unsigned char *start;
+    char address[ADDRESS_BYTES];
+    Records replaced = {NULL, 0};
+    Listed entry;
+    Input input;
+    if (check_call(table, args, nargs, "b...b.ttt") < 0 || parse_number(args[1], &position) < 0 || parse_number(args[2], &record) < 0
+        || parse_number(args[3], &last) < 0 || parse_number(args[5], &shortest) < 0)
+        return NULL;
+    if (position < 0 || position > Py_SIZE(args[0]) || record < 0 || shortest < 0 || Py_SIZE(args[4]) != ADDRESS_PREFIX
+        || args[6] == Py_None || args[6] == (PyObject *)table) {
+        PyErr_SetString(PyExc_ValueError, "moving needs a position in the list, the start of an address and another table");
+        return NULL;
+    }
+    if ((replaced.bytes = PyBytes_FromStringAndSize(NULL, ADDRESS_BYTES)) == NULL)
+        return NULL;
+    memcpy(address, PyBytes_AS_STRING(args[4]), ADDRESS_PREFIX);
+    start = (const unsigned char *)PyBytes_AS_STRING(args[0]);
+    input = (Input){start + position, start + Py_SIZE(args[0])};
+    for (const unsigned char *first = input.at; record < last && listed_read(&input, &entry) == 0; record++) {
+        Slot *slot = table_find(table, table_position(entry.key), entry.key);
+        if (entry.flags >= LISTED_DUE || entry.key.size > RECORD_KEY_LIMIT || entry.location[0] != first[LISTED_HEAD]
+            || location_size(entry.location) < (uint64_t)shortest || slot == NULL || table_record(table, slot)->kind != KIND_BYTES
+            || record_stamp(table_record(table, slot)) >= 0 || is_also_in(table, slot, args[6]) || is_also_in(table, slot, args[7])
+            || is_also_in(table, slot, args[8]))
+            break;
+        memcpy(put_number((unsigned char *)address + ADDRESS_PREFIX, (unsigned long long)record, 2), entry.location, LOCATION_BYTES);
+        if (listed_move(table, slot, (Table *)args[6], entry.key, address, &replaced) < 0)
+            return failed(replaced.bytes);
+        value_bytes += location_size(entry.location);
+        weight += location_weight(entry.location);
+        position = input.at - start;
+    }
+    return Py_BuildValue("LLNKK", (long long)position, (long long)record, take_bytes(&replaced), value_bytes, weight);
+}
+
 /* See miniredis/keyspace/segments/reading.py. */
 static PyObject *
 copy_records(PyObject *module, PyObject *args)
@@ -880,32 +948,43 @@ METHOD(expect)
     Py_RETURN_NONE;
 }
 
-METHOD(copy)
+static PyObject *
+copy_table(const Table *table, int with_contents)
 {
     const Slot *slot;
     Table *other;
     Walk walk;
-    if (check_call(table, args, nargs, "") < 0)
-        return NULL;
-    if (table->openers != NULL) {
-        PyErr_SetString(PyExc_TypeError, "the table of a database cannot be copied");
-        return NULL;
-    }
     if ((other = (Table *)PyObject_CallNoArgs((PyObject *)&RecordsType)) == NULL)
         return NULL;
     while (index_segment_count(&other->index) < index_segment_count(&table->index) && index_split(&other->index))
         ;
     for (walk = index_walk(&table->index, 0, INDEX_END); (slot = table_walk_next(table, &walk)) != NULL;) {
         const Record *record = table_record(table, slot);
-        const Contents contents = record_contents(record);
+        const Contents contents = with_contents ? record_contents(record) : (Contents){KIND_BYTES, {"", 0}, -1, -1};
         if (table_add(other, slot->position, record_key(record), record_long_key(record), &contents) < 0)
             return failed((PyObject *)other);
-        if (record->kind == KIND_OBJECT) {
+        if (contents.kind == KIND_OBJECT) {
             Py_INCREF(record_held(record).object);
             other->counted += record_held(record).counted;
         }
     }
     return (PyObject *)other;
+}
+
+METHOD(copy)
+{
+    if (check_call(table, args, nargs, "") < 0)
+        return NULL;
+    if (table->openers != NULL) {
+        PyErr_SetString(PyExc_TypeError, "the table of a database cannot be copied");
+        return NULL;
+    }
+    return copy_table(table, 1);
+}
+
+METHOD(copy_keys)
+{
+    return check_call(table, args, nargs, "") < 0 ? NULL : copy_table(table, 0);
 }
 
 /* Free about `steps` segments, each with as many records as it might have; returns whether more is left. */
@@ -1092,8 +1171,8 @@ static PyMethodDef records_methods[] = {
     ENTRY(expiry), ENTRY(stamp), ENTRY(set_expiry), ENTRY(set_stamp), ENTRY(clear_stamps), ENTRY(expiring), ENTRY(earliest),
     ENTRY(due), ENTRY(find), ENTRY(put_all), ENTRY(fetch), ENTRY(choose), ENTRY(compare), ENTRY(append_all), ENTRY(replies),
     ENTRY(advance), ENTRY(between), ENTRY(unusual), ENTRY(write), ENTRY(load), ENTRY(sample), ENTRY(candidates),
-    ENTRY(address), ENTRY(make_cold), ENTRY(cold_memory), ENTRY(load_cold),
-    ENTRY(memory), ENTRY(expect), ENTRY(copy), ENTRY(free), ENTRY(check), {NULL, NULL, 0, NULL},
+    ENTRY(address), ENTRY(make_cold), ENTRY(cold_memory), ENTRY(load_cold), ENTRY(write_strings), ENTRY(move_saved),
+    ENTRY(memory), ENTRY(expect), ENTRY(copy), ENTRY(copy_keys), ENTRY(free), ENTRY(check), {NULL, NULL, 0, NULL},
 };
 
 static PySequenceMethods records_sequence = {.sq_length = (lenfunc)records_length};
@@ -1135,6 +1214,7 @@ PyMODINIT_FUNC
 PyInit__records(void)
 {
     PyObject *created = ready_container(&RecordsType, records_visit_piece) < 0 ? NULL : PyModule_Create(&module);
+    crc64_prepare();
     hash_function = PyHash_GetFuncDef()->hash;
     return created == NULL || PyModule_AddObjectRef(created, "Records", (PyObject *)&RecordsType) < 0 ? failed(created) : created;
 }

@@ -102,6 +102,7 @@ def test_random_changes_agree_with_python(native, seed, keys):
                 ("due", 5, 0),
             ]:
                 assert getattr(both[0], method)(*arguments) == getattr(both[1], method)(*arguments)
+            assert contents(both[0].copy_keys()) == contents(both[1].copy_keys())
             assert both[0].find(names, 1, None) == both[1].find(names, 1, None)
             assert both[0].find(names, 0, 5) == both[1].find(names, 0, 5)
     for each in both:

@@ -27,12 +27,14 @@ from miniredis.keyspace.segments.key_list import (
     IS_DELETION,
     IS_INDEXED,
     IS_RETIMING,
+    Block,
     Entry,
     KeyList,
     offset_at,
     size_at,
     weight_at,
 )
+from miniredis.keyspace.segments.kinds import PLAIN
 from miniredis.keyspace.segments.pages.heads import FoundPages, Head, RunPatch
 from miniredis.keyspace.segments.pages.page_cache import PageCache
 from miniredis.keyspace.segments.pages.paged_keys import PagedKeys
@@ -49,9 +51,9 @@ from miniredis.keyspace.segments.segment_set import SegmentSet
 
 #: The entries that one step of a start loads.
 STEP_ENTRIES: int = 4096
-#: Without hot-memory, a string up to this weight leaves memory once it is saved: as a warm key it would take much more
-#: memory than it did before.
-SMALL_WEIGHT: Final = 512
+#: Without hot-memory, a string of fewer bytes leaves memory once it is saved: as a warm key it would take over half as
+#: much memory again.  A longer one stays, since reading it from its file costs ten times as much as a lookup.
+SMALL_STRING_BYTES: Final = 100
 #: A warm value up to this size is written again for a new expiry, since a retiming would cost memory.
 SMALL_RECORD_BYTES: Final = 100
 
@@ -165,6 +167,7 @@ class TableBacking(SegmentSet):
         self.changed_bytes: i64 = 0
         #: The part of `changed_bytes` for keys that were deleted.  The stamp of such a key in `changed` is its share.
         self.deleted_bytes: int = 0
+        self._was_written = False  # since the last `fetch`
 
     def address_of(self, table: Table, key: bytes) -> bytes:
         return cast(bytes, table.address(key) or self.warm.peek(key) or self.changed.peek(key) or b"")
@@ -279,6 +282,13 @@ class TableBacking(SegmentSet):
             self._lent.clear()
             self.paged.end_command()
 
+    def fetch(self, requests: list[list[bytes]], word: int) -> None:
+        """Only writes use these tables.  The requests are taken for writes if some of the last ones were."""
+        if self._was_written:
+            self._was_written = False
+            for keys in (self.recent, self.warm, self.changed):
+                keys.fetch(requests, word)
+
     def note_conversions(self, table: Table) -> None:
         for key in self._lent:
             address = self.warm.peek(key)
@@ -317,6 +327,7 @@ class TableBacking(SegmentSet):
                 self.shared.begin_loans()
         if not self.recent.set(key, b""):
             return
+        self._was_written = True
         if self.expiries.unsaved.size() > 0:
             self.expiries.unsaved.discard(key)
         if self._seen:
@@ -381,21 +392,51 @@ class TableBacking(SegmentSet):
     def _adopt(self, table: Table, segment: Segment, keys: KeyList, is_merge: bool, cools: bool) -> Iterator[None]:
         self.segments.append(segment)
         for block in keys.blocks():
-            record = block.first
-            for entry in keys.entries(block):
-                address = b""
-                if entry.flags & IS_DELETION:
-                    segment.states[record] = DELETION
-                else:
-                    address = segment.address(record, entry.location)
-                if entry.flags & IS_RETIMING:
-                    self.expiries.adopt(entry, segment, address, is_merge)
-                elif not is_merge:
-                    self._adopt_saved(table, segment, entry, address, cools)
-                elif address:
-                    self._adopt_moved(table, segment, entry.key, address)
-                record += 1
+            self._adopt_block(table, segment, keys, block, is_merge, cools)
             yield
+
+    def _adopt_block(
+        self, table: Table, segment: Segment, keys: KeyList, block: Block, is_merge: bool, cools: bool
+    ) -> None:
+        is_usual = not (is_merge or cools or self.paged.by_key or self.shared.disk_limit > 0)
+        at, record = block.entries_start, block.first
+        while record < block.after:
+            state = keys.states[record]
+            if is_usual and state >= FIRST_KIND and keys.kinds[state - FIRST_KIND].code == PLAIN:
+                at, record = self._adopt_strings(segment, keys, at, record, block.after)
+            if record < block.after:
+                entry = keys.entry_at(at)
+                self._adopt_entry(table, segment, entry, record, is_merge, cools)
+                at, record = int(entry.end), record + 1
+
+    def _adopt_strings(self, segment: Segment, keys: KeyList, at: int, first: int, last: int) -> tuple[int, int]:
+        """As `_adopt_saved`, for a run of plain strings that just become warm.  Returns the next entry and record."""
+        shortest = SMALL_STRING_BYTES if self.shared.limit == 0 else 0
+        at, record, replaced, value_bytes, weight = self.changed.move_saved(
+            keys.data, at, first, last, segment.prefix, shortest, self.warm, self.recent, self.expiries.recorded
+        )
+        if record > first:
+            for start in range(0, len(replaced), ADDRESS_BYTES):
+                self._bury(replaced[start : start + ADDRESS_BYTES])
+            segment.states[first:record] = keys.states[first:record]
+            self.live_bytes += value_bytes + (record - first) * int(segment.overhead)
+            self.warm_weight += weight
+        return at, record
+
+    def _adopt_entry(
+        self, table: Table, segment: Segment, entry: Entry, record: int, is_merge: bool, cools: bool
+    ) -> None:
+        address = b""
+        if entry.flags & IS_DELETION:
+            segment.states[record] = DELETION
+        else:
+            address = segment.address(record, entry.location)
+        if entry.flags & IS_RETIMING:
+            self.expiries.adopt(entry, segment, address, is_merge)
+        elif not is_merge:
+            self._adopt_saved(table, segment, entry, address, cools)
+        elif address:
+            self._adopt_moved(table, segment, entry.key, address)
 
     def _adopt_saved(self, table: Table, segment: Segment, entry: Entry, address: bytes, cools: bool) -> None:
         key = entry.key
@@ -411,8 +452,7 @@ class TableBacking(SegmentSet):
         old = cast(bytes, self.changed.pop(key))
         if old:
             self._bury(old)
-        is_text = not entry.kind.encoding()
-        if not is_text:
+        if entry.kind.encoding():  # not a plain `bytes`
             self.shared.note_size(self, key, entry.weight, is_load=False)
         if self.recent.contains(key):
             if address:
@@ -424,7 +464,7 @@ class TableBacking(SegmentSet):
         elif address:
             self._keep_live(segment, address)
             if (cools and key not in self._lent and not self.shared.is_pinned(self, key)) or (
-                is_text and self.shared.limit == 0 and entry.weight <= SMALL_WEIGHT
+                entry.kind.code == PLAIN and self.shared.limit == 0 and entry.size < SMALL_STRING_BYTES
             ):
                 table.make_cold(key, address)
                 self.cold_weight += entry.weight

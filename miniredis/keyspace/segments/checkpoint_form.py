@@ -97,6 +97,14 @@ class CheckpointForm(Form):
     def frame(self, records: bytes) -> bytes:
         return b""
 
+    def write_chosen(self, table: Table, keys: list[bytes]) -> list[bytes]:
+        backing = cast(TableBacking, table.backing)
+        paged = backing.paged.by_key
+        if paged and any(key in paged for key in keys):
+            return keys
+        longest = min(PLAIN_BYTES, self.store.paged_bytes - 1)
+        return self.output.add_strings(table, backing, keys, longest, self._stamp_flag)
+
     def write_missing(self, table: Table, key: bytes) -> None:
         backing = cast(TableBacking, table.backing)
         address = cast(bytes, backing.changed.peek(key))

@@ -10,7 +10,7 @@
 
 A location describes the bytes of a value within its command.  The *weight* is the memory of the key when it is loaded.
 With HAS_PAGES, the key is preceded by its length (4) and followed by `Entry.pages`; all three count as the key.
-Numbers are little-endian.  native/store/key_lists.h reads entries too.
+Numbers are little-endian.  native/store/key_lists.h reads and writes entries too.
 """
 
 from __future__ import annotations
@@ -164,6 +164,19 @@ class KeyListWriter:
         self.records += 1
         self._value_bytes += size
         self._weight += weight << exponent
+
+    def kind_of_strings(self) -> int:
+        """The number that the kind of plain strings has, or gets if one is added next."""
+        return self._kinds.get(PLAIN_STRING.line, len(self._kinds))
+
+    def add_strings(self, entries: bytes, count: int, value_bytes: int, weight: int) -> None:
+        """Add the entries that `Table.write_strings` has encoded."""
+        kind = self._kinds.setdefault(PLAIN_STRING.line, len(self._kinds))
+        self._parts.append(entries)
+        self._states.extend(bytes([FIRST_KIND + kind]) * count)
+        self.records += count
+        self._value_bytes += value_bytes
+        self._weight += weight
 
     def end_block(self, end: int, crc: int) -> None:
         self._entries.extend(b"".join(self._parts))

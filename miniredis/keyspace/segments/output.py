@@ -50,7 +50,23 @@ class Output:
         text = segment.text
         before = text.size
         text.add(entry, value)
-        self.waiting += int(text.size - before)
+        self._note_growth(backing, text, int(before))
+
+    def add_strings(
+        self, table: Table, backing: SegmentSet, keys: list[bytes], longest: int, stamp_flag: int
+    ) -> list[bytes]:
+        """Let the table encode its short strings among these keys; return the other keys.  Begins no segment."""
+        others: list[bytes] = []
+        while keys and backing in self._open:
+            text = self._open[backing].text
+            before, count = int(text.size), text.records_left()
+            others += text.add_strings(table, keys[:count], longest, self._size - before, stamp_flag)
+            self._note_growth(backing, text, before)
+            keys = keys[count:]
+        return others + keys
+
+    def _note_growth(self, backing: SegmentSet, text: SegmentText, before: int) -> None:
+        self.waiting += int(text.size) - before
         if text.size >= self._size or text.keys.is_full():
             self._complete(backing)
 

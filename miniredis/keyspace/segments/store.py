@@ -93,8 +93,7 @@ class SegmentStore(Backings):
         taken = {each.database for each in map(backing_of, keyspace.databases) if each is not None}
         number = database.index if database.index not in taken else min(set(range(len(taken) + 1)) - taken)
         backing = TableBacking(self, number)
-        keys = database.table.keys()
-        backing.changed.set_all(keys, [b""] * len(keys))
+        backing.changed = database.table.copy_keys()
         database.table.backing = backing
         self.backings.append(backing)
         self.keyspace.effects.set_storage(self)

@@ -16,6 +16,7 @@ from typing import Final
 from mypy_extensions import i64
 
 from miniredis.datatypes.records import KEY_OVERHEAD
+from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection, Value
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader, checksum_record, encode_command
@@ -133,6 +134,26 @@ class SegmentText:
         else:
             self._add_restore(entry, value)
         self.keys.add(entry)
+        self._end_block_if_full()
+
+    def records_left(self) -> int:
+        """The most records that the present block takes."""
+        return BLOCK_RECORDS - int(self.keys.records) % BLOCK_RECORDS
+
+    def add_strings(self, table: Table, keys: list[bytes], longest: int, room: int, stamp_flag: int) -> list[bytes]:
+        """Add the short strings among at most `records_left` keys, up to about `room` bytes; return the other keys."""
+        others: list[bytes] = []
+        room = min(room, BLOCK_BYTES - int(self.size - self._block_start))
+        text, entries, value_bytes, weight = table.write_strings(
+            keys, longest, room, int(self.size), self.keys.kind_of_strings(), stamp_flag, others
+        )
+        if text:
+            self._put(text)
+            self.keys.add_strings(entries, len(keys) - len(others), value_bytes, weight)
+            self._end_block_if_full()
+        return others
+
+    def _end_block_if_full(self) -> None:
         if self.size - self._block_start >= BLOCK_BYTES or self.keys.records % BLOCK_RECORDS == 0:
             self._end_block()
 
