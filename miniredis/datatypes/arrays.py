@@ -78,7 +78,7 @@ class Slice(GuardedBlock):
         return before
 
     def remove(self, offset: int) -> bytes | None:
-        """Remove an element and return it."""
+        """Remove an element and return it.  Call `shrink` after the last."""
         if self.guards is not None:
             self.tell_guards()
         dense = self.dense
@@ -90,14 +90,25 @@ class Slice(GuardedBlock):
             before = self.sparse.pop(offset, None)
         if before is not None:
             self.count -= 1
-            if dense is not None and self.count <= DENSE_COUNT // 2:
-                self.sparse = dict(self.items(0, SLICE_SIZE - 1))
-                self._peak = self.count
-                self.dense = None
-            elif self.sparse is not None and self.count < self._peak // 2:
-                self.sparse = dict(self.sparse.items())
-                self._peak = self.count
         return before
+
+    def shrink(self) -> None:
+        """Give up the room of removed elements, if they were many."""
+        sparse = self.sparse
+        if sparse is None and self.count <= DENSE_COUNT // 2:
+            self.sparse = dict(self.items(0, SLICE_SIZE - 1))
+            self._peak = self.count
+            self.dense = None
+        elif sparse is not None and self.count < self._peak // 2:
+            self.sparse = {offset: element for offset, element in sparse.items()}  # noqa: C416 (dict() is slower)
+            self._peak = self.count
+
+    def offsets(self, first: int, last: int) -> list[int]:
+        """Those from `first` to `last` that may be in use, in any order."""
+        last = min(last, self._top)
+        if self.sparse is None or last - first < 2 * self.count:
+            return [offset for offset in range(first, last + 1)]  # noqa: C416 (list() is slower)
+        return [offset for offset in self.sparse if first <= offset <= last]
 
     def highest(self) -> int:
         """The highest offset in use; there must be one."""
@@ -208,16 +219,24 @@ class ArrayValue(Value):
         """Remove an element; True if there was one."""
         number = index >> SLICE_BITS
         found = self._slices.get(number)
-        if found is None:
+        if found is None or not self._remove_from(found, index & (SLICE_SIZE - 1)):
             return False
-        stored = found.stored_bytes()
-        before = found.remove(index & (SLICE_SIZE - 1))
-        if before is None:
-            return False
-        self._count -= 1
-        self._bytes += found.stored_bytes() - stored - _element_bytes(before)
-        if found.count == 0:
-            self._bytes -= found.stored_bytes()
+        self._shrink(number, found)
+        return True
+
+    def _remove_from(self, found: Slice, offset: int) -> bool:
+        before = found.remove(offset)
+        if before is not None:
+            self._count -= 1
+            self._bytes -= _element_bytes(before)
+        return before is not None
+
+    def _shrink(self, number: int, found: Slice) -> None:
+        self._bytes -= found.stored_bytes()
+        if found.count > 0:
+            found.shrink()
+            self._bytes += found.stored_bytes()
+        else:
             del self._slices[number]
             self._order.remove(number)
             self._directories -= int(self._lacks_directory(number))
@@ -225,18 +244,16 @@ class ArrayValue(Value):
             if self._removed_slices > len(self._slices):
                 self._slices = dict(self._slices.items())
                 self._removed_slices = 0
-        return True
 
     def remove_range(self, low: int, high: int) -> int:
         """Remove the elements from `low` to `high` and return their number."""
-        removed = 0
+        before = self._count
         for number in list(self.slices_between(low, high)):
-            base = number << SLICE_BITS
-            first, last = max(low - base, 0), min(high - base, SLICE_SIZE - 1)
-            for offset, _ in self._slices[number].items(first, last):
-                if self.remove(base + offset):
-                    removed += 1
-        return removed
+            base, found = number << SLICE_BITS, self._slices[number]
+            for offset in found.offsets(max(low - base, 0), min(high - base, SLICE_SIZE - 1)):
+                self._remove_from(found, offset)
+            self._shrink(number, found)
+        return before - self._count
 
     def slices_between(self, start: int, end: int) -> Iterable[int]:
         """Numbers of the slices in a range, in its direction, for `items_of`; the array must not change meanwhile."""

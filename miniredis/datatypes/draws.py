@@ -10,12 +10,14 @@ T = TypeVar("T")
 
 def draw_any(random: Random, items: list[T], count: int) -> list[T]:
     """`count` of the items, which may repeat."""
-    return [items[int(random.random() * len(items))] for _ in range(count)]
+    draw = random.random
+    return [items[int(draw() * len(items))] for _ in range(count)]
 
 
 def draw_different(random: Random, items: list[T], count: int) -> list[T]:
     """`count` different items, by the first steps of a Fisher-Yates shuffle; changes the order of `items`."""
+    draw = random.random
     for at in range(count):
-        other = at + int(random.random() * (len(items) - at))
+        other = at + int(draw() * (len(items) - at))
         items[at], items[other] = items[other], items[at]
     return items[:count]

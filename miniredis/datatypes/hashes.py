@@ -325,7 +325,7 @@ class HashValue(Collection):
     def items_of(self, fields: list[bytes]) -> list[bytes]:
         """These existing fields and their values, alternating."""
         values: dict[bytes, bytes] | None = None
-        if self._table is None and len(fields) > _MAX_PACK_SEARCHES:
+        if self._table is None and (len(fields) > _MAX_PACK_SEARCHES or len(fields) == self.stored_size()):
             items = self._packed_items()
             if fields == items[::2]:
                 return items

@@ -38,13 +38,18 @@ def _write_array(ctx: Context, key: bytes) -> ArrayValue | None:
     raise wrong_type()
 
 
-def _store(ctx: Context, key: bytes, value: ArrayValue, event: bytes, changes: int) -> None:
-    ctx.db.put(key, value)
+def _store(ctx: Context, key: bytes, found: ArrayValue | None, value: ArrayValue, event: bytes, changes: int) -> None:
+    """Report the change of an array; `found` is what the key had."""
+    if value is not found:
+        ctx.db.put(key, value)
     ctx.changed(NOTIFY_ARRAY, event, key)
     ctx.dirty(changes - 1)
 
 
 def parse_index(argument: bytes) -> int:
+    index = parse_int64(argument)  # the usual spelling, which is parsed faster
+    if index is not None and index >= 0:
+        return index
     index = parse_uint64(argument)
     if index is None or index > MAX_INDEX:
         raise error(b"invalid array index")
@@ -164,12 +169,13 @@ def arset(ctx: Context, argv: list[bytes]) -> object:
     index = parse_index(argv[2])
     if index + len(argv) - 4 > MAX_INDEX:
         raise error(b"array index overflow")
-    value = _write_array(ctx, key) or ArrayValue()
+    found = _write_array(ctx, key)
+    value = found or ArrayValue()
     filled = 0
     for at in range(3, len(argv)):
         if value.put(index + at - 3, argv[at]):
             filled += 1
-    _store(ctx, key, value, b"arset", len(argv) - 3)
+    _store(ctx, key, found, value, b"arset", len(argv) - 3)
     return filled
 
 
@@ -188,12 +194,13 @@ def armset(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 2:
         raise wrong_number_of_arguments(b"armset")
     indexes = _parse_indexes(argv, 2)
-    value = _write_array(ctx, key) or ArrayValue()
+    found = _write_array(ctx, key)
+    value = found or ArrayValue()
     filled = 0
     for place, index in enumerate(indexes):
         if value.put(index, argv[3 + 2 * place]):
             filled += 1
-    _store(ctx, key, value, b"armset", len(indexes))
+    _store(ctx, key, found, value, b"armset", len(indexes))
     return filled
 
 
@@ -204,8 +211,6 @@ def _removed(ctx: Context, key: bytes, value: ArrayValue, event: bytes, count: i
         ctx.dirty(count - 1)
         if value.size() == 0:
             ctx.remove_empty(key)
-        else:
-            ctx.db.put(key, value)
     return count
 
 
@@ -294,14 +299,15 @@ def arcount(ctx: Context, argv: list[bytes]) -> object:
 )
 def arinsert(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    value = _write_array(ctx, key) or ArrayValue()
+    found = _write_array(ctx, key)
+    value = found or ArrayValue()
     index = value.next_cursor()
     if index + len(argv) - 3 > MAX_INDEX:
         raise error(b"insert index overflow")
     for at in range(2, len(argv)):
         value.put(index + at - 2, argv[at])
     value.cursor = index + len(argv) - 3
-    _store(ctx, key, value, b"arinsert", len(argv) - 2)
+    _store(ctx, key, found, value, b"arinsert", len(argv) - 2)
     return value.cursor
 
 
@@ -322,11 +328,12 @@ def arring(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"invalid size")
     if size <= 0:
         raise error(b"size must be positive")
-    value = (_write_array(ctx, key) or ArrayValue()).resized_ring(size)
+    found = _write_array(ctx, key)
+    value = (found or ArrayValue()).resized_ring(size)
     for at in range(3, len(argv)):
         value.cursor = value.next_cursor() % size
         value.put(value.cursor, argv[at])
-    _store(ctx, key, value, b"arring", len(argv) - 3)
+    _store(ctx, key, found, value, b"arring", len(argv) - 3)
     return value.cursor
 
 

@@ -230,9 +230,8 @@ class GeoQuery:
         count = self.count
         reach_m = math.inf  # members farther away are skipped; shrinks when only the nearest are requested
         found: list[Found] = []
-        for low, high in area.narrow_ranges():
-            end = value.count_below(high, inclusive=False)
-            for start in range(value.count_below(low, inclusive=False), end, BATCH):
+        for first, end in value.ranks_between(area.narrow_ranges()):
+            for start in range(first, end, BATCH):
                 stop = min(start + BATCH, end)
                 area.collect(value.scores(start, stop), start, reach_m, found)
                 if self.any and len(found) >= count:

@@ -62,6 +62,18 @@ OBJECT_BYTES: Final = 112
 PIECE_PAIRS: Final = 1024
 
 
+def _count_below(scores: list[float], bound: float) -> int:
+    """As `bisect_left`, which takes several times as long to call from compiled code."""
+    low, high = 0, len(scores)
+    while low < high:
+        middle = (low + high) >> 1
+        if scores[middle] < bound:
+            low = middle + 1
+        else:
+            high = middle
+    return low
+
+
 @mypyc_attr(acyclic=True)
 class SortedSet(Collection):
     """A sorted set; `limits` decides between the encodings "listpack" and "skiplist"."""
@@ -179,6 +191,21 @@ class SortedSet(Collection):
             return scores_count_below(self._pack, score, inclusive)
         return pairs_count_below(tree.pairs, score, inclusive)
 
+    def ranks_between(self, ranges: list[tuple[float, float]]) -> list[tuple[int, int]]:
+        """`start` and `stop` for each range of scores that has members; it includes its first number only."""
+        found: list[tuple[int, int]] = []
+        # Each search would walk through a pack, so that is unpacked once.
+        scores = cast("list[float]", self.scores(0, self.size())) if self.tree is None and len(ranges) > 2 else None
+        for low, high in ranges:
+            if scores is None:
+                start, stop = self.count_below(low, inclusive=False), self.count_below(high, inclusive=False)
+            else:
+                start = _count_below(scores, low)
+                stop = _count_below(scores, high) if start < len(scores) and scores[start] < high else start
+            if start < stop:
+                found.append((start, stop))
+        return found
+
     def count_before(self, member: bytes, inclusive: bool) -> int:
         """Count the members before `member`; if `inclusive`, also itself.  Only valid if all scores are equal."""
         tree = self.tree
@@ -201,8 +228,10 @@ class SortedSet(Collection):
             return cast("list[bytes]", self.tree.pairs.pick(ranks, MEMBERS))
         if len(ranks) == 0:
             return []
-        first = min(ranks)
-        members = self.members(first, max(ranks) + 1)
+        first = last = ranks[0]
+        for rank in ranks:  # compiled, this takes a tenth of the time of `min` and `max` for a short list
+            first, last = min(first, rank), max(last, rank)
+        members = self.members(first, last + 1)
         return [members[rank - first] for rank in ranks]
 
     def scores(self, start: int, stop: int) -> list[object]:

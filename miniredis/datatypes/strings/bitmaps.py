@@ -184,8 +184,10 @@ def get_field(value: bytes | bytearray, offset: int, width: int, signed: bool) -
     """Read the integer of `width` bits (1 to 64) at bit `offset`."""
     start = offset >> 3
     end = ((offset + width - 1) >> 3) + 1
-    piece = value[start:end]
-    number = int.from_bytes(piece, "big") << (8 * (end - start - len(piece)))
+    size = len(value)
+    number = 0
+    for at in range(start, end):  # for so few bytes, `int.from_bytes` is slower
+        number = number << 8 | (value[at] if at < size else 0)
     number = (number >> (8 * end - offset - width)) & ((1 << width) - 1)
     if signed and number >> (width - 1):
         number -= 1 << width
@@ -200,9 +202,11 @@ def set_field(value: bytearray, offset: int, width: int, number: int) -> None:
         value.extend(bytes(end - len(value)))
     shift = 8 * end - offset - width
     mask = ((1 << width) - 1) << shift
-    old = int.from_bytes(value[start:end], "big")
-    new = (old & ~mask) | ((number << shift) & mask)
-    value[start:end] = new.to_bytes(end - start, "big")
+    bits = (number << shift) & mask
+    for at in range(end - 1, start - 1, -1):
+        value[at] = value[at] & (255 - (mask & 255)) | bits & 255
+        mask >>= 8
+        bits >>= 8
 
 
 def fit_field(number: int, width: int, signed: bool, overflow: Overflow) -> int | None:

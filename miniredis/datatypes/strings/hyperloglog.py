@@ -20,6 +20,8 @@ import math
 from collections.abc import Callable
 from typing import Final
 
+from mypy_extensions import i64
+
 from miniredis.datatypes.murmur import MASK_64, hash64
 from miniredis.native import from_native
 
@@ -374,9 +376,9 @@ def merge_into(blob: bytearray, all_registers: list[bytes], dense: bool, sparse_
         # Registers are raised one by one, so that the runs are the same as in Redis.
         for start in range(0, REGISTERS, _GROUP):
             if together[start : start + _GROUP] != _EMPTY_GROUP:
-                for index in range(start, start + _GROUP):
+                for index in range(i64(start), i64(start + _GROUP)):
                     if together[index]:
-                        set_register(blob, index, together[index], sparse_max_bytes)
+                        set_register(blob, int(index), together[index], sparse_max_bytes)
 
 
 def estimate(unpacked: bytes) -> int:

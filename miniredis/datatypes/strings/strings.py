@@ -47,14 +47,14 @@ class CommonSubsequence:
         self.b = b
         width = len(b)
         mask = (1 << width) - 1
-        places: dict[int, int] = {}
+        places = [0] * 256  # of each byte in `b`, as bits
         for index in range(width):
             byte = b[index]
-            places[byte] = places.get(byte, 0) | (1 << index)
+            places[byte] = places[byte] | (1 << index)
         row = mask
         self._rows: list[int] = []
         for index in range(len(a)):
-            matches = row & places.get(a[index], 0)
+            matches = row & places[a[index]]
             row = ((row + matches) | (row - matches)) & mask
             self._rows.append(row)
         self.length = width - row.bit_count()
