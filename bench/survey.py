@@ -246,18 +246,23 @@ class Survey:
         )
 
     def log(self) -> tuple[str, str]:
-        """The time of a start with an append-only file, beyond that of an empty server."""
+        """The CPU time of a start with an append-only file, beyond that of an empty server."""
         count, words = self._options.logged, ("--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
         batches, seconds = batches_of(logged_request, count), []
+
+        def start_seconds(command: str, folder: Path) -> float:
+            with running_all({"loading": f"{command} {shlex.join([*words, '--dir', str(folder)])}"}) as (server,):
+                return server.cpu_seconds()
+
         for command in self._commands().values():
             with new_folder() as folder:
-                empty_s = min(snapshots.start_seconds(command, folder, *words) for _ in range(2))
+                empty_s = min(start_seconds(command, folder) for _ in range(2))
                 with running(command, folder, *words) as server:
                     connection = Connection(server)
                     for batch in batches:
                         connection.send(batch)
-                seconds.append(min(snapshots.start_seconds(command, folder, *words) for _ in range(2)) - empty_s)
-        lines = [beside_best("loading, s", seconds, 2)]
+                seconds.append(min(start_seconds(command, folder) for _ in range(2)) - empty_s)
+        lines = [beside_best("CPU time of loading, s", seconds, 2)]
         return f"{count:,} commands", grid(["figure", "ours", "reference", "ratio"], lines)
 
     def replica(self) -> tuple[str, str]:
