@@ -46,7 +46,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 
 # Without this, each call of make tries its built-in rules on every source file.
 .SUFFIXES:
-.PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
+.PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets counts
 .PHONY: clients serial waiting computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
 .PHONY: latest-compiled arm64 image mutants plants on-disk simulate help help-all format-c
@@ -198,7 +198,7 @@ nightly:
 	@$(MAKE) -k nightly-coverage nightly-platforms nightly-marked nightly-simulations
 
 nightly-tools:
-	@sh tests/debian_packages.sh valgrind
+	@sh tests/debian_packages.sh valgrind strace
 	@$(MAKE) -j 2 $(TEST_VENV)/system build/compiled/installed
 
 # The scheduled workflow has a job for each of these parts.
@@ -311,6 +311,11 @@ bench: build/compiled/installed $(TEST_VENV)/complete
 	@PYTHONPATH=. $(PY) bench/search_cluster.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/search_libraries.py --server '$(BENCHED)' --write docs $(ARGS)
 	@$(MAKE) targets ARGS=
+
+### counts: instructions and system calls of short loads, beside the reference; ARGS='--only GET', or ARGS=--write to record them
+counts: build/compiled/installed $(TEST_VENV)/complete
+	@sh tests/debian_packages.sh valgrind strace
+	@PYTHONPATH=. $(PY) bench/counts.py --server '$(BENCHED)' $(ARGS)
 
 ### targets: times and ratios of times beside their targets; fails if one is missed, so it needs an idle machine
 targets: build/compiled/installed $(TEST_VENV)/complete

@@ -10,11 +10,13 @@ import shlex
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -61,6 +63,27 @@ def free_port() -> int:
         listener.bind(("127.0.0.1", 0))
         port: int = listener.getsockname()[1]
         return port
+
+
+def tls_arguments(folder: str) -> str:
+    """Make a certificate in a folder, and return the arguments of a server that uses it."""
+    certificate, key = f"{folder}/server.crt", f"{folder}/server.key"
+    subprocess.run(
+        ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+        + ["-subj", "/CN=localhost", "-out", certificate, "-keyout", key],
+        check=True,
+        capture_output=True,
+    )
+    return f"--tls-cert-file {certificate} --tls-key-file {key} --tls-auth-clients no"
+
+
+@cache
+def tls_context() -> ssl.SSLContext:
+    """For the clients of such a server."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.set_ecdh_curve("prime256v1")  # the servers have different builds of OpenSSL, which may prefer other groups
+    return context
 
 
 def environment() -> dict[str, str]:

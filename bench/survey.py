@@ -13,7 +13,6 @@ import io
 import resource
 import shlex
 import socket
-import ssl
 import statistics
 import subprocess
 import sys
@@ -38,6 +37,8 @@ from servers import (
     grid,
     reference,
     running_all,
+    tls_arguments,
+    tls_context,
     with_replica,
 )
 
@@ -90,10 +91,7 @@ class Load:
 
 def tls_crowd(server: Server, port: int, count: int = 1000, passes: int = 20) -> tuple[float, float]:
     """CPU microseconds of the server for each new connection, and for each request while all of them send one."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    context.set_ecdh_curve("prime256v1")  # the servers have different builds of OpenSSL, which may prefer other groups
-    request, clients = frame("GET", "key"), []
+    context, request, clients = tls_context(), frame("GET", "key"), []
     with ExitStack() as stack:
         began = server.cpu_seconds()
         for _ in range(count):
@@ -206,17 +204,10 @@ class Survey:
     def tls(self) -> tuple[str, str]:
         """Requests of 50 clients over TLS; then handshakes, and the requests of 1,000 clients."""
         with tempfile.TemporaryDirectory(prefix="bench-tls-") as folder:
-            certificate = f"{folder}/server.crt", f"{folder}/server.key"
-            subprocess.run(
-                ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
-                + ["-subj", "/CN=localhost", "-out", certificate[0], "-keyout", certificate[1]],
-                check=True,
-                capture_output=True,
-            )
-            words = f" --tls-cert-file {certificate[0]} --tls-key-file {certificate[1]} --tls-auth-clients no"
+            words = tls_arguments(folder)
             ports = {name: free_port() for name in self._commands()}
             commands = {
-                name: f"{command}{words} --tls-port {ports[name]}" for name, command in self._commands().items()
+                name: f"{command} {words} --tls-port {ports[name]}" for name, command in self._commands().items()
             }
             loads = [
                 ("GET", Load("-t get", tls_ports=ports)),
