@@ -22,26 +22,15 @@ import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass
 from pathlib import Path
 
+from count_record import Counts, excesses, other_tools, record_text
 from counted_loads import LOADS, WITHOUT_CHECKPOINTS, Load
 from lockstep import Callgrind, SteppedServer, Strace, Tool, build_library
-from servers import free_port, grid, reference, started, tls_arguments
+from servers import free_port, reference, started, tls_arguments
 
 OURS = "ours"
 RECORD = Path(__file__).with_suffix(".txt")
-#: A count may be this much above the recorded one.
-ALLOWED = 1.03
-#: The recorded system calls are rounded, so a smaller difference says nothing.
-FEW_CALLS = 0.01
-HEAD = ["load", "instructions", "reference", "ratio", "system calls", "reference", "server"]
-
-
-@dataclass(frozen=True)
-class Counts:
-    instructions: float
-    calls: float
 
 
 class Subject:
@@ -98,40 +87,6 @@ def tools_of(command: str) -> str:
     return f"{b' '.join(max(names)).decode()}, {python}, {platform.machine()}"
 
 
-def table(loads: list[Load], found: dict[str, dict[str, Counts]]) -> str:
-    lines = []
-    for load in loads:
-        ours = found[OURS][load.name]
-        line = [load.name, f"{ours.instructions:,.0f}", "-", "-", f"{ours.calls:,.3f}", "-", "-"]
-        if others := {name: found[name][load.name] for name in load.references if name in found}:
-            name, theirs = min(others.items(), key=lambda item: item[1].instructions)
-            line[2:4] = f"{theirs.instructions:,.0f}", f"{ours.instructions / theirs.instructions:.2f}"
-            line[5:] = f"{theirs.calls:,.3f}", name
-        lines.append(line)
-    return grid(HEAD, lines)
-
-
-def read_record(text: str) -> tuple[str, dict[str, Counts]]:
-    """The tools and our counts in the text of counts.txt."""
-    tools, _, rest = text.partition("\n\n")
-    rows = [re.split(r" {2,}", line) for line in rest.splitlines()[3:-1]]
-    return tools, {row[0]: Counts(*(float(row[at].replace(",", "")) for at in (1, 4))) for row in rows}
-
-
-def excesses(found: dict[str, Counts], recorded: dict[str, Counts]) -> list[str]:
-    """A line for each count that is too high, or not recorded."""
-    lines = []
-    for name, now in found.items():
-        if (then := recorded.get(name)) is None:
-            lines.append(f"{name}: not recorded")
-            continue
-        if now.instructions > then.instructions * ALLOWED:
-            lines.append(f"{name}: {now.instructions:,.0f} instructions instead of {then.instructions:,.0f}")
-        if now.calls > max(then.calls * ALLOWED, then.calls + FEW_CALLS):
-            lines.append(f"{name}: {now.calls:,.3f} system calls instead of {then.calls:,.3f}")
-    return lines
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", required=True, help="command of the server to measure")
@@ -149,11 +104,8 @@ def main() -> int:
         options.details.mkdir(parents=True, exist_ok=True)
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     tools = tools_of(options.server)
-    if options.check and tools != (recorded_tools := read_record(RECORD.read_text())[0]):
-        sys.exit(
-            f"The recorded counts are those of {recorded_tools}, and say nothing about {tools}.\n"
-            "Use those tools, or record the counts of an unchanged commit first: make counts ARGS=--write"
-        )
+    if options.check and (complaint := other_tools(tools, RECORD.read_text())):
+        sys.exit(complaint)
     loads = [load for load in LOADS if not options.only or load.name in options.only]
     names = [] if options.alone or options.check else [name for load in loads for name in load.references]
     with tempfile.TemporaryDirectory(prefix="counts-") as folder:
@@ -162,11 +114,12 @@ def main() -> int:
             name: measure(name, [load for load in loads if name in (OURS, *load.references)], options, library, tls)
             for name in dict.fromkeys([OURS, *names])
         }
-    text = f"{tools}\n\n{table(loads, found)}\n"
+    ours = found.pop(OURS)
+    text = record_text(tools, ours, found)
     print(text, end="")
     if options.write:
         RECORD.write_text(text)
-    if options.check and (lines := excesses(found[OURS], read_record(RECORD.read_text())[1])):
+    if options.check and (lines := excesses(ours, RECORD.read_text())):
         sys.exit("\n".join([*lines, "If that is the price of a change, record it: make counts ARGS=--write"]))
     return 0
 

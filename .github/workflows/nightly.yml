@@ -18,7 +18,7 @@ jobs:
     runs-on: ubuntu-latest
     # Tests cut servers off from each other in network namespaces.
     container:
-      image: python:3.11-bookworm
+      image: python:3.11.7-bookworm  # the tools of bench/counts.txt
       options: --privileged
     timeout-minutes: 120
     steps:

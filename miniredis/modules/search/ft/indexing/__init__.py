@@ -1,8 +1,8 @@
 """Keep the indexes up to date with the keys.
 
-An index makes other writes a few percent slower, as bench/instructions.py counts.  That holds for writes outside its
-prefixes, and for the usual writes of strings, lists, sets, sorted sets and streams inside them.  The index checks the
-key after a write that may have replaced a document, such as RENAME or SUNIONSTORE, and after writes of module types.
+An index makes other writes take a few percent more instructions.  That holds for writes outside its prefixes, and for
+the usual writes of strings, lists, sets, sorted sets and streams inside them.  The index checks the key after a write
+that may have replaced a document, such as RENAME or SUNIONSTORE, and after writes of module types.
 
 A deleted or evicted document stops counting at once.  Its entries under shared words and numbers are freed in the
 background, and later vectors take the place of its vectors.  Each write of a document also takes one or two bytes that
