@@ -23,6 +23,8 @@ from miniredis.resp.bytework import encode_bulk
 POSITION_MASK: Final = (1 << 32) - 1
 #: The position after the last.
 END: Final = POSITION_MASK + 1
+#: The most keys that `fetch_keys` takes: BATCH of records.c.
+FETCHED_KEYS: Final = 32
 # What `put` returns.
 ADDED: Final = 0
 REPLACED_BYTES: Final = -1
@@ -253,6 +255,9 @@ class RecordsInPython:
 
     def fetch(self, requests: list[list[bytes]], word: int) -> None:
         """Prefetch what looking up the word with this index of each request will read; only C can."""
+
+    def fetch_keys(self, words: list[bytes], first: int, step: int) -> None:
+        """The same for up to FETCHED_KEYS of words[first::step]."""
 
     def expect(self, count: int) -> None:
         """Prepare the index for so many keys; only C needs that."""

@@ -337,6 +337,11 @@ class Table:
         if self._size >= LARGE:
             self._records.fetch(requests, word)
 
+    def fetch_keys(self, words: list[bytes], first: int, step: int) -> None:
+        """As `fetch`, for up to FETCHED_KEYS keys of one request."""
+        if self._size >= LARGE:
+            self._records.fetch_keys(words, first, step)
+
     def choose(self, keys: list[bytes], wanted: bool) -> list[bytes]:
         """Those of `keys` that are in the table, or if `wanted` is false, those that are not."""
         return cast("list[bytes]", self._records.choose(keys, wanted))

@@ -446,6 +446,21 @@ METHOD(fetch)
     Py_RETURN_NONE;
 }
 
+METHOD(fetch_keys)
+{
+    uint32_t positions[BATCH];
+    size_t count = 0;
+    int64_t at, step;
+    if (check_call(table, args, nargs, "l..") < 0 || parse_number(args[1], &at) < 0 || parse_number(args[2], &step) < 0)
+        return NULL;
+    if (table->index.count < FETCHED_FROM || at < 0 || step < 1 || step > PyList_GET_SIZE(args[0]))
+        Py_RETURN_NONE;
+    for (; count < BATCH && at < PyList_GET_SIZE(args[0]) && PyBytes_CheckExact(PyList_GET_ITEM(args[0], at)); at += step)
+        positions[count++] = position_of(PyList_GET_ITEM(args[0], at));
+    table_prefetch(table, positions, count);
+    Py_RETURN_NONE;
+}
+
 METHOD(choose)
 {
     Py_ssize_t at;
@@ -1090,7 +1105,8 @@ records_dealloc(Table *table)
 static PyMethodDef records_methods[] = {
     ENTRY(get), ENTRY(peek), ENTRY(use), ENTRY(contains), ENTRY(put), ENTRY(pop), ENTRY(discard), ENTRY(memory_of),
     ENTRY(expiry), ENTRY(stamp), ENTRY(set_expiry), ENTRY(set_stamp), ENTRY(clear_stamps), ENTRY(expiring), ENTRY(earliest),
-    ENTRY(due), ENTRY(find), ENTRY(put_all), ENTRY(fetch), ENTRY(choose), ENTRY(compare), ENTRY(append_all), ENTRY(replies),
+    ENTRY(due), ENTRY(find), ENTRY(put_all), ENTRY(fetch), ENTRY(fetch_keys),
+    ENTRY(choose), ENTRY(compare), ENTRY(append_all), ENTRY(replies),
     ENTRY(advance), ENTRY(between), ENTRY(unusual), ENTRY(write), ENTRY(load), ENTRY(sample), ENTRY(candidates),
     ENTRY(address), ENTRY(make_cold), ENTRY(cold_memory), ENTRY(load_cold),
     ENTRY(memory), ENTRY(expect), ENTRY(copy), ENTRY(free), ENTRY(check), {NULL, NULL, 0, NULL},

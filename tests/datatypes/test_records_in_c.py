@@ -142,6 +142,8 @@ def test_large_tables_agree_with_python(native, order):
         records, other = filled(kind, keys), filled(kind, [*keys[::3], b"other"])
         records.check()
         records.fetch([[b"GET", key] for key in keys[:40]] + [[b"PING"], None, [1, 2]], 1)
+        for first, step in ((0, 1), (1, 2), (38, 1), (50, 1), (-1, 1), (0, 0), (1, 2**62)):
+            records.fetch_keys([*keys[:40], None], first, step)
         other.expect(20_000)
         prefixed, listed = [], []
         records.append_all(prefixed, b"key:11", False)

@@ -290,6 +290,7 @@ def test_fetch_changes_nothing() -> None:
         table.fetch([[b"GET", key]], 1)
         table.set(key, True)
     table.fetch([[b"GET", keys[0]], [b"GET", b"another"], [b"PING"]], 1)
+    table.fetch_keys([b"MSET", keys[0], b"v", b"another", b"v"], 1, 2)
     assert table.size() == len(keys) and table.get(keys[0]) is True and table.get(b"another") is None
 
 

@@ -17,6 +17,7 @@ from miniredis.commands.key_specs import CHANGE_KEY, OVERWRITE_KEY, READ_KEY, RE
 from miniredis.commands.keys.expiry import expire_key, expiry_time, is_over
 from miniredis.commands.lookup import read_string, view_string
 from miniredis.commands.strings.string_conditions import CONDITIONS, condition_holds, delete_key
+from miniredis.datatypes.records import FETCHED_KEYS
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_STRING
 from miniredis.resp.errors import error, syntax_error, wrong_number_of_arguments, wrong_type
 from miniredis.resp.numbers import parse_int64
@@ -351,6 +352,8 @@ def mset(ctx: Context, argv: list[bytes]) -> object:
         raise wrong_number_of_arguments(b"mset")
     db = ctx.db
     for index in range(1, count, 2):
+        if index % (2 * FETCHED_KEYS) == 1 and index + 2 < count:
+            db.table.fetch_keys(argv, index, 2)
         key = argv[index]
         db.set_key(key, argv[index + 1])
         ctx.changed(NOTIFY_STRING, b"set", key)
