@@ -8,6 +8,7 @@ The package `redis_py` and the connections of `testing` extend classes of redis-
 from __future__ import annotations
 
 import atexit
+import struct
 import sys
 from collections.abc import Callable
 from functools import cache
@@ -58,21 +59,26 @@ def use_tls_groups(context: Any, groups: bytes) -> None:
         raise ValueError("OpenSSL does not know one of these groups")
 
 
-def tls_addresses(connection: Any) -> list[int] | None:
-    """The addresses that native/server/tls.c needs of a pyOpenSSL connection; None if they are not found."""
+def tls_addresses(connection: Any) -> bytes | None:
+    """The packed addresses that native/server/tls.c needs of a pyOpenSSL connection; None if they are not found."""
     try:
-        ffi, functions = _openssl_functions()
-        objects = connection._ssl, connection._into_ssl, connection._from_ssl
-        return functions + [int(ffi.cast("uintptr_t", each)) for each in objects]
+        ffi, kind, functions = _openssl_functions()
+        objects = ffi.new(kind, (connection._ssl, connection._into_ssl, connection._from_ssl))
+        return functions + bytes(ffi.buffer(objects))
     except (ImportError, AttributeError, TypeError):
         return None
 
 
 @cache
-def _openssl_functions() -> tuple[Any, list[int]]:
+def _openssl_functions() -> tuple[Any, Any, bytes]:
+    """cffi, its type for three addresses, and the packed addresses of the functions."""
     openssl = import_module("cryptography.hazmat.bindings._rust")._openssl
-    names = "SSL_read", "SSL_write", "SSL_get_error", "ERR_clear_error", "BIO_read", "BIO_write", "BIO_get_mem_data"
-    return openssl.ffi, [int(openssl.ffi.cast("uintptr_t", openssl.ffi.addressof(openssl.lib, name))) for name in names]
+    names = (
+        *("SSL_read", "SSL_write", "SSL_do_handshake", "SSL_shutdown", "SSL_get_error"),
+        *("ERR_get_error", "ERR_reason_error_string", "ERR_clear_error", "BIO_read", "BIO_write", "BIO_get_mem_data"),
+    )
+    functions = [int(openssl.ffi.cast("uintptr_t", openssl.ffi.addressof(openssl.lib, name))) for name in names]
+    return openssl.ffi, openssl.ffi.typeof("void *[3]"), struct.pack(f"{len(functions)}P", *functions)
 
 
 def socket_of(connection: Any) -> Any:

@@ -87,7 +87,7 @@ def test_groups_reach_openssl():
 
 def test_the_addresses_of_openssl_are_found():
     addresses = private_names.tls_addresses(SSL.Connection(SSL.Context(SSL.TLS_METHOD)))
-    assert len(set(addresses) - {0}) == 10
+    assert len(set(memoryview(addresses).cast("P")) - {0}) == 14
 
 
 def test_a_lock_knows_its_thread():

@@ -378,6 +378,7 @@ class Engine(Server):
             else:
                 self.replying.append_and_log(session, argv, reply)
             reply = None  # free it now, not in the time of a later command
+            argv = None  # so that the decoder can reuse it
         timer.end()
         self.stats.counters.request_ns += timer.mark_ns - begun_ns
         self.delivery.gathers = False

@@ -7,8 +7,8 @@ In compiled code, an error reply gets no traceback, and records that live for on
 
 A task is written in C if Python would create an object for each of its steps.  These tasks are splitting requests,
 writing replies and the lines of INFO, the tables of keys, packed entries of collections, decimal numbers, bits and
-registers of strings, distances, sorting by number, snapshots, and records of TLS.  Tests compare each function with its
-twin.
+registers of strings, distances, sorting by number, snapshots, TLS, and the system calls of the hub.  Tests compare each
+function with its twin.
 
 - Replies with many stored strings (such as those of LRANGE, HGETALL, SMEMBERS and XRANGE) are copied directly from
   where the strings are stored.  Scripts, transactions and modules get them as Python objects.
@@ -53,7 +53,7 @@ MODULES: Final = (
     "bits", "bytework", "clock", "counting", "decimals", "defrag", "digests", "doc_sets", "entries", "filters",
     "growth", "id_maps", "info_lines", "intsets", "item_packs", "json_paths", "json_text", "list_packs", "lua_bridge",
     "lzf", "membership", "plain_values", "positions", "postings", "ranges", "rdb_items", "records", "samples",
-    "score_packs", "score_trees", "sorting", "terms", "tls", "vectors",
+    "score_packs", "score_trees", "sockets", "sorting", "terms", "tls", "vectors",
 )  # fmt: skip
 
 

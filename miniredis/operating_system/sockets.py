@@ -9,7 +9,6 @@ import selectors
 import socket
 import sys
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
 from functools import lru_cache
 from types import BuiltinFunctionType
 from typing import Final, Protocol
@@ -85,8 +84,10 @@ def unix_family() -> socket.AddressFamily:
 def acknowledge_now(connection: socket.socket) -> None:
     """Let the kernel acknowledge received data without its delay; only Linux can."""
     if _TCP_QUICKACK is not None:
-        with suppress(OSError):  # the connection may be gone
+        try:  # noqa: SIM105 - `suppress` takes longer than the system call
             connection.setsockopt(socket.IPPROTO_TCP, _TCP_QUICKACK, 1)
+        except OSError:
+            pass  # the connection may be gone
 
 
 def tune_client_socket(client: socket.socket, keepalive_s: int) -> None:

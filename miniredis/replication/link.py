@@ -11,8 +11,8 @@ from twisted.python.failure import Failure
 
 from miniredis.dispatch.executor import Engine
 from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection
+from miniredis.server.addresses import address_text
 from miniredis.server.outgoing import OutgoingProtocol, Wrap, describe_failure, remedy_for, without_tls
-from miniredis.server.protocol import address_text
 
 #: The most reads of `read_pending`, of 64 kB each: more than a socket's buffer holds, since the primary may still send.
 PENDING_READS: Final = 512

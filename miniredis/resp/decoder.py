@@ -65,8 +65,8 @@ class RequestDecoder:
         self.whole = True
         #: Whether several requests may be parsed at once; false where the position after each one matters.
         self.may_split = True
-        #: Requests parsed ahead; `position` is after the last of them.  The first `_taken` were returned already: the
-        #: list is emptied at once, because removing them one by one is slow.
+        #: Requests parsed ahead; `position` is after the last of them.  The first `_taken` were returned already.  The
+        #: call after the last of them empties the list at once, when nothing refers to them and they can be reused.
         self._ready: list[list[bytes]] = []
         self._taken: i64 = 0
         #: Whether requests follow in `_ready` that `upcoming` has not returned yet.
@@ -111,7 +111,8 @@ class RequestDecoder:
 
     def is_idle(self) -> bool:
         """Whether no incomplete request is held."""
-        return self.position >= len(self.data) and self._argv is None and len(self._ready) == 0 and self._queue is None
+        has_parsed = self._taken < len(self._ready)
+        return self.position >= len(self.data) and self._argv is None and not has_parsed and self._queue is None
 
     def feed(self, data: bytes) -> None:
         """Add received bytes, also while earlier requests wait."""
@@ -231,18 +232,25 @@ class RequestDecoder:
     def next(self) -> list[bytes] | None:
         """Return the next request, or None if it is incomplete.  Empty requests are skipped."""
         ready = self._ready
-        if len(ready) > 0:
-            return self._take(ready)
+        taken = self._taken
+        if taken < len(ready):
+            self._taken = taken + 1
+            return ready[taken]
+        if taken > 0:
+            self._taken = 0
+            release_requests(ready)
         data = self.data
         position = self.position
         if split_requests is not None and self._argv is None and self.authenticated and position < len(data):
-            self.position = split_requests(data, int(position), SPLIT if self.may_split else 1, self.max_bulk, ready)
+            longest = min(self.max_bulk, len(data))  # a small number needs no new object
+            self.position = split_requests(data, int(position), SPLIT if self.may_split else 1, longest, ready)
             if len(ready) > 0:
                 self.has_upcoming = len(ready) > 1
                 self._split = self.may_split
                 self.start = position
                 self.whole = True
-                return self._take(ready)
+                self._taken = 1
+                return ready[0]
         self._split = False
         end: i64 = len(data)
         argv: list[bytes] | None = self._argv
@@ -339,17 +347,6 @@ class RequestDecoder:
         self._missing = missing
         self._bulk_length = length
         return self._next_of_queue()
-
-    def _take(self, ready: list[list[bytes]]) -> list[bytes]:
-        """Return the next request of `ready`, and empty it after the last."""
-        taken = self._taken
-        request = ready[taken]
-        taken += 1
-        if taken == len(ready):
-            release_requests(ready)
-            taken = 0
-        self._taken = taken
-        return request
 
     def _multibulk_length(self, digits: bytes) -> i64:
         count = parse_int64(digits)

@@ -31,5 +31,6 @@ A client with a long pipeline must not delay the others, nor the application's o
   previous turn, and 4 ms on connections that have become ready.  Connections that it had no time for come first in the
   next turn.
 - Before it returns to the reactor, the hub waits up to 2 ms for the next requests of clients that answer within a
-  millisecond.  It does not wait if the reactor has other work, such as a sync of the append-only file.
+  millisecond.  It does not wait if the reactor has other work, such as a sync of the append-only file, or while
+  requests are rare.
 """

@@ -110,7 +110,9 @@ class Watched(HubConnection):
         self.watch((READABLE if self.reads else 0) | (WRITABLE if self.writes and not self.is_pending else 0))
 
     def receive(self) -> None:
-        if self.reads:
+        if self.reads and self._is_quiet:
+            self.descriptor.doRead()
+        elif self.reads:
             self._run(self.descriptor.doRead, is_read=True)
 
     def send_kept(self) -> None:
@@ -125,10 +127,7 @@ class Watched(HubConnection):
             self.renew()
 
     def _run(self, call: Any, is_read: bool) -> None:
-        if self._is_quiet:
-            self._run_named(call, is_read)
-        else:  # lines that are logged during the call name the protocol
-            log.callWithLogger(self.descriptor, self._run_named, call, is_read)
+        log.callWithLogger(self.descriptor, self._run_named, call, is_read)  # lines in the log then name the protocol
 
     def _run_named(self, call: Any, is_read: bool) -> None:
         try:

@@ -5,9 +5,7 @@ from __future__ import annotations
 import errno
 import os
 import socket
-import sys
-from contextlib import closing, suppress
-from functools import lru_cache
+from contextlib import suppress
 from typing import Any, Final
 
 from twisted.internet.address import IPv4Address, IPv6Address, UNIXAddress
@@ -20,10 +18,11 @@ from zope.interface import implementer
 
 from miniredis import operating_system
 from miniredis.dispatch.problems import ProblemKind, Problems
-from miniredis.private_names import accept_descriptor
+from miniredis.server.accept_loop import add_client
+from miniredis.server.addresses import twisted_address
 from miniredis.server.hub import HubReader
 from miniredis.server.protocol import session_factory
-from miniredis.server.transport_loop import add_client
+from miniredis.server.socket_calls import Name, accept, local_name, socket_of
 
 ACCEPTS_A_TURN = 128
 NO_DELAY = socket.IPPROTO_TCP, socket.TCP_NODELAY
@@ -84,20 +83,11 @@ def bind_tcp(host: str, port: int, backlog: int, keepalive_s: int | None = None)
     return listening
 
 
-def tcp_address(name: tuple[Any, ...]) -> IPv4Address | IPv6Address:
-    """Twisted's form of a socket's address.  The clients of a host share its string."""
-    host = sys.intern(name[0])
-    return IPv6Address("TCP", host, *name[1:]) if len(name) == 4 else IPv4Address("TCP", host, name[1])
-
-
-_local_address = lru_cache(maxsize=64)(tcp_address)
-
-
 @implementer(IReadDescriptor)
 class Listener:
     """Accepts the connections of a listening socket, which `reactor` watches, for a SessionFactory or its wrapper."""
 
-    #: Tells the hub that `doRead` needs no context for the log, which is slow to set up.
+    #: Tells the hub that `doRead` returns nothing and needs no context for the log, which is slow to set up.
     is_quiet = True
 
     def __init__(self, reactor: Any, factory: Any) -> None:
@@ -105,13 +95,11 @@ class Listener:
         self.factory = factory
         self.sessions = session_factory(factory)
         self.socket: socket.socket | None = None
-        self._kind: tuple[int, int, int] = (0, 0, 0)  # its family, type and protocol
 
     def adopt(self, listening: socket.socket) -> None:
         """Accept connections from a socket that listens already."""
         listening.setblocking(False)  # noqa: FBT003
         self.socket = listening
-        self._kind = (listening.family, listening.type, listening.proto)
         self.factory.doStart()
         self.reactor.addReader(self)
 
@@ -135,22 +123,22 @@ class Listener:
 
     def _accept(self) -> None:
         assert self.socket is not None
-        for _ in range(ACCEPTS_A_TURN):
+        left, has_more = ACCEPTS_A_TURN, True
+        while has_more and left > 0:
             try:
-                descriptor, address = accept_descriptor(self.socket)
-            except BlockingIOError:
-                return
+                accepted = accept(self.socket)
             except OSError as problem:
                 if problem.errno in EXHAUSTED:
                     self._pause_accepting()
                 self._report(problem)
                 return
-            # The base class of sockets is in C; the methods that `socket.socket` adds are slow and not needed.
-            accepted: Any = socket.SocketType(*self._kind, descriptor)
-            accepted.setblocking(False)  # noqa: FBT003
-            self._take(accepted, address)
+            if accepted is None:
+                return
+            fd, peer, has_more = accepted
+            left -= 1
+            self._take(fd, peer)
 
-    def _take(self, accepted: socket.socket, address: Any) -> None:
+    def _take(self, fd: int, peer: Name) -> None:
         raise NotImplementedError
 
     def _report(self, problem: OSError) -> None:
@@ -185,12 +173,14 @@ class SessionPort(Listener):
         self.backlog = backlog
         #: The keepalive time of the listening socket, whose options new connections inherit.
         self._inherited_keepalive_s = -1
+        #: Whether a connection has shown that.  Linux passes the options on, but a system that emulates it may not.
+        self._passes_options = False
         #: The local address of all connections; None if the port listens on every interface.
-        self._local: IPv4Address | IPv6Address | None = None
+        self._local: Name | None = None
 
     def adopt(self, listening: socket.socket) -> None:
-        local = tcp_address(listening.getsockname())
-        self._local = None if local.host in ("0.0.0.0", "::") else local
+        local = listening.getsockname()
+        self._local = None if local[0] in ("0.0.0.0", "::") else local
         super().adopt(listening)
 
     def startListening(self) -> None:
@@ -205,22 +195,35 @@ class SessionPort(Listener):
 
     def getHost(self) -> IPv4Address | IPv6Address:
         assert self.socket is not None
-        return tcp_address(self.socket.getsockname())
+        address: IPv4Address | IPv6Address = twisted_address(self.socket.getsockname())
+        return address
 
-    def _take(self, accepted: socket.socket, address: Any) -> None:
-        keepalive_s = self.sessions.keepalive_s()
+    def _take(self, fd: int, peer: Name) -> None:
         try:
-            # Linux passes the options on, which saves five calls; the test is for systems that emulate it.
-            if keepalive_s != self._inherited_keepalive_s or not accepted.getsockopt(*NO_DELAY):
-                operating_system.tune_client_socket(accepted, keepalive_s)
-            local = self._local or _local_address(accepted.getsockname())
-        except OSError:  # the peer has already disconnected
-            accepted.close()
-            return
-        self._enter(accepted, tcp_address(address), local)
+            keepalive_s = self.sessions.keepalive_s()
+            if keepalive_s != self._inherited_keepalive_s or not self._passes_options:
+                self._tune(fd, keepalive_s)
+            local = self._local or local_name(fd)
+        except BaseException as problem:
+            os.close(fd)
+            if isinstance(problem, OSError):  # the peer has already disconnected
+                return
+            raise
+        self._enter(fd, peer, local)
 
-    def _enter(self, accepted: socket.socket, peer: Any, local: Any) -> None:
-        add_client(self.reader.hub, self.factory, accepted, peer, local)
+    def _tune(self, fd: int, keepalive_s: int) -> None:
+        """Give a connection its options, unless it has inherited them."""
+        accepted = socket_of(fd)
+        try:
+            if keepalive_s == self._inherited_keepalive_s and accepted.getsockopt(*NO_DELAY):
+                self._passes_options = True
+            else:
+                operating_system.tune_client_socket(accepted, keepalive_s)
+        finally:
+            accepted.detach()
+
+    def _enter(self, fd: int, peer: Name, local: Name) -> None:
+        add_client(self.reader.hub, self.factory, fd, peer, local)
 
 
 def listen_tcp(reactor: Any, factory: Any, address: Address, backlog: int, hub_port: Any = SessionPort) -> Any:
@@ -257,13 +260,14 @@ class UnixSessionPort(Listener):
                 os.unlink(self._own_file)
         return super().stopListening()
 
-    def _take(self, accepted: socket.socket, address: Any) -> None:
+    def _take(self, fd: int, peer: Name) -> None:
+        assert self.socket is not None
+        if self._reader is not None:
+            add_client(self._reader.hub, self.factory, fd, *self._addresses)
+            return
         try:
-            if self._reader is None:
-                with closing(accepted):  # the reactor makes a copy
-                    self.reactor.adoptStreamConnection(accepted.fileno(), accepted.family, self.factory)
-            else:
-                add_client(self._reader.hub, self.factory, accepted, *self._addresses)
+            self.reactor.adoptStreamConnection(fd, self.socket.family, self.factory)
         except OSError as problem:  # the peer has already disconnected, or no descriptor is free for the copy
-            accepted.close()
             self._report(problem)
+        finally:
+            os.close(fd)  # the reactor makes a copy

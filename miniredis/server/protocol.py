@@ -11,7 +11,6 @@ from contextlib import suppress
 from typing import Any, Final
 
 from twisted.internet.abstract import FileDescriptor
-from twisted.internet.address import IPv4Address, IPv6Address, UNIXAddress
 from twisted.internet.interfaces import IAddress, IConsumer, IHalfCloseableProtocol, IPushProducer, ITransport
 from twisted.internet.protocol import Protocol, ServerFactory, connectionDone
 from twisted.protocols.policies import ProtocolWrapper, WrappingFactory
@@ -24,9 +23,10 @@ from miniredis.dispatch.acl.protected_mode import refusal_by_address
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.private_names import unsent_bytes
+from miniredis.server.addresses import set_addresses
 from miniredis.server.hub import HubReader
 from miniredis.server.interfaces import IDirectSessions
-from miniredis.server.session_loop import SessionConnection
+from miniredis.server.session_loop import SessionConnection, open_session
 from miniredis.server.transport_loop import HubTransport
 from miniredis.server.turn_loop import Turns
 
@@ -38,22 +38,6 @@ LAST_READ_BYTES: Final = 64 * 1024
 
 # Declared here, because mypyc does not compile a class with a decorator to a native one.
 classImplements(HubTransport, ITransport, IConsumer, IPushProducer)
-
-
-def address_text(address: IAddress | None) -> bytes:
-    """The address as CLIENT LIST shows it: 127.0.0.1:50000, [::1]:50000, or the path of a unix socket with port 0."""
-    if isinstance(address, IPv6Address):
-        return f"[{address.host}]:{address.port}".encode()
-    if isinstance(address, IPv4Address):
-        return f"{address.host}:{address.port}".encode()
-    if isinstance(address, UNIXAddress):
-        return (address.name or b"") + b":0"
-    return b"?:0"
-
-
-def _set_addresses(connection: SessionConnection, peer: IAddress, host: IAddress) -> None:
-    connection.local = address_text(host)
-    connection.peer = connection.local if isinstance(host, UNIXAddress) else address_text(peer)  # that end has no name
 
 
 @implementer(IHalfCloseableProtocol, IPushProducer)
@@ -81,27 +65,14 @@ class SessionProtocol(Protocol):
 
     def connectionMade(self) -> None:
         factory, transport, below = self.factory, self.transport, self._lowest_transport()
-        peer, host = transport.getPeer(), transport.getHost()
-        if refusal := factory.admit(getattr(peer, "host", "")):
-            transport.write(refusal)
-            transport.loseConnection()
+        peer, turns = transport.getPeer(), below.hub if isinstance(below, HubTransport) else factory.turns
+        connection = open_session(self, turns, peer, transport.getHost())
+        if connection is None:
             return
-        turns = below.hub if isinstance(below, HubTransport) else factory.turns
-        if not turns.in_turn:
-            factory.engine.begin_turn()
-        connection = self.connection = SessionConnection(factory.engine, turns, self)
-        connection.is_unix = isinstance(host, UNIXAddress)
         connection.is_tls = getattr(transport, "is_tls", False)
-        _set_addresses(connection, peer, host)
-        acl = factory.engine.acl
-        if connection.local in acl.private_addresses or connection.local in acl.port_secrets:
-            acl.begin(connection.session)  # again, now that its address is known
         self._first_peer = None if below is transport else peer
-        factory.protocols[self] = None
         if isinstance(below, HubTransport):
-            connection.fd = below.fd
-            below.client = connection
-            below.may_bypass = below is transport and getattr(self.dataReceived, "__func__", None) is _PASS_ON
+            below.attach(connection, below is transport and getattr(self.dataReceived, "__func__", None) is _PASS_ON)
         elif not connection.is_unix and getattr(below, "socket", None):
             with suppress(OSError):  # the peer has already disconnected
                 operating_system.tune_client_socket(below.socket, factory.keepalive_s())
@@ -121,7 +92,7 @@ class SessionProtocol(Protocol):
             return
         host = getattr(peer, "host", "")
         connection.is_remote = not is_local(connection) or (host != "" and not is_loopback(host))
-        _set_addresses(connection, peer, self.transport.getHost())
+        set_addresses(connection, peer, self.transport.getHost())
         if refusal := refusal_by_address(self.factory.engine, host):
             connection.session.push(refusal)
             connection.session.close_after_output()
@@ -210,6 +181,12 @@ class SessionProtocol(Protocol):
 
 #: The hub saves the call of this method, unless a subclass or a wrapper wants to see the input.
 _PASS_ON: Final = SessionProtocol.dataReceived
+#: The hub saves the calls of these, unless one of them was replaced; accept_loop.py must follow a change of theirs.
+PLAIN_BUILD_PROTOCOL: Final[object] = ServerFactory.buildProtocol
+PLAIN_METHODS: Final[list[tuple[str, object]]] = [
+    (name, getattr(SessionProtocol, name))
+    for name in ("makeConnection", "connectionMade", "dataReceived", "readConnectionLost", "close_transport")
+]
 
 
 def _admit_all(host: str) -> bytes:

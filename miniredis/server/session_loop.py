@@ -20,6 +20,7 @@ from typing import Any, Final, Protocol
 from miniredis.dispatch.clients.departure import close_if_done, is_blocked
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
+from miniredis.server.addresses import host_of, is_unix, set_addresses
 from miniredis.server.hub_loop import HubConnection
 from miniredis.server.output_queue import OutputQueue
 from miniredis.server.turn_loop import Turns, TurnTaker
@@ -50,6 +51,8 @@ class SessionConnection(TurnTaker):
         transport: object = protocol.transport
         #: The hub's transport is called without the interpreter, and takes any amount of output without copying it.
         self._direct: HubConnection | None = transport if isinstance(transport, HubConnection) else None
+        #: Whether the protocol's methods need not be called to end the connection; see accept_loop.py.
+        self.is_plain = False
         #: Output that waits for room in any other transport.
         self._queue: OutputQueue | None = None
         #: Whether the transport has asked for a pause in the output.
@@ -196,7 +199,7 @@ class SessionConnection(TurnTaker):
             if limits.checks_replies and limits.reply_exceeded(session):
                 self.lose()
                 return
-            self._send(session.take_pieces())
+            self._send(session)
             unsent = self.unsent_bytes()
             if unsent > 0 and limits.output_exceeded(session, unsent):
                 self.lose()
@@ -206,8 +209,12 @@ class SessionConnection(TurnTaker):
             else:
                 self._close_transport()
 
-    def _send(self, pieces: list[bytes]) -> None:
+    def _send(self, session: Session) -> None:
         self.engine.stats.counters.writes += 1
+        if self._direct is not None and (data := session.take_small()) is not None:
+            self._direct.send_small(data)
+            return
+        pieces = session.take_pieces()
         if self._direct is not None:
             self._direct.send_pieces(pieces)
         elif self._queue is None and not self.is_full and len(pieces) == 1 and len(pieces[0]) <= WRITE_BYTES:
@@ -276,7 +283,10 @@ class SessionConnection(TurnTaker):
     def _close_transport(self) -> None:
         if not self._is_closing:
             self._is_closing = True
-            self.protocol.close_transport(abort=False)
+            if self.is_plain and self._direct is not None:
+                self._direct.close_after_output()
+            else:
+                self.protocol.close_transport(abort=False)
 
     def _end_session(self) -> None:
         self.is_lost = True
@@ -284,3 +294,23 @@ class SessionConnection(TurnTaker):
         self.protocol.session_ended()
         self.engine.disconnect(self.session)
         self.turns.closed_sessions.append(self.session)
+
+
+def open_session(protocol: Any, turns: Turns, peer: object, host: object) -> SessionConnection | None:
+    """Give a connected `SessionProtocol` its session, unless its factory refuses the client."""
+    factory = protocol.factory
+    if refusal := factory.admit(host_of(peer)):
+        protocol.transport.write(refusal)
+        protocol.transport.loseConnection()
+        return None
+    engine: Engine = factory.engine
+    if not turns.in_turn:
+        engine.begin_turn()
+    connection = SessionConnection(engine, turns, protocol)
+    protocol.connection = connection
+    connection.is_unix = is_unix(host)
+    set_addresses(connection, peer, host)
+    if connection.local in engine.acl.private_addresses or connection.local in engine.acl.port_secrets:
+        engine.acl.begin(connection.session)  # again, now that its address is known
+    factory.protocols[protocol] = None
+    return connection

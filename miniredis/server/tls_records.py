@@ -1,4 +1,4 @@
-"""Encrypts and decrypts the records of a pyOpenSSL connection that has memory buffers instead of a socket.
+"""The handshake and the records of a pyOpenSSL connection that has memory buffers instead of a socket.
 
 The overhead of pyOpenSSL for one call is about the time of a command, so native/server/tls.c calls OpenSSL directly if
 it was built.  Those buffers never shrink, so data passes through them in small pieces.
@@ -6,10 +6,10 @@ it was built.  Those buffers never shrink, so data passes through them in small 
 
 from __future__ import annotations
 
-import struct
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Final
+from functools import cache
+from typing import Any, Final, NamedTuple
 
 from OpenSSL import SSL
 
@@ -25,10 +25,27 @@ OPEN: Final = 0
 CLOSED: Final = 1
 BROKEN: Final = 2
 
-Decrypt = Callable[[Any, bytes], tuple[bytes, bytes, int]]
-Encrypt = Callable[[Any, bytes], bytes]
-
 _NATIVE: Final = native_module("tls")
+
+
+class RecordCalls(NamedTuple):
+    """The functions of this module, or those in C."""
+
+    shake_hands: Callable[[Any, bytes], bool]
+    decrypt: Callable[[Any, bytes], tuple[bytes, bytes, int]]
+    encrypt: Callable[[Any, bytes], bytes]
+    write_close_notify: Callable[[Any], None]
+
+
+def shake_hands_in_python(connection: Any, records: bytes) -> bool:
+    """Continue the handshake, and return whether it is complete.  Raises SSL.Error, in C ConnectionAbortedError."""
+    if records:
+        connection.bio_write(records)
+    try:
+        connection.do_handshake()
+    except SSL.WantReadError:
+        return False
+    return True
 
 
 def decrypt_in_python(connection: Any, records: bytes) -> tuple[bytes, bytes, int]:
@@ -73,14 +90,22 @@ def _take_output(connection: Any) -> bytes:
     return output + _take_output(connection) if len(output) == most else output
 
 
-def write_close_notify(connection: Any) -> None:
+def write_close_notify_in_python(connection: Any) -> None:
     with suppress(SSL.Error):
         connection.shutdown()
 
 
-def record_calls(connection: Any, native: Any = _NATIVE) -> tuple[Decrypt, Encrypt, object]:
-    """Both functions and their first argument: in C, unless pyOpenSSL or cryptography lacks the expected internals."""
+IN_PYTHON: Final = RecordCalls(
+    shake_hands_in_python, decrypt_in_python, encrypt_in_python, write_close_notify_in_python
+)
+
+
+@cache
+def _calls_of(native: Any) -> RecordCalls:
+    return RecordCalls(native.shake_hands, native.decrypt, native.encrypt, native.write_close_notify)
+
+
+def record_calls(connection: Any, native: Any = _NATIVE) -> tuple[RecordCalls, object]:
+    """The functions and their first argument: in C, unless pyOpenSSL or cryptography lacks the expected internals."""
     addresses = None if native is None else tls_addresses(connection)
-    if addresses is None:
-        return decrypt_in_python, encrypt_in_python, connection
-    return native.decrypt, native.encrypt, struct.pack(f"{len(addresses)}P", *addresses)
+    return (IN_PYTHON, connection) if addresses is None else (_calls_of(native), addresses)

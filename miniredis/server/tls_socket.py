@@ -14,12 +14,16 @@ from __future__ import annotations
 
 import socket
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
 from miniredis import operating_system
-from miniredis.server import tls_records
-from miniredis.server.receiving import receive
+from miniredis.server import receiving, socket_calls, tls_records
 from miniredis.server.tls_records import BROKEN, OPEN, RECORD_BYTES
+from miniredis.server.transport_loop import SecureSocket
+
+#: Compiled code would look a function of an interpreted module up for each call.
+_receive: Final = receiving.receive
+_send: Final = socket_calls.send
 
 
 def acknowledge_handshake(sock: socket.socket) -> None:
@@ -31,14 +35,16 @@ def acknowledge_handshake(sock: socket.socket) -> None:
     operating_system.acknowledge_now(sock)
 
 
-class TlsSocket:
+class TlsSocket(SecureSocket):
     """A non-blocking socket and its pyOpenSSL connection."""
 
     def __init__(self, sock: socket.socket, connection: Any) -> None:
         self._socket = sock
         self._fd = sock.fileno()
-        self._connection = connection
-        self._decrypt, self._encrypt, self._handle = tls_records.record_calls(connection)
+        self._connection = connection  # the handle is valid only while this exists
+        calls, self._handle = tls_records.record_calls(connection)
+        self._calls = calls
+        self._decrypt, self._encrypt = calls.decrypt, calls.encrypt
         self._state = OPEN
         #: Records that the kernel has not accepted yet.
         self._unsent = b""
@@ -46,7 +52,7 @@ class TlsSocket:
         self._ahead = 0
 
     def fileno(self) -> int:
-        return self._socket.fileno()
+        return self._fd
 
     def setsockopt(self, level: int, option: int, value: int) -> None:
         self._socket.setsockopt(level, option, value)
@@ -56,23 +62,22 @@ class TlsSocket:
 
     # -- the handshake
 
-    def shake_hands(self) -> None:
-        """Continue the handshake.  Raises OSError and pyOpenSSL's errors, WantReadError until it is complete."""
-        if not self._unsent:
-            self._receive_handshake()
+    def shake_hands(self) -> bool:
+        """Continue the handshake, and return whether it is complete.  Raises OSError and pyOpenSSL's errors."""
+        records = b"" if self._unsent else self._receive_handshake()
         try:
-            self._connection.do_handshake()
+            return self._calls.shake_hands(self._handle, records)
         finally:
             self._send_own(self._encrypt(self._handle, b""))
 
-    def _receive_handshake(self) -> None:
+    def _receive_handshake(self) -> bytes:
         try:
             records = self._socket.recv(RECORD_BYTES)
         except BlockingIOError:
-            return
+            return b""
         if not records:
             raise ConnectionAbortedError("the client has closed the connection")
-        self._connection.bio_write(records)
+        return records
 
     def has_unsent(self) -> bool:
         return len(self._unsent) > 0
@@ -86,9 +91,7 @@ class TlsSocket:
         self._unsent += records
         try:
             if self._unsent:
-                self._unsent = self._unsent[self._socket.send(self._unsent) :]
-        except BlockingIOError:
-            pass
+                self._unsent = self._unsent[_send(self._fd, self._unsent) :]
         except OSError:
             self._unsent = b""
 
@@ -100,7 +103,7 @@ class TlsSocket:
             raise ConnectionAbortedError("TLS has ended")
         if self._state != OPEN:
             return b""
-        records = receive(self._fd)
+        records = _receive(self._fd)
         if records is None or len(records) == 0:
             return records
         data = self._open_records(records)
@@ -120,11 +123,12 @@ class TlsSocket:
         return data
 
     def send(self, data: bytes) -> int:
-        """Send data and return how many bytes were accepted.  Raises OSError, also BlockingIOError."""
+        """Send data and return how many bytes were accepted.  Raises OSError."""
         if self._ahead == 0:
-            self._unsent += self._encrypt(self._handle, data)
+            records = self._encrypt(self._handle, data)
+            self._unsent = self._unsent + records if self._unsent else records
             self._ahead = len(data)
-        sent = self._socket.send(self._unsent)
+        sent = _send(self._fd, self._unsent)
         if sent == len(self._unsent):
             self._unsent = b""
             accepted = min(self._ahead, len(data))
@@ -140,6 +144,7 @@ class TlsSocket:
     def close(self) -> None:
         """Notify the peer if that is possible without waiting, and close the socket."""
         if self._state != BROKEN and not self._unsent:
-            tls_records.write_close_notify(self._connection)
+            self._calls.write_close_notify(self._handle)
             self._send_own(self._encrypt(self._handle, b""))
         self._socket.close()
+        self._fd = -1

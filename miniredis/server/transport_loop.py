@@ -7,8 +7,9 @@ neither replies nor requests.  And it knows the `SessionConnection` above it, fo
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable
-from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY, SocketType, socket
+from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY
 from typing import Any, Final, cast
 
 from twisted.internet.error import ConnectionAborted, ConnectionLost
@@ -17,39 +18,41 @@ from twisted.internet.protocol import connectionDone
 from twisted.python.failure import Failure
 
 from miniredis.operating_system import GatheringSocket
+from miniredis.server import receiving, socket_calls
+from miniredis.server.addresses import twisted_address
 from miniredis.server.hub_loop import DORMANT, READABLE, WRITABLE, Hub, HubConnection
 from miniredis.server.output_queue import OutputQueue
-from miniredis.server.receiving import receive, receive_into
 from miniredis.server.session_loop import SessionConnection
 
 #: Bytes to receive at once of an argument that is known to be large.
 RECEIVE_BIG_BYTES: Final = 256 * 1024
 #: Bytes to send at once to one connection.
 SEND_BYTES: Final = 128 * 1024
+#: Compiled code would look a function of an interpreted module up for each call.
+_receive: Final = receiving.receive
+_send: Final = socket_calls.send
 
 
-def add_client(hub: Hub, factory: Any, sock: socket, peer: object, host: object) -> HubTransport:
-    """Connect an accepted, non-blocking socket to a new protocol of the factory; the addresses are Twisted's."""
-    transport = HubTransport(hub, sock, peer, host)
-    try:
-        transport.protocol = factory.buildProtocol(peer)
-        if transport.protocol is None:
-            transport.lose()
-        else:
-            transport.watch(READABLE)
-            transport.protocol.makeConnection(transport)
-    except Exception as defect:
-        transport.fail(defect)
-    return transport
+class SecureSocket:
+    """What the transport calls for each request of a `TlsSocket`, whose module is imported only if TLS is used."""
+
+    def receive(self) -> bytes | None:
+        raise NotImplementedError
+
+    def send(self, data: bytes) -> int:
+        raise NotImplementedError
 
 
 class HubTransport(HubConnection):
-    """One client socket.  With TLS, `sock` is a `TlsSocket`."""
+    """One client socket: a descriptor, a socket object or a `TlsSocket`.  addresses.py describes `peer` and `host`."""
 
-    def __init__(self, hub: Hub, sock: socket, peer: object, host: object) -> None:
-        super().__init__(hub, sock.fileno())
-        self.sock = sock
-        self.is_tls = not isinstance(sock, SocketType)
+    def __init__(self, hub: Hub, sock: Any, peer: object, host: object) -> None:
+        is_descriptor = isinstance(sock, int)
+        super().__init__(hub, sock if is_descriptor else sock.fileno())
+        #: Most connections never need an object for their descriptor.
+        self._sock: Any = None if is_descriptor else sock
+        self._tls: SecureSocket | None = sock if isinstance(sock, SecureSocket) else None
+        self.is_tls = self._tls is not None
         self.protocol: Any = None
         self.client: SessionConnection | None = None
         #: Whether input may go straight to `client`: `dataReceived` would only pass it on.
@@ -62,6 +65,11 @@ class HubTransport(HubConnection):
         self._unsent: OutputQueue | None = None
         #: Why the socket was closed; None while it is open.
         self._reason: object = None
+
+    def attach(self, client: SessionConnection, may_bypass: bool) -> None:
+        client.fd = self.fd
+        self.client = client
+        self.may_bypass = may_bypass
 
     # -- called by the protocol
 
@@ -80,25 +88,29 @@ class HubTransport(HubConnection):
         self._close(Failure(ConnectionAborted()))
 
     def getPeer(self) -> Any:
+        self._peer = twisted_address(self._peer)
         return self._peer
 
     def getHost(self) -> Any:
+        self._host = twisted_address(self._host)
         return self._host
 
-    def getHandle(self) -> object:
-        return self.sock
+    def getHandle(self) -> Any:
+        if self._sock is None:
+            self._sock = socket_calls.socket_of(self.fd if self._reason is None else -1)
+        return self._sock
 
     def getTcpNoDelay(self) -> bool:
-        return self.sock.getsockopt(IPPROTO_TCP, TCP_NODELAY) != 0
+        return bool(self.getHandle().getsockopt(IPPROTO_TCP, TCP_NODELAY))
 
     def setTcpNoDelay(self, enabled: object) -> None:
-        self.sock.setsockopt(IPPROTO_TCP, TCP_NODELAY, bool(enabled))
+        self.getHandle().setsockopt(IPPROTO_TCP, TCP_NODELAY, bool(enabled))
 
     def getTcpKeepAlive(self) -> bool:
-        return self.sock.getsockopt(SOL_SOCKET, SO_KEEPALIVE) != 0
+        return bool(self.getHandle().getsockopt(SOL_SOCKET, SO_KEEPALIVE))
 
     def setTcpKeepAlive(self, enabled: object) -> None:
-        self.sock.setsockopt(SOL_SOCKET, SO_KEEPALIVE, bool(enabled))
+        self.getHandle().setsockopt(SOL_SOCKET, SO_KEEPALIVE, bool(enabled))
 
     def registerProducer(self, producer: object, streaming: object) -> None:
         if self._producer is not None or not streaming:
@@ -144,7 +156,7 @@ class HubTransport(HubConnection):
                 self._receive_big(client)
                 return
         try:
-            data: bytes | None = cast(Any, self.sock).receive() if self.is_tls else receive(self.fd)
+            data = _receive(self.fd) if self._tls is None else self._tls.receive()
         except OSError:
             self._end_input(is_broken=True)
             return
@@ -168,7 +180,7 @@ class HubTransport(HubConnection):
     def _receive_big(self, client: SessionConnection) -> None:
         """Receive more of a large argument directly into its buffer."""
         try:
-            received = client.session.decoder.receive_from(self.fd, RECEIVE_BIG_BYTES, receive_into)
+            received = client.session.decoder.receive_from(self.fd, RECEIVE_BIG_BYTES, receiving.receive_into)
         except OSError:
             self._end_input(is_broken=True)
             return
@@ -182,6 +194,8 @@ class HubTransport(HubConnection):
         if is_broken:
             self._close(Failure(ConnectionLost()))
             self.proceed()
+        elif self.client is not None and self.client.is_plain and not (self.client.is_lost or self.disconnecting):
+            self.client.end_input()
         elif IHalfCloseableProtocol.providedBy(self.protocol):
             self.protocol.readConnectionLost()
         elif self.client is not None:  # Twisted's wrappers do not pass a half-close on
@@ -192,27 +206,35 @@ class HubTransport(HubConnection):
 
     # -- output
 
-    def send_pieces(self, pieces: list[bytes]) -> None:
+    def send_small(self, data: bytes) -> None:
         if self.is_output_lost:
             return
         if self._unsent is not None:
-            self._unsent.extend(pieces)
+            self._unsent.extend([data])
             return
-        sent = 0
-        is_small = len(pieces) == 1 and len(pieces[0]) <= SEND_BYTES
-        if is_small:
-            try:
-                sent = self.sock.send(pieces[0])
-            except BlockingIOError:
-                pass
-            except OSError:
-                self.hang_up(is_readable=True)
-                return
-            if sent == len(pieces[0]):
-                return
-        unsent = OutputQueue()
-        unsent.extend(pieces)
-        unsent.drop(sent if is_small else self._send_from(unsent))
+        try:
+            sent = _send(self.fd, data) if self._tls is None else self._tls.send(data)
+        except OSError:
+            self.hang_up(is_readable=True)
+            return
+        if sent < len(data):
+            unsent = OutputQueue()
+            unsent.extend([data])
+            self._keep(unsent, sent)
+
+    def send_pieces(self, pieces: list[bytes]) -> None:
+        if len(pieces) == 1 and len(pieces[0]) <= SEND_BYTES:
+            self.send_small(pieces[0])
+        elif self._unsent is not None:
+            self._unsent.extend(pieces)
+        elif not self.is_output_lost:
+            unsent = OutputQueue()
+            unsent.extend(pieces)
+            self._keep(unsent, self._send_from(unsent))
+
+    def _keep(self, unsent: OutputQueue, sent: int) -> None:
+        """Keep the output after the first `sent` bytes until the socket is writable."""
+        unsent.drop(sent)
         if unsent.size > 0 and not self.is_output_lost:
             self._unsent = unsent
             self._renew_interest()
@@ -222,7 +244,7 @@ class HubTransport(HubConnection):
     def _send_from(self, unsent: OutputQueue) -> int:
         """Offer the front of the queue to the kernel; returns how many bytes it has accepted."""
         try:
-            return cast(GatheringSocket, self.sock).sendmsg(unsent.peek(SEND_BYTES))
+            return cast(GatheringSocket, self.getHandle()).sendmsg(unsent.peek(SEND_BYTES))
         except BlockingIOError:
             return 0
         except OSError:
@@ -256,6 +278,10 @@ class HubTransport(HubConnection):
 
     # -- the end
 
+    def close_after_output(self) -> None:
+        self.unregisterProducer()
+        self.loseConnection()
+
     def _close(self, reason: object) -> None:
         """Close the socket.  The protocol learns of it at the end of the turn, never within a call of its own."""
         if self._reason is None:
@@ -263,7 +289,10 @@ class HubTransport(HubConnection):
             self.disconnecting = self.has_input_ended = self.is_output_lost = True
             self._unsent = None
             self.watch(0)
-            self.sock.close()
+            if self._sock is None:
+                os.close(self.fd)
+            else:
+                self._sock.close()
             self.hub.put_off(self)
 
     def proceed(self) -> None:

@@ -24,6 +24,7 @@
 #define PREFETCHED_BYTES 1024
 #define LONG_ENTRY 255
 #define RECEIVE_BYTES 65536
+#define LEAST_ROOM 4 /* of a list after its first item */
 
 static char *
 put_bulk(char *to, const void *text, Py_ssize_t length)
@@ -157,6 +158,13 @@ pop_last(PyObject *list)
     return last;
 }
 
+/* Free the room of an empty list, which an idle client should not keep, unless it is the least that a list gets. */
+static inline int
+free_room(PyObject *list)
+{
+    return ((PyListObject *)list)->allocated <= LEAST_ROOM ? 0 : PyList_SetSlice(list, 0, PY_SSIZE_T_MAX, NULL);
+}
+
 /* release_requests(requests: list) -> None */
 static PyObject *
 release_requests(PyObject *module, PyObject *requests)
@@ -175,8 +183,7 @@ release_requests(PyObject *module, PyObject *requests)
         else
             Py_DECREF(argv);
     }
-    /* This frees the room of the list, which an idle client should not keep. */
-    return PyList_SetSlice(requests, 0, PY_SSIZE_T_MAX, NULL) < 0 ? NULL : Py_NewRef(Py_None);
+    return free_room(requests) < 0 ? NULL : Py_NewRef(Py_None);
 }
 
 /* free_spare_requests() -> None */
@@ -560,6 +567,15 @@ encode_plain(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     resp = PyLong_AsLong(args[1]);
     if (resp == -1 && PyErr_Occurred())
         return NULL;
+    if (PyLong_CheckExact(args[0])) { /* a length or a counter */
+        int overflow;
+        const long long number = PyLong_AsLongLongAndOverflow(args[0], &overflow);
+        if (number >= 0) {
+            if ((data = spare_take(count_digits((unsigned long long)number) + 3)) != NULL)
+                put_header(PyBytes_AS_STRING(data), ':', (unsigned long long)number);
+            return data;
+        }
+    }
     size = reply_size(args[0], classes, 0);
     if (size == -2)
         return NULL;
@@ -621,6 +637,8 @@ take_joined(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
             Py_RETURN_NONE;
         size += PyBytes_GET_SIZE(chunk);
     }
+    if (index == 1 && ((PyListObject *)chunks)->allocated <= LEAST_ROOM)
+        return pop_last(chunks);
     if ((joined = PyBytes_FromStringAndSize(NULL, size)) == NULL)
         return NULL;
     while (index-- > 0) {
@@ -630,7 +648,7 @@ take_joined(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         spare_drop(chunk);
     }
     assert(size == 0);
-    if (PyList_SetSlice(chunks, 0, PY_SSIZE_T_MAX, NULL) < 0) /* frees its room */
+    if (free_room(chunks) < 0)
         Py_CLEAR(joined);
     return joined;
 }

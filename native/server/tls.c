@@ -1,4 +1,4 @@
-/* Encrypts and decrypts TLS records.  miniredis/server/tls_records.py does the same through pyOpenSSL, documents it, and
+/* The handshake and records of TLS.  miniredis/server/tls_records.py does the same through pyOpenSSL, documents it, and
  * is used if this file was not compiled.  The functions are those of the OpenSSL library in the cryptography package;
  * Python passes their addresses and those of a connection.
  */
@@ -19,7 +19,11 @@ enum { OPEN, CLOSED, BROKEN };
 typedef struct {
     int (*SSL_read)(void *, void *, int);
     int (*SSL_write)(void *, const void *, int);
+    int (*SSL_do_handshake)(void *);
+    int (*SSL_shutdown)(void *);
     int (*SSL_get_error)(const void *, int);
+    unsigned long (*ERR_get_error)(void);
+    const char *(*ERR_reason_error_string)(unsigned long);
     void (*ERR_clear_error)(void);
     int (*BIO_read)(void *, void *, int);
     int (*BIO_write)(void *, const void *, int);
@@ -27,7 +31,7 @@ typedef struct {
     void *ssl, *incoming, *outgoing;
 } Tls;
 
-/* Both functions take the packed addresses and a byte string; -1 with an exception. */
+/* Most functions take the packed addresses and a byte string; -1 with an exception. */
 static int
 parse_arguments(PyObject *const *args, Py_ssize_t nargs, Tls *tls)
 {
@@ -44,6 +48,43 @@ buffered(const Tls *tls, void *buffer)
 {
     char *unused;
     return (int)tls->BIO_get_mem_data(buffer, &unused);
+}
+
+/* shake_hands(addresses: bytes, records: bytes) -> bool */
+static PyObject *
+shake_hands(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Tls tls;
+    const char *reason = NULL;
+    int size, result;
+    if (parse_arguments(args, nargs, &tls) < 0)
+        return NULL;
+    if (PyBytes_GET_SIZE(args[1]) > RECORD_BYTES)
+        return PyErr_Format(PyExc_ValueError, "at most %d bytes of a handshake can be taken at once", RECORD_BYTES);
+    size = (int)PyBytes_GET_SIZE(args[1]);
+    if (size == 0 || tls.BIO_write(tls.incoming, PyBytes_AS_STRING(args[1]), size) == size) {
+        Py_BEGIN_ALLOW_THREADS
+        result = tls.SSL_do_handshake(tls.ssl);
+        Py_END_ALLOW_THREADS
+        if (result > 0 || tls.SSL_get_error(tls.ssl, result) == SSL_ERROR_WANT_READ)
+            return PyBool_FromLong(result > 0);
+    }
+    for (unsigned long error; (error = tls.ERR_get_error()) != 0;)
+        reason = tls.ERR_reason_error_string(error); /* the last one, as `reason_of` takes it */
+    PyErr_SetString(PyExc_ConnectionAbortedError, reason == NULL ? "the client has ended the handshake" : reason);
+    return NULL;
+}
+
+/* write_close_notify(addresses: bytes) -> None */
+static PyObject *
+write_close_notify(PyObject *module, PyObject *addresses)
+{
+    Tls tls;
+    if (parse_arguments((PyObject *[]){addresses, addresses}, 2, &tls) < 0)
+        return NULL;
+    if (tls.SSL_shutdown(tls.ssl) < 0)
+        tls.ERR_clear_error();
+    Py_RETURN_NONE;
 }
 
 /* decrypt(addresses: bytes, records: bytes) -> (data, answer, state) */
@@ -127,6 +168,8 @@ encrypt_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 }
 
 static PyMethodDef methods[] = {
+    {"shake_hands", (PyCFunction)(void (*)(void))shake_hands, METH_FASTCALL, NULL},
+    {"write_close_notify", write_close_notify, METH_O, NULL},
     {"decrypt", (PyCFunction)(void (*)(void))decrypt_records, METH_FASTCALL, NULL},
     {"encrypt", (PyCFunction)(void (*)(void))encrypt_records, METH_FASTCALL, NULL},
     {NULL, NULL, 0, NULL},

@@ -2,8 +2,8 @@
 
 from twisted.internet.address import IPv4Address
 
+from miniredis.server.accept_loop import add_client
 from miniredis.server.protocol import SessionFactory
-from miniredis.server.transport_loop import add_client
 
 ADDRESSES = IPv4Address("TCP", "127.0.0.1", 50000), IPv4Address("TCP", "127.0.0.1", 6379)
 

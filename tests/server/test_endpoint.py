@@ -36,11 +36,12 @@ from twisted.web.server import Request, Site
 from zope.interface import implementer, implementer_only
 from zope.interface.verify import verifyObject
 
+from miniredis.server.addresses import address_text
 from miniredis.server.endpoint import HubEndpoint, ordinary_endpoint
 from miniredis.server.hub import HubReader, hub_of
 from miniredis.server.interfaces import IDirectSessions
 from miniredis.server.listener import SessionPort
-from miniredis.server.protocol import SessionFactory
+from miniredis.server.protocol import PLAIN_METHODS, SessionFactory, SessionProtocol
 from miniredis.server.transport_loop import HubTransport
 from miniredis.testing.memory import MemoryServer
 
@@ -461,6 +462,52 @@ def test_redis_clients_have_a_protocol_on_the_transport_of_the_hub(edge: Edge, s
     assert server.factory.hub.logPrefix() == "hub"
 
 
+class Subclass(SessionProtocol):
+    pass
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "::1", ""])
+def test_a_plain_protocol_gets_the_state_that_its_methods_give_a_subclass(edge: Edge, server: Server, host) -> None:
+    def state_of(each: object, **expected: object) -> dict[str, object]:
+        assert {name: getattr(each, name) for name in expected} == expected
+        return {name: value for name, value in vars(each).items() if isinstance(value, (int, bytes))}
+
+    port, states = edge.listen(server.factory, host), []
+    for kind in (SessionProtocol, Subclass):
+        server.factory.protocol = kind
+        with socket.create_connection((host or "127.0.0.1", port.getHost().port)) as client:
+            edge.turn()
+            [protocol] = server.factory.protocols
+            connection, transport = protocol.connection, protocol.transport
+            assert type(protocol) is kind and connection.is_plain == (kind is SessionProtocol)
+            for ours, theirs in (
+                (transport.getPeer(), client.getsockname()),
+                (transport.getHost(), client.getpeername()),
+            ):
+                assert (ours.host, ours.port) == theirs[:2]
+            state = state_of(connection, peer=address_text(transport.getPeer()), fd=transport.fd)
+            state |= state_of(transport, protocol=protocol, client=connection, _producer=protocol)
+            state |= state_of(protocol, factory=server.factory, _first_peer=None)
+        edge.turn()
+        edge.turn()
+        assert not protocol.connected and protocol.session is None and transport.getHandle().fileno() == -1
+        states.append(state | dict.fromkeys(["peer", "is_plain", "fd", "registered_at"]))
+    assert states[0] == states[1]
+
+
+@pytest.mark.parametrize("name", [*dict(PLAIN_METHODS), "connectionLost", "session_ended", "buildProtocol"])
+def test_a_method_that_was_replaced_in_its_class_is_called(edge: Edge, server: Server, monkeypatch, name: str) -> None:
+    owner, calls = SessionFactory if name == "buildProtocol" else SessionProtocol, []
+    method = getattr(owner, name)
+    monkeypatch.setattr(owner, name, lambda *words, **named: calls.append(name) or method(*words, **named))
+    client = edge.connect(edge.listen(server.factory))
+    client.send(b"PING\r\n")
+    client.shutdown(socket.SHUT_WR)
+    assert edge.read(client, 1 << 30) == b"+PONG\r\n"
+    edge.turn()
+    assert calls == [name]
+
+
 def test_redis_sessions_work_over_ipv6(edge: Edge, server: Server) -> None:
     port = edge.listen(server.factory, "::1")
     client = edge.connect(port)
@@ -524,14 +571,11 @@ def test_accepting_pauses_when_no_descriptor_is_free(edge: Edge, server: Server)
 
 def test_a_client_that_disconnects_before_accept_gets_no_session(edge: Edge, server: Server) -> None:
     port: SessionPort = edge.listen(server.factory)
-
-    class Gone(socket.socket):
-        def setsockopt(self, *words: Any) -> None:
-            raise OSError(errno.EINVAL, "gone")
-
-    gone = Gone()
+    gone, other_end = os.pipe()  # calls for sockets fail on it
     port._take(gone, ("127.0.0.1", 1))
-    assert gone.fileno() == -1
+    with pytest.raises(BrokenPipeError):
+        os.write(other_end, b"x")
+    os.close(other_end)
     assert not server.memory.engine.clients.sessions
 
 

@@ -173,5 +173,5 @@ def test_a_client_that_disconnects_before_its_turn_is_skipped(crowd: Crowd) -> N
         client.close()
     for _ in range(20):
         crowd.hub.run_turn()
-    assert not crowd.hub.connections
+    assert not any(crowd.hub.connections)
     assert not crowd.memory.engine.clients.sessions

@@ -12,8 +12,9 @@ import pytest
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.replication.backlog import Backlog, Reader
 from miniredis.resp.encoder import encode_command
-from miniredis.server.hub_loop import BATCHES_A_TURN, BROKEN, COMMANDS_AT_ONCE, READABLE, Hub
+from miniredis.server.hub_loop import BATCHES_A_TURN, BROKEN, COMMANDS_AT_ONCE, READABLE, VAIN_WAITS, Hub
 from miniredis.server.session_loop import SessionConnection
+from miniredis.server.socket_calls import KIND_BITS
 from miniredis.testing.memory import MemoryServer
 from server.hub_clients import connect_socket
 
@@ -262,7 +263,7 @@ def test_a_client_that_disconnects_is_removed(wire: Wire) -> None:
     client.close()
     wire.turns()
     assert connection.is_lost
-    assert connection.fd not in wire.hub.connections
+    assert wire.hub.connections[connection.fd] is None
     assert not wire.engine.clients.sessions
 
 
@@ -343,6 +344,28 @@ def test_linger_serves_a_client_that_sends_its_next_request_at_once(wire: Wire) 
     wire.hub.linger()
     with pytest.raises(BlockingIOError):  # nothing arrived in the last turn, so linger() does not wait
         client.recv(100)
+
+
+def test_linger_waits_only_while_requests_come_close_together(wire: Wire) -> None:
+    client, _ = wire.connect()
+
+    def lingers(pause_s: float, is_followed: bool) -> bool:
+        wire.memory.clock.advance(pause_s)
+        client.send(b"PING\r\n")
+        wire.hub.run_turn()
+        if is_followed:
+            client.send(b"PING\r\n")
+        wire.hub.linger()
+        count = client.recv(100).count(b"PONG")
+        wire.read(client)
+        return count == 2
+
+    assert lingers(0.01, is_followed=True)
+    for _ in range(VAIN_WAITS):
+        lingers(0.01, is_followed=False)
+    assert not lingers(0.01, is_followed=True)
+    assert lingers(0.0001, is_followed=True)
+    assert lingers(0.01, is_followed=True)
 
 
 def test_linger_does_not_wait_while_a_value_comes_from_the_disk(wire: Wire) -> None:
@@ -436,7 +459,7 @@ def test_held_output_of_a_closed_client_does_not_reach_a_reused_descriptor(wire:
     assert wire.read(newcomer) == b"+PONG\r\n"
     assert wire.read(other) == b"+OK\r\n"
     heir.lose()
-    assert wire.hub.connections.get(gone.fd) is None
+    assert wire.hub.connections[gone.fd] is None
 
 
 @pytest.mark.interpreted
@@ -450,7 +473,7 @@ def test_a_new_client_with_a_reused_descriptor_ignores_old_events(wire: Wire) ->
 
     killer.protocol.transport.receive = replace  # type: ignore[method-assign]
     wire.hub.note_batch(2)
-    wire.hub.handle_events([(killer.fd, READABLE), (broken.fd, BROKEN)])
+    wire.hub.handle_events([killer.fd << KIND_BITS | READABLE, broken.fd << KIND_BITS | BROKEN])
     client, heir = newcomers[0]
     assert heir.fd == broken.fd
     client.send(b"PING\r\n")

@@ -110,7 +110,7 @@ def test_the_reasons_that_a_tls_client_cannot_be_told_are_listed(start, monkeypa
     def exhausted(listening: socket.socket) -> None:
         raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
 
-    monkeypatch.setattr(listener, "accept_descriptor", exhausted)
+    monkeypatch.setattr(listener, "accept", exhausted)
     edge.connect()
     edge.turn(4)
     assert set(listed(edge)) == {"maxclients_reached", "tls_clients_refused", "connections_not_accepted"}

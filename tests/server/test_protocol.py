@@ -14,7 +14,8 @@ from twisted.python.failure import Failure
 
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.resp.encoder import encode_command
-from miniredis.server.protocol import COMMANDS_A_TURN, SessionFactory, SessionProtocol, address_text
+from miniredis.server.addresses import address_text
+from miniredis.server.protocol import COMMANDS_A_TURN, SessionFactory, SessionProtocol
 from miniredis.testing.memory import MemoryServer
 
 

@@ -15,7 +15,7 @@ import pytest
 from OpenSSL import SSL
 
 from miniredis.config.config import SetFailed
-from miniredis.server.tls_port import HANDSHAKE_SECONDS
+from miniredis.server.handshake_loop import HANDSHAKE_SECONDS
 from server.tls_edge import MAX_TURNS, Client, Edge, make_files, trusting
 
 PING, PONG = b"PING\r\n", b"+PONG\r\n"
@@ -332,7 +332,7 @@ def test_stopping_the_server_closes_handshakes(start: Start) -> None:
 
 def test_an_exception_in_a_handshake_closes_the_connection(start: Start, files: Path) -> None:
     edge = start()
-    edge.tls.handshakes.new_connection = None
+    edge.tls.handshakes.context = None
     client = Client(edge, trusting(files))
     with pytest.raises(AssertionError, match="refused"):
         client.shake_hands()

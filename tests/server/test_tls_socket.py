@@ -12,9 +12,10 @@ import pytest
 import trustme
 from OpenSSL import SSL
 
-from miniredis.server import tls_records
+from miniredis.server import tls_records, tls_socket
 from miniredis.server.receiving import RECEIVE_BYTES
-from miniredis.server.tls_records import RECORD_BYTES, decrypt_in_python, record_calls
+from miniredis.server.tls_context import reason_of
+from miniredis.server.tls_records import IN_PYTHON, RECORD_BYTES, record_calls
 from miniredis.server.tls_socket import TlsSocket
 from native_build import build_native
 
@@ -24,9 +25,8 @@ class NarrowSocket(socket.socket):
 
     def send(self, data):
         taken = data[: self.room()]
-        if data and not taken:
-            raise BlockingIOError
-        self.output.append(taken)
+        if taken:
+            self.output.append(taken)
         return len(taken)
 
 
@@ -64,11 +64,9 @@ class Ends:
         for _ in range(100):
             self.replies()
             self.far.sendall(self.records())
-            with suppress(SSL.WantReadError):
-                self.sock.shake_hands()
-                if not self.sock.has_unsent():
-                    self.replies()
-                    return self
+            if self.sock.shake_hands() and not self.sock.has_unsent():
+                self.replies()
+                return self
         raise AssertionError("the handshake does not end")
 
     def is_readable(self):
@@ -93,6 +91,9 @@ def new_ends(request, native, certificate, monkeypatch):
         tls_records, "record_calls", partial(record_calls, native=native if request.param == "C" else None)
     )
     made = []
+    monkeypatch.setattr(
+        tls_socket, "_send", lambda fd, data: next(each.plain for each in made if each.plain.fileno() == fd).send(data)
+    )
 
     def new(version=SSL.TLS1_3_VERSION):
         context = SSL.Context(SSL.TLS_METHOD)
@@ -161,15 +162,24 @@ def test_a_handshake_waits_for_room_in_the_kernel(new_ends):
     assert ends.replies() == b"PONG"
 
 
+def test_a_failed_handshake_has_the_reason_of_openssl_and_leaves_no_error_for_others(new_ends):
+    ends = new_ends()
+    ends.far.sendall(b"GET / HTTP/1.1\r\n\r\n")
+    with pytest.raises((SSL.Error, OSError)) as failure:
+        ends.sock.shake_hands()
+    assert reason_of(failure.value) == "http request"
+    ends.sock.close()
+    assert new_ends().shake_hands().sock.receive() is None
+
+
 def test_requests_that_come_with_the_end_of_the_handshake_are_not_lost(new_ends):
     ends = new_ends()
     ends.replies()
     ends.far.sendall(ends.records())
-    with pytest.raises(SSL.WantReadError):
-        ends.sock.shake_hands()
+    assert not ends.sock.shake_hands()
     ends.replies()
     ends.far.sendall(ends.records(b"PI", b"NG"))
-    ends.sock.shake_hands()
+    assert ends.sock.shake_hands()
     assert not ends.is_readable()
     assert ends.sock.take_first_data() == b"PING"
 
@@ -229,16 +239,20 @@ def test_the_requests_of_a_client_that_has_left_are_read_after_a_failed_write(en
 
 def test_direct_calls_need_the_native_module_and_the_internals_of_pyopenssl(native):
     connection = SSL.Connection(SSL.Context(SSL.TLS_METHOD))
-    assert record_calls(connection, native)[0] is native.decrypt
-    assert record_calls(connection, None)[0] is record_calls(object(), native)[0] is decrypt_in_python
+    assert record_calls(connection, native)[0].decrypt is native.decrypt
+    assert record_calls(connection, None)[0] is record_calls(object(), native)[0] is IN_PYTHON
 
 
 def test_invalid_arguments_of_the_native_calls_are_refused(native):
     connection = SSL.Connection(SSL.Context(SSL.TLS_METHOD))
-    *calls, addresses = record_calls(connection, native)
-    for call in calls:
+    calls, addresses = record_calls(connection, native)
+    for call in calls[:3]:
         for arguments in [(addresses,), (addresses, "x"), (addresses[1:], b"x"), (1, b"x")]:
             with pytest.raises(TypeError):
                 call(*arguments)
     with pytest.raises(ValueError, match="at most"):
         native.decrypt(addresses, bytes(RECEIVE_BYTES + 1))
+    with pytest.raises(ValueError, match="at most"):
+        native.shake_hands(addresses, bytes(RECORD_BYTES + 1))
+    with pytest.raises(TypeError):
+        native.write_close_notify(addresses[1:])

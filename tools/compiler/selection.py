@@ -19,7 +19,7 @@ COMPILED = """
     engine_commands.memory_commands engine_commands.connection engine_commands.pubsub_commands
     engine_commands.transactions
     engine_commands.info engine_commands.info_lines engine_commands.key_sizes engine_commands.memory_report
-    server.*_loop server.output_queue server.tls_socket
+    server.*_loop server.addresses server.output_queue server.tls_socket
     persistence.aof_log persistence.checkpoints.gate persistence.checkpoints.room persistence.checkpoints.segment_files
     persistence.checkpoints.patches
     replication.backlog replication.replica replication.stream cluster.migration.slot_stream

@@ -167,19 +167,13 @@ class ServerTls:
 
             wrapped = wrap_server(TlsSessions(factory, self._entered), lambda: self.contexts.client, self.reactor)
             return listen_tcp(self.reactor, wrapped, address, backlog)
-        from miniredis.server.tls_port import Handshakes, TlsSessionPort
+        from miniredis.server.handshake_loop import Handshakes
+        from miniredis.server.tls_port import TlsSessionPort
 
         if self.handshakes is None:
-            self.handshakes = Handshakes(self.engine, self.reactor, self._new_connection, self._entered)
+            self.handshakes = Handshakes(self.engine, self.reactor, lambda: self.contexts.client, self._entered)
             self.busy.rounds.append(self.handshakes.run)  # the reactor's next turn comes only after the slow command
         return listen_tcp(self.reactor, factory, address, backlog, partial(TlsSessionPort, handshakes=self.handshakes))
-
-    def _new_connection(self) -> Any:
-        from OpenSSL import SSL
-
-        connection = SSL.Connection(self.contexts.client)
-        connection.set_accept_state()
-        return connection
 
     def _entered(self, session: Session, connection: Any) -> None:
         """Log in a new client as the user that its certificate names, if tls-auth-clients-user is set."""

@@ -7,7 +7,7 @@ connection sends it.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from typing import Any, Final
 
 from mypy_extensions import mypyc_attr
 from twisted.internet.defer import Deferred
@@ -39,6 +39,8 @@ REPLY_SKIP: Final = 3
 
 #: Chunks of at least this size are sent without copying; smaller ones are joined, which is cheaper than sending each.
 LARGE_CHUNK: Final = 32 * 1024
+#: The same as an object, which compiled code would otherwise create for each call of a function in C.
+_LARGE_CHUNK: Final[Any] = LARGE_CHUNK
 #: Maximum number of small chunks joined at once, so that a reply of a million elements is never copied as a whole.
 CHUNKS_JOINED: Final = 8192
 #: If the output has more chunks than this, only every seventh is checked for its size.
@@ -287,14 +289,21 @@ class Session(Client):
         self.bytes_out += len(data)
         return data
 
+    def take_small(self) -> bytes | None:
+        """As `take_output`; None if the output is too large to be joined quickly."""
+        data = take_joined(self.out, _LARGE_CHUNK) if len(self.out) <= CHUNKS_JOINED else None
+        if data is not None:
+            self.bytes_out += len(data)
+        return data
+
     def take_pieces(self) -> list[bytes]:
         """Remove and return all unsent output: small chunks are joined, large ones stay as they are."""
         out = self.out
         count = len(out)
+        if (joined := self.take_small()) is not None:
+            return [joined]
         if count == 1:
             pieces = [out[0]]
-        elif (joined := take_joined(out, LARGE_CHUNK) if count <= CHUNKS_JOINED else None) is not None:
-            pieces = [joined]
         elif not self._has_large_chunk(1 if count <= ALL_CHECKED_UP_TO else CHECKED_STEP):
             if count <= CHUNKS_JOINED:
                 pieces = [b"".join(out)]
