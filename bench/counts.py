@@ -6,6 +6,8 @@ The figures are for one request, or for one connection, key or second.  They lea
 and the waits for memory.  The reference is the server with the fewest instructions: Redis 8, Valkey, the module of
 Redis that has the commands, or for the folder miniredis without checkpoints.  counts.txt has the recorded figures.
 
+Compare runs of the same loads.  Most loads share a server, whose earlier work changes a count by up to 3%.
+
 With `--details FOLDER`, `callgrind_annotate FOLDER/GET.ours.callgrind` shows the functions of a load, and
 FOLDER/GET.ours.calls has its system calls by name.
 """

@@ -44,10 +44,11 @@ class Callgrind:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        # Until the first count, the server runs five times as fast without instrumentation.
+        # Until the first count, the server runs much faster without instrumentation.  The misses of Python's
+        # cache of methods are left out: they follow the addresses of names, and vary a count by 2%.
         self.command = (
             "valgrind -q --tool=callgrind --trace-children=yes --instr-atstart=no --dump-line=no --vgdb=no"
-            f" --callgrind-out-file={folder}/counts.%p"
+            f" --toggle-collect=find_name_in_mro --collect-atstart=yes --callgrind-out-file={folder}/counts.%p"
         )
 
     def begin(self) -> None:
