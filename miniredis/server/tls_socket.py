@@ -13,6 +13,7 @@ cannot run, use Twisted's own TLS, which is slower.
 from __future__ import annotations
 
 import socket
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final
 
@@ -23,7 +24,6 @@ from miniredis.server.transport_loop import SecureSocket
 
 #: Compiled code would look a function of an interpreted module up for each call.
 _receive: Final = receiving.receive
-_send: Final = socket_calls.send
 
 
 def acknowledge_handshake(sock: socket.socket) -> None:
@@ -38,8 +38,11 @@ def acknowledge_handshake(sock: socket.socket) -> None:
 class TlsSocket(SecureSocket):
     """A non-blocking socket and its pyOpenSSL connection."""
 
-    def __init__(self, sock: socket.socket, connection: Any) -> None:
+    def __init__(
+        self, sock: socket.socket, connection: Any, send: Callable[[int, bytes], int] = socket_calls.send
+    ) -> None:
         self._socket = sock
+        self._send = send
         self._fd = sock.fileno()
         self._connection = connection  # the handle is valid only while this exists
         calls, self._handle = tls_records.record_calls(connection)
@@ -91,7 +94,7 @@ class TlsSocket(SecureSocket):
         self._unsent += records
         try:
             if self._unsent:
-                self._unsent = self._unsent[_send(self._fd, self._unsent) :]
+                self._unsent = self._unsent[self._send(self._fd, self._unsent) :]
         except OSError:
             self._unsent = b""
 
@@ -128,7 +131,7 @@ class TlsSocket(SecureSocket):
             records = self._encrypt(self._handle, data)
             self._unsent = self._unsent + records if self._unsent else records
             self._ahead = len(data)
-        sent = _send(self._fd, self._unsent)
+        sent = self._send(self._fd, self._unsent)
         if sent == len(self._unsent):
             self._unsent = b""
             accepted = min(self._ahead, len(data))

@@ -12,6 +12,7 @@ import pytest
 from miniredis.config.config import Config
 from miniredis.datatypes.value import Value
 from miniredis.modules.api import call_commands
+from miniredis.resp.bytework import free_spare_requests
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 COUNT = 150
@@ -112,6 +113,7 @@ def test_a_structure_counts_with_about_its_size_until_it_is_deleted(name: str) -
     for number in range(1, COUNT):
         run(client, each, number)
     gc.collect()
+    free_spare_requests()  # the decoder keeps some arguments for reuse
     taken, counted = tracemalloc.get_traced_memory()[0], engine.memory.counted() - before
     tracemalloc.stop()
     assert taken / 2 < counted < taken * 3

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+import sys
 from random import Random
 from select import select
 from threading import Thread
@@ -181,6 +182,17 @@ def test_the_raw_bytes_of_a_request_received_in_one_piece_are_available() -> Non
     decoder.feed(request[9:])
     assert decoder.next() == [b"GET", b"k"]
     assert decoder.raw() is None
+
+
+def test_the_last_request_of_a_batch_is_kept_only_until_the_next_call() -> None:
+    decoder, request = RequestDecoder(), [b"PING"]
+    references = sys.getrefcount(request)
+    decoder.put(request)
+    assert decoder.next() is request
+    assert decoder.is_idle() and decoder.pending_bytes() == 0
+    decoder.put([b"TIME"])
+    assert drain(decoder) == [[b"TIME"]]
+    assert sys.getrefcount(request) == references
 
 
 def test_requests_split_off_ahead_are_shown_once() -> None:

@@ -7,6 +7,7 @@ import os
 import select
 import socket
 from collections.abc import Iterator
+from functools import partial
 from typing import Any
 
 import pytest
@@ -466,6 +467,7 @@ class Subclass(SessionProtocol):
     pass
 
 
+@pytest.mark.interpreted
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1", ""])
 def test_a_plain_protocol_gets_the_state_that_its_methods_give_a_subclass(edge: Edge, server: Server, host) -> None:
     def state_of(each: object, **expected: object) -> dict[str, object]:
@@ -536,30 +538,19 @@ def test_a_refused_connection_receives_the_reason(edge: Edge, server: Server, mo
     assert not server.memory.engine.clients.sessions
 
 
-def test_accepting_pauses_when_no_descriptor_is_free(edge: Edge, server: Server) -> None:
+def test_accepting_pauses_when_no_descriptor_is_free(edge: Edge, server: Server, monkeypatch) -> None:
     port: SessionPort = edge.listen(server.factory)
-    real = port.socket
-    assert real is not None and server.factory.hub is not None
+    assert server.factory.hub is not None
     readers = server.factory.hub.descriptors
 
-    class Full:
-        def __init__(self, problem: int) -> None:
-            self.problem = problem
+    def refuse(problem: int, listening: socket.socket) -> None:
+        raise OSError(problem, "no more")
 
-        def _accept(self) -> Any:
-            raise OSError(self.problem, "no more")
-
-        def __getattr__(self, name: str) -> Any:
-            return getattr(real, name)
-
-    refused: Any = Full(errno.ECONNABORTED)
-    port.socket = refused
-    port.doRead()
-    assert readers.getReaders() == [port]
-    refused.problem = errno.EMFILE
-    port.doRead()
-    assert readers.getReaders() == []
-    port.socket = real
+    for problem, expected in ((errno.ECONNABORTED, [port]), (errno.EMFILE, [])):
+        with monkeypatch.context() as patched:
+            patched.setattr("miniredis.server.listener.accept", partial(refuse, problem))
+            port.doRead()
+        assert readers.getReaders() == expected
     [call] = [each for each in edge.reactor.getDelayedCalls() if each.func == port._resume_accepting]
     call.reset(0)
     edge.turn()

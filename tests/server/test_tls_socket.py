@@ -12,7 +12,7 @@ import pytest
 import trustme
 from OpenSSL import SSL
 
-from miniredis.server import tls_records, tls_socket
+from miniredis.server import tls_records
 from miniredis.server.receiving import RECEIVE_BYTES
 from miniredis.server.tls_context import reason_of
 from miniredis.server.tls_records import IN_PYTHON, RECORD_BYTES, record_calls
@@ -41,7 +41,7 @@ class Ends:
         self.server, self.client = SSL.Connection(context), SSL.Connection(SSL.Context(SSL.TLS_METHOD))
         self.server.set_accept_state()
         self.client.set_connect_state()
-        self.sock = TlsSocket(self.plain, self.server)
+        self.sock = TlsSocket(self.plain, self.server, lambda fd, data: self.plain.send(data))
 
     def records(self, *requests):
         for request in requests:
@@ -91,9 +91,6 @@ def new_ends(request, native, certificate, monkeypatch):
         tls_records, "record_calls", partial(record_calls, native=native if request.param == "C" else None)
     )
     made = []
-    monkeypatch.setattr(
-        tls_socket, "_send", lambda fd, data: next(each.plain for each in made if each.plain.fileno() == fd).send(data)
-    )
 
     def new(version=SSL.TLS1_3_VERSION):
         context = SSL.Context(SSL.TLS_METHOD)
