@@ -201,9 +201,10 @@ def encode_reply(reply: object, resp: int) -> bytes:
 
 
 def _digit_count(number: int) -> int:
-    if number < 100:
-        return 1 if number < 10 else 2
-    return len(str(number))
+    count, bound = 1, 10
+    while number >= bound:
+        count, bound = count + 1, bound * 10
+    return count
 
 
 def command_size(argv: list[bytes]) -> int:
