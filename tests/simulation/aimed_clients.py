@@ -3,6 +3,8 @@
 from miniredis.keyspace.slots import key_slot
 from simulation import templates
 from simulation.clients import Cache, Client, Flood, Hoarder, Librarian, Subscriber, Worker
+from simulation.visitor import Visitor
+from simulation.visits import visits_of
 
 
 class Drill(Worker):
@@ -77,6 +79,10 @@ def clients_of(site) -> list[Client]:
     classes += [Subscriber] * 2 * ("messages" in features) + [Cache] * ("caching" in features)
     classes += [Flood] * ("flood" in features) + [Hoarder] * ("hoard" in features)
     classes += [Librarian] * 3 * (site.plan.kinds.count("doc") > 1 and not aimed)
-    named = {each.__name__: each for each in (Drill, Producer, Onlooker, Loyalist, Settler, Librarian)}
+    classes += [Visitor] * ("visits" in features)
+    named = {each.__name__: each for each in (Drill, Producer, Onlooker, Loyalist, Settler, Librarian, Visitor)}
     classes += [named[name] for name in aimed or ["Settler"] * site.is_cluster]
-    return [each(site, f"{each.__name__.lower()}{number}") for number, each in enumerate(classes)]
+    return [
+        each(site, f"{each.__name__.lower()}{number}", *[visits_of(site)] * (each is Visitor))
+        for number, each in enumerate(classes)
+    ]

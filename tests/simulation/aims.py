@@ -34,6 +34,8 @@ class Aim:
     #: The share of the rounds with mishaps, and the time of full load at the beginning of each round.
     mishaps: float = 0.7
     load_s: float = 0.2
+    #: The share of the audits that convert their copy of a log (conversions.py).
+    conversions: float = 0.3
 
 
 SMALL_PAGES = "PAGED_BYTES=400|2000; MIN_UNSAVED_BYTES=4096; READ_BYTES=0; LONG_BYTES=0"
@@ -57,11 +59,12 @@ AIMS = {
         "single single replicas",
         features="log",
         without="hoard flood",
-        acts="""save save back_up back_up switch_log restart restore_one
+        acts="""save save back_up back_up switch_log restart restore_one stop_on_bad_disk spoil_log fail_without_keys
             fail_rewrite fail_rewrite fail_disk fill_disk take_descriptors cut_power cut_power""",
         rounds=3,
         operations=(2, 3),
         mishaps=0.9,
+        conversions=0.8,
     ),
     "pages": Aim(
         "single single replicas",
@@ -75,6 +78,7 @@ AIMS = {
         calls=QUEUES,
         acts="save restart back_up switch_log kill cut_power fail_reads",
         load_s=0.3,
+        conversions=0.8,
     ),
     "patches": Aim(
         "single",
@@ -91,8 +95,19 @@ AIMS = {
             ZPOPMIN <sorted_set>; SET <string> <job>; SET <string> <job>; APPEND <string> <job>; PEXPIRE <hash> 9000000
             JSON.SET <ledger> $ <accounts> NX & JSON.NUMINCRBY <ledger> $.n 1; JSON.SET <ledger> <deep-path> 1
             JSON.SET <ledger> <deep-path> 2; JSON.GET <ledger> $.n""",
-        acts="change_replies change_replies save restart kill cut_power",
+        acts="change_replies change_replies save restart kill cut_power fail_reads",
         load_s=0.5,
+        conversions=0.8,
+    ),
+    "clients": Aim(
+        "single replicas",
+        features="client-limits messages caching",
+        without=f"{LIMITS} visits",
+        settings="notify-keyspace-events=KEA",
+        clients="Visitor Visitor Visitor",
+        acts="pause pause configure change_password kill_clients break_connections",
+        mishaps=0.2,
+        load_s=0.6,
     ),
     "eviction": Aim(
         "single single replicas",
@@ -130,17 +145,19 @@ AIMS = {
     ),
     "indexes": Aim(
         "single single replicas",
-        features="expiry transactions tiny",
+        features="expiry transactions tiny visits",
         without=LIMITS,
         kinds="doc json",
-        constants=f"{SLICED_SEARCHES}; MIN_GARBAGE=8",
+        constants=f"{SLICED_SEARCHES}; MIN_GARBAGE=8; MIN_DOCUMENTS=4; MAX_INDEXING_BACKLOG=1",
         clients="Drill Drill Librarian",
         calls=f"""HSET <doc> t <text> g <colour> n <small>; HSET <doc> t <text> g <colour> n <small>
             JSON.SET <json> $ <tree>; <RENAME|RENAMENX> <doc> <doc>; RENAME <doc> <doc>; RENAME <json> <json>
             RENAME <string> <doc>; RENAME <doc> <string>; RENAME <json> <doc>; COPY <doc> <doc> REPLACE
             SET <doc> <value>; SET <string> <value>; <DEL|UNLINK|PERSIST> <doc>; PEXPIRE <doc> <30|1000>
-            HSET <doc> n <word|1|2>; HSET <doc> t <essay>; FT.SEARCH trees <query> LIMIT 0 999; {SEARCHES}""",
-        acts="restart save kill fail_late_in_start set_clock stall_at_work",
+            HSET <doc> n <word|1|2>; HSET <doc> t <essay>
+            HSET <doc> t <essay> & HSET <doc> t <essay> & HSET <doc> t <essay> & HSET <doc> g <colour>
+            FT.SEARCH trees <query> LIMIT 0 999; {SEARCHES}""",
+        acts="restart restart save create_anew create_anew kill fail_late_in_start set_clock stall_at_work",
         load_s=0.4,
     ),
     "promotions": Aim(
@@ -152,7 +169,8 @@ AIMS = {
         clients="Librarian Drill Onlooker Onlooker",
         calls="HSET <doc> t <text> g <colour> n <small>",
         reads=SEARCHES,
-        acts="promote promote promote hand_over break_connections stall_at_work",
+        acts="""promote promote promote hand_over abort_failover reconnect stop_before_replica
+            break_connections stall_at_work""",
         mishaps=0.3,
     ),
     "cold-replicas": Aim(
@@ -189,7 +207,8 @@ AIMS = {
         clients="Settler Settler Drill",
         calls="""XADD <stream> MAXLEN 30 1-* f v; XGROUP CREATE <stream> g 0 MKSTREAM; XACK <stream> g <id> <id> <id>
             XREADGROUP GROUP g <consumer> COUNT 2 STREAMS <stream> >; RPUSH <queue> <value>; LPOP <queue>""",
-        acts="reshard reshard reshard reshard reshard hand_over promote break_connections kill fail_over_late",
+        acts="""reshard reshard reshard reshard disturb_move disturb_move restore_after_move hand_over promote
+            break_connections kill fail_over_late""",
         operations=(5, 7),
         mishaps=0.3,
     ),

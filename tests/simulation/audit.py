@@ -5,6 +5,7 @@ import shutil
 from pathlib import Path
 
 from simulation.backups import loaded_by, spare_machine
+from simulation.books import check_values, leftover, wrong_total
 from simulation.contents import NEVER, places_of, states_of
 from simulation.ledger import Loss
 from simulation.mirror import stored_in
@@ -73,6 +74,8 @@ def unfinished_work(site) -> str:
             0 <= db.table.earliest() < machine.engine.keyspace.now_ms - 1000 for db in machine.engine.keyspace.databases
         ):
             return f"{machine} keeps expired keys"
+        if left := leftover(machine):
+            return left
         if excess := machine.witness.room.excess():
             return excess
     is_full = any(each.witness.room.short_s > site.world.now - RETRY_S for each in site.primaries())
@@ -87,7 +90,8 @@ def _compare_data(site) -> dict:
     for machine in site.machines:
         with machine.process.inspected():
             stored[machine] = states_of(machine.engine, places_of(machine.engine))
-            miscounted = miscount(machine, stored[machine], site.world.latest_ms)
+            miscounted = miscount(machine, stored[machine], site.world.latest_ms) or wrong_total(machine)
+            check_values(machine)
         site.world.require(not miscounted, miscounted)
     for machine in site.machines:
         if primary := site.followed_by(machine):
@@ -105,7 +109,7 @@ async def _compare_log(site, machine) -> None:
     shutil.copytree(machine.disk.folder, spare.disk.folder, dirs_exist_ok=True)
     with machine.process.inspected():
         stored = {area: stored_in(machine, area) for area in site.areas}
-    for area, states in (await loaded_by(spare)).items():
+    for area, states in (await loaded_by(spare, converts=site.chance.random() < site.plan.aim.conversions)).items():
         if _saves_each_second(site):  # as in Redis, an eviction is no change for a save point
             evicted = {place for moment in machine.witness.promises.trails.get(area, ()) for place in moment.evicted}
             for place in evicted - stored[area].keys():

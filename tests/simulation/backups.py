@@ -5,6 +5,7 @@ import shutil
 from contextlib import suppress
 
 from miniredis.persistence.checkpoints.checkpoints import HOLD_OVERRIDDEN
+from simulation.conversions import Conversion
 from simulation.disk import ROOMY_BYTES
 from simulation.mirror import stored_in
 from simulation.process import End
@@ -17,18 +18,21 @@ def spare_machine(site):
     spare = site.new_machine()
     spare.settings = {"cluster-enabled": "no", "min-sync-replicas": "0", "maxmemory": "0", "maxdisk": "0"}
     spare.settings |= {"aof-checkpoints": "yes"} if "maxdisk" in site.plan.features else {}
+    spare.settings |= {"min-replicas-to-write": "0", "stream-keyspace-events": ""}
     spare.is_spare = True
     spare.disk.usual_capacity = spare.disk.capacity = ROOMY_BYTES
     return spare
 
 
-async def loaded_by(spare) -> dict:
+async def loaded_by(spare, converts: bool = False) -> dict:
     """The states of each area after a start."""
     spare.disk.sync_all()
     spare.start()
     await spare.site.demand(lambda: "" if spare.is_ready else f"{spare} does not load its copy", 20)
     with spare.process.inspected():
         stored = {area: stored_in(spare, area) for area in spare.site.areas}
+    if converts:
+        await Conversion(spare).run()
     spare.process.end(End.KILL)
     spare.disk.replace_with(None)
     return stored
@@ -86,6 +90,9 @@ async def _snapshot(machine, spare) -> bool:
 
 async def _sealed(machine, spare) -> bool:
     await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP", "BACKUP START"])
+    if machine.site.chance.random() < 0.5:  # one that was given up must not spoil the next
+        await machine.world.sleep(machine.site.chance.choice([0, 0.01, 0.15]))
+        await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP", "BACKUP START"])
     for _ in range(50):
         status = await machine.call("BACKUP", "STATUS")
         if isinstance(status, Error) or fields_of(status)[b"state"] not in (b"pending", b"snapshotting"):

@@ -9,6 +9,7 @@ from simulation import templates
 from simulation.calls import CONSTANT_WORDS, Calls
 from simulation.connection import Connection
 from simulation.contents import ABSENT, agree, state_at
+from simulation.story import shown
 from simulation.wire import Error
 
 #: After these errors a client looks for the primary again.
@@ -56,6 +57,13 @@ class Client:
 
     def audit(self) -> str:
         """Describe a missing message or a stale cached value of this client; empty if there is none."""
+        return ""
+
+    def obstacle(self) -> str:
+        """What it still waits for; empty if it is between two steps."""
+        for machine, connection in self.connections.items():
+            if request := connection.unanswered():
+                return f"{machine} does not answer {shown(request.argv)} of {self.name}"
         return ""
 
     def forget_primaries(self) -> None:
@@ -177,7 +185,10 @@ class Librarian(Client):
 
     async def step(self) -> None:
         self.calls.tag = "a"
-        if self.steps < 3 or self.chance.random() < 0.6:
+        if self.steps % 12 == 11:  # more keys than an index takes within the command
+            first = self.chance.randrange(100, 220)
+            calls = ["DEL " + " ".join(f"{{a}}doc:{number}" for number in range(first, first + 30))]
+        elif self.steps < 3 or self.chance.random() < 0.6:
             numbers = self.chance.sample(range(100, 250), 40 if self.steps < 3 else 3)
             calls = [f"HSET {{a}}doc:{number} t <hello|world> g <colour> n <small>" for number in numbers]
         else:

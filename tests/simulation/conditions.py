@@ -19,6 +19,8 @@ class Condition(NamedTuple):
     undecided: int = 0
     is_cluster_down: bool = False
     password: bytes = b""
+    #: Counts the logs that it has begun; 0 while it has none.
+    log_number: int = 0
 
 
 class Conditions:
@@ -26,6 +28,7 @@ class Conditions:
         self._machine = machine
         #: Each with the time at which it was first seen.
         self._seen = [(0.0, Condition())]
+        self._log, self._logs = None, 0
 
     def look(self) -> None:
         """Call this after each turn, before each command, and when the process has ended."""
@@ -40,9 +43,15 @@ class Conditions:
                 *(bool(barrier and barrier.refusal), machine.service.replication.replication.history.id),
                 *((world.routing.states, world.held.slots, not world.routing.is_up) if world else (None, 0, False)),
                 engine.config.text("requirepass"),
+                self._number_of(engine.replying.log_buffer),
             )
         if now != self._seen[-1][1]:
             self._seen.append((machine.world.now, Condition(*now)))
+
+    def _number_of(self, log) -> int:
+        if log is not self._log:
+            self._log, self._logs = log, self._logs + 1
+        return 0 if log is None else self._logs
 
     def since(self, time_s: float) -> list[Condition]:
         found = []

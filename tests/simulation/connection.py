@@ -27,11 +27,15 @@ class ClientHost:
 class Request:
     argv: list[bytes]
     sent_s: float
+    #: What is sent in the place of the encoded words.
+    data: bytes = b""
+    #: The beginnings of the errors that its client has caused on purpose, and whether it has turned the reply off.
+    foreseen: tuple[bytes, ...] = ()
+    is_silent: bool = False
     has_run: bool = False
-    #: As it ran: whether it waited for other nodes, its reply was made in pieces, and the log was on.
+    #: As it ran: whether it waited for other nodes, and whether its reply was made in pieces.
     is_spread: bool = False
     is_drawn: bool = False
-    had_log: bool = False
     #: The error of the plain engine for a command whose other replies are not compared.
     plain_error: bytes = b""
     #: What the server showed of its state when it had refused this command of the operator.
@@ -49,6 +53,7 @@ class Request:
     #: Called when its client has the reply.
     on_acknowledged: list = field(default_factory=list)
     reply: object = None
+    is_excused: bool = False
 
 
 class Connection(Protocol):
@@ -58,8 +63,10 @@ class Connection(Protocol):
         self.is_closed = self.has_timed_out = False
         self.process, self.made_s = None, 0.0
         self.requests: list[Request] = []
-        self.is_lost = False
+        self.is_lost, self.lost_s = False, float("inf")
         self.on_push = None
+        #: For a visit: its ID on the server, and the messages that it has got.
+        self.id, self.pushes = 0, []
         #: The messages that the server has published to it, and that have not arrived.
         self.due_messages: list[bytes] = []
         self.witness = None
@@ -81,13 +88,18 @@ class Connection(Protocol):
         self._send(self.requests)
 
     def _send(self, requests: list[Request]) -> None:
-        self.transport.write(b"".join([encode(request.argv) for request in requests]))
+        self.transport.write(b"".join([request.data or encode(request.argv) for request in requests]))
 
-    async def ask(self, commands: list) -> list:
+    async def ask(self, commands: list, foreseen: tuple[bytes, ...] = ()) -> list:
         """Send a pipeline, and return its replies."""
+        requests = [
+            each if isinstance(each, Request) else Request(words_of(each), self.world.now, foreseen=foreseen)
+            for each in commands
+        ]
         if self.is_lost:
+            for request in requests[:1] if self.id and not self.is_closed else ():
+                self._judge(request, LOST, b"")
             return [LOST] * len(commands)
-        requests = [Request(words_of(command), self.world.now) for command in commands]
         self.requests += requests
         if self.connected:
             self._send(requests)
@@ -96,7 +108,7 @@ class Connection(Protocol):
         return [request.reply for request in requests]
 
     def unanswered(self) -> Request | None:
-        return self.requests[self._answered] if self._answered < len(self.requests) else None
+        return next((each for each in self.requests[self._answered :] if not each.is_silent), None)
 
     def is_irreplaceable(self) -> bool:
         """Whether it gets pushed messages, or waits for a reply that is made in pieces."""
@@ -107,6 +119,10 @@ class Connection(Protocol):
     def was_broken_early(self) -> bool:
         """Whether a mishap has reset it before its client knew that it was made."""
         return self._connector.transport is not None and self._connector.transport.was_broken
+
+    def stop_reading(self) -> None:
+        self.transport.pauseProducing()
+        self.transport.other.window_bytes = 1000
 
     def time_out(self) -> None:
         self.has_timed_out = True
@@ -120,7 +136,7 @@ class Connection(Protocol):
             self._connector.stopConnecting()
 
     def connectionLost(self, reason=None) -> None:
-        self.is_lost = True
+        self.is_lost, self.lost_s = True, self.world.now
         while request := self.unanswered():
             self._answer(request, LOST, b"")
 
@@ -132,17 +148,23 @@ class Connection(Protocol):
             except EOFError:
                 return
             raw, self._buffer = self._buffer[:end], self._buffer[end:]
-            if isinstance(reply, Push) and not reply[0].endswith(b"subscribe"):
+            if self._is_message(reply):
                 self.on_push(reply)
             elif request := self.unanswered():
                 self._answer(request, reply, raw)
             else:
                 self.world.fail(f"{self.name} gets a reply without a request from {self.machine}: {shown(raw)}")
 
+    def _is_message(self, reply) -> bool:
+        """Only visitors subscribe with RESP2, where a message is an array."""
+        if isinstance(reply, Push):
+            return not reply[0].endswith(b"subscribe")
+        return bool(self.id) and isinstance(reply, list) and reply[:1] in ([b"message"], [b"pmessage"], [b"smessage"])
+
     def _answer(self, request: Request, reply, raw: bytes) -> None:
         request.reply = reply
         self._judge(request, reply, raw)
-        self._answered += 1
+        self._answered = self.requests.index(request, self._answered) + 1
         if self.unanswered() is None:
             self._done.callback(None)
 
@@ -150,6 +172,8 @@ class Connection(Protocol):
         world, expected = self.world, request.expected
         world.digest.update(b"%f %b %b" % (world.now, request.argv[0], raw if expected else raw[:1]))
         world.counts["commands"] += 1
+        if isinstance(reply, Error) and reply.startswith(request.foreseen):
+            return
         if expected is None:
             is_right = not isinstance(reply, Error) and (request.has_run or reply == b"QUEUED" or not self.witness)
         elif request.normal is not None and raw not in expected:
@@ -167,6 +191,7 @@ class Connection(Protocol):
             wanted = normal(parse(expected[-1])[0]) if expected else "no reply yet"
             world.fail(f"Wrong reply: {asked}{shown_difference(normal(reply), wanted)}", *self._keys_of(request))
         elif excuse := "client_has_left" if self.is_closed else excuse_for(reply, request, self, self.machine):
+            request.is_excused = True
             world.counts[f"excused: {excuse.replace('_', ' ')}"] += 1
         else:
             world.fail(f"Nothing explains {shown(reply)}: {asked}; expected {shown(expected)}", *self._keys_of(request))

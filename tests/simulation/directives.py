@@ -43,6 +43,16 @@ cluster-slot-migration-log-max-len=2|1000; slowlog-log-slower-than=0|10000; slow
 commandlog-request-larger-than=64|1048576; commandlog-reply-larger-than=64|1048576; latency-tracking=yes|no
 latency-monitor-threshold=0|1; search-timeout=0|500; search-on-timeout=return|fail; timeout=0|600
 """)
+#: Only the visits pass these, on purpose.  The operator leaves them as they are.
+CLIENT_LIMITS = [
+    {
+        "timeout": "2",
+        "client-query-buffer-limit": "1mb",
+        "maxmemory-clients": clients,
+        "client-output-buffer-limit": output,
+    }
+    for clients, output in [("0", "pubsub 64kb 16kb 1"), ("600kb", "pubsub 0 0 0")]
+]
 POLICIES = """allkeys-lru allkeys-lru allkeys-lfu allkeys-lrm allkeys-random volatile-lru volatile-lfu volatile-lrm
 volatile-ttl volatile-random noeviction""".split()
 #: Short times, so that a run is short.
@@ -56,13 +66,14 @@ BASE = {
     "cluster-blacklist-ttl": "5",
     "sync-replication-timeout": "3000",
     "enable-debug-command": "yes",
+    "enable-protected-configs": "yes",
 }
 #: These follow from the installation and its features: see plan.py and installations.py.
 PLANNED = """port bind protected-mode dir databases cluster-databases cluster-enabled sentinel replicaof user
 requirepass
 masterauth masteruser min-sync-replicas min-replicas-to-write save appendonly appendfsync aof-checkpoints maxmemory
 hot-memory maxdisk maxmemory-policy stream-keyspace-events stream-keyspace-events-maxlen preload-file
-rename-command""".split()
+rename-command rdb-format client-output-buffer-limit client-query-buffer-limit""".split()
 
 #: For each reason, patterns of names.
 EXCUSED = {
@@ -71,18 +82,18 @@ EXCUSED = {
         cluster-bus-port-protected-mode""",
     "They concern the real process, its allocator, its log file or its start.": """port-file include daemonize
         supervised
-        pidfile log* syslog-* *defrag* cluster-local shutdown-on-sigint loadmodule enable-module-command aclfile role
-        enable-protected-configs""",
+        pidfile log* syslog-* *defrag* cluster-local shutdown-on-sigint loadmodule
+        enable-module-command aclfile role""",
     "They only give another directive its value at the start, from a real file.": """requirepass-file masterauth-file
         cluster-secret-file""",
     "They change only what a command reports about the server.": """availability-zone key-memory-histograms
         slowlog-entry-*
         commandlog-large-* latency-tracking-info-percentiles search-_*""",
-    "They disconnect clients or peers by design, which would excuse every lost connection.": """maxclients
-        client-output-buffer-limit client-query-buffer-limit cluster-link-sendbuf-limit""",
+    "They disconnect any client or peer, which would excuse every lost connection.": """maxclients
+        cluster-link-sendbuf-limit""",
     "They let a replica differ from its primary, or keep expired keys.": """replica-read-only replica-ignore-maxmemory
         replica-ignore-command-errors import-mode""",
-    "They are for the files of other servers, or for damaged or unattended ones.": """rdb-format rdb-version-check
+    "They are for the files of other servers, or for damaged or unattended ones.": """rdb-version-check
         aof-load-* aof-disable-auto-gc aof-history-dir backup-sealed-ttl""",
     "They choose or time a failover; the profiles of the protocols have many more of those.": """replica-priority
         cluster-replica-no-failover cluster-migration-barrier cluster-manual-failover-timeout min-replicas-max-lag
@@ -112,7 +123,8 @@ persistence.loading.COMMANDS_A_STEP=5; persistence.index_files.MIN_CHANGES=4
 replication.primary_link.COMMANDS_AT_ONCE=3
 replication.incoming.KEYS_A_STEP=3; replication.primary.PIECE_BYTES=4096; modules.search.ft.searching.MATCHES_AT_ONCE=8
 modules.search.ft.searching.KEYS_AT_ONCE=2; modules.search.ft.searching.SHOWN_AT_ONCE=2
-modules.search.index.search_index.MIN_GARBAGE=8
+modules.search.index.search_index.MIN_GARBAGE=8; modules.search.ft.index_files.term_file.MIN_DOCUMENTS=4
+modules.search.ft.indexing.indexer.MAX_INDEXING_BACKLOG=1
 server.protocol.COMMANDS_A_TURN=3; cluster.migration.long_queues.LONG_BYTES=0
 cluster.migration.long_queues.REQUEST_COMMANDS=3; cluster.migration.slot_senders.REQUEST_COMMANDS=3
 cluster.migration.slot_stream.MAX_CREDIT_BYTES=200; cluster.migration.slot_stream.MIN_CREDIT_BYTES=200

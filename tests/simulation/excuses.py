@@ -16,6 +16,8 @@ DISK_TEXTS = (b"Input/output error", b"Too many open files", b"No space left")
 REFUSED_TRANSACTION = b"EXECABORT Transaction discarded because of: "
 #: After these errors it is unknown whether the command has run.  All others claim that it has changed nothing.
 UNKNOWN_OUTCOMES = ("LOST", "UNCONFIRMED", "UNBLOCKED")
+#: A command that asks other nodes passes on these errors about the state of one of them.
+RELAYED = ("LOADING", "MASTERDOWN", "NOREPLICAS", "NOQUORUM", "UNCONFIRMED")
 #: Each pattern of errors with its proof.  The first one that matches decides.
 PROOFS: list = []
 
@@ -81,7 +83,9 @@ def excuse_for(error: Error, request, connection, machine) -> str:
     if error == request.plain_error:
         return "plain_engine_has_that_error"
     proof = next((proof for pattern, proof in PROOFS if pattern.search(error)), None)
-    return proof.__name__.strip("_") if proof and proof(Case(error, request, connection, machine)) else ""
+    is_relayed = error.code in RELAYED and connection.site.is_cluster and request.is_spread
+    cases = (Case(error, request, connection, each) for each in (connection.site.machines if is_relayed else [machine]))
+    return proof.__name__.strip("_") if proof and any(map(proof, cases)) else ""
 
 
 # -- connections
@@ -102,10 +106,19 @@ def _connection_was_ended(case: Case) -> bool:
         return False
     if case.witness.killed_clients_s >= connection.made_s:
         return True
+    if _was_idle(case):
+        return True
     if machine.disk.refused_s >= case.since_s and case.on_machine(Cause.DISK):  # the log lacks a write that has run
         return True
     # An error cannot take the place of a pushed message, or of a part of a long reply.
     return case.site.is_synchronous and connection.is_irreplaceable() and _replicas_did_not_confirm(case)
+
+
+def _was_idle(case: Case) -> bool:
+    """Whether the server's clock may have shown `timeout` since the request before."""
+    timeout_s, earlier = int(case.site.settings.get("timeout", 0)), case.connection.requests
+    times = [each.sent_s for each in earlier if each.sent_s < case.since_s] or [case.since_s]
+    return timeout_s > 0 and (case.site.world.now - times[-1] > timeout_s or case.machine.clock_set_s >= times[-1])
 
 
 @proves(rb"^(NOAUTH|WRONGPASS)")
@@ -140,12 +153,7 @@ def _queued_command_was_refused(case: Case) -> bool:
 
 @proves(rb"^LOADING")
 def _server_was_loading(case: Case) -> bool:
-    machines = case.site.machines if case.asks_shards() else [case.machine]
-    return any(
-        any(each.gates & GATE_LOADING for each in machine.conditions.since(case.since_s))
-        and any(mate.had(OUTAGES, case.since_s) for mate in case.site.mates_of(machine))
-        for machine in machines
-    )
+    return case.was(lambda each: each.gates & GATE_LOADING) and case.in_shard(*OUTAGES)
 
 
 @proves(rb"^READONLY|replica instances")
@@ -250,4 +258,4 @@ def _disk_has_failed(case: Case) -> bool:
 
 @proves(rb"appendonly is disabled")
 def _log_was_off(case: Case) -> bool:
-    return case.request.has_run and not case.request.had_log
+    return case.request.has_run and (case.was(lambda each: not each.log_number) or case.has_changed("log_number"))

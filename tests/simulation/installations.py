@@ -13,8 +13,8 @@ from simulation.excuses import is_of_disk
 from simulation.ledger import Ledger, Loss
 from simulation.machine import PORT, Machine
 from simulation.network import Network
-from simulation.story import shown
 from simulation.wire import Error
+from simulation.witness import InjectedError
 from simulation.world import STILL, Cause
 
 #: All clients together send about one pipeline in this time after an event, and ever fewer while nothing happens.
@@ -63,8 +63,12 @@ class Site:
         self.has_mishaps = self.is_moving = False
         #: The slot that has moved last, and its tag while all clients crowd on it.
         self.moved_slot, self.busy_tag = self._areas[b"{a}"], ""
+        #: The source and the target of the last move.
+        self.movers: list[Machine] = []
         #: Copies of the folders of all machines, or None.
         self.old_folders = None
+        #: The machine that the last act has found in the middle of long work, if any.
+        self.at_work: list[Machine] = []
         self.commands = self._victim = None
         self._machine_count = 0
         self._healthy_times: list[float] = []
@@ -110,7 +114,9 @@ class Site:
 
     def victim(self, chance) -> Machine:
         """A machine that may go down now."""
-        return chance.choice(self.machines + self.primaries()) if self.survives_any_crash() else self._victim
+        if not self.survives_any_crash():
+            return self._victim
+        return chance.choice(self.machines + self.primaries() + self.at_work * len(self.machines) * 2)
 
     # -- causes
 
@@ -180,7 +186,9 @@ class Site:
             self.changed_bytes += size
 
     def report_defect(self, text: str, defect: BaseException, machine: Machine | None) -> None:
-        if not (machine and machine.had([Cause.DISK]) and is_of_disk(f"{defect} {defect!r}".encode())):
+        if not isinstance(defect, InjectedError) and not (
+            machine and machine.had([Cause.DISK]) and is_of_disk(f"{defect} {defect!r}".encode())
+        ):
             self.world.fail(f"{text}\n{''.join(traceback.format_exception(defect))}")
 
     # -- set-up
@@ -285,11 +293,7 @@ class Site:
     # -- health
 
     def waiting_client(self) -> str:
-        for client in self.clients:
-            for machine, connection in client.connections.items():
-                if request := connection.unanswered():
-                    return f"{machine} does not answer {shown(request.argv)} of {client.name}"
-        return ""
+        return next(filter(None, (client.obstacle() for client in self.clients)), "")
 
     async def pause_clients(self) -> None:
         self.is_quiet = True

@@ -14,6 +14,7 @@ from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.engine_commands.info import render_info
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.resp.encoder import encode_reply
+from simulation.books import wrong_total
 from simulation.conditions import Conditions
 from simulation.connection import OPERATOR, Connection
 from simulation.disk import SMALL_BYTES, Disk
@@ -29,8 +30,8 @@ CALL_TIMEOUT_S = 20
 #: The figures of INFO that show how often a rare path was taken.
 COUNTED = """evicted_keys expired_keys expired_subkeys sync_full sync_partial_ok aof_rewrites rdb_saves aof_checkpoints
 aof_merges cold_hits cold_errors disk_delayed_reads disk_delayed_writes""".split()
-#: The invariants of persistence are checked after one in so many turns.
-CHECKED_TURNS = 16
+#: The invariants of persistence are checked after one in so many turns, and the totals of books.py.
+CHECKED_TURNS, RECOUNTED_TURNS = 16, 128
 
 
 class Machine:
@@ -50,7 +51,8 @@ class Machine:
         self.promoted_s = self.changed_role_s = -1.0
         #: The time that a step of work takes.
         self.step_s = self.disk.chance.choice([2e-6, 2e-5, 1e-4, 3e-4])
-        self.clock_error_s = 0.0
+        #: By how much its clock is wrong, and until when it has last been.
+        self.clock_error_s, self.clock_set_s = 0.0, -1.0
         self.boots = 0
         self.process = self.server = self.service = self.engine = self.witness = None
         #: The witness of the last process with data, which knows what the next one must load.
@@ -166,6 +168,8 @@ class Machine:
             self._turns += 1
             if self._turns % CHECKED_TURNS == 0:
                 self.service.persistence.persistence.check_invariants()
+            if self._turns % RECOUNTED_TURNS == 0 and (wrong := wrong_total(self)):
+                self.world.fail(wrong)
 
     # -- end
 
@@ -241,11 +245,11 @@ class Machine:
     async def call(self, *words, database: int = 0):
         return (await self.call_all([*[f"SELECT {database}"] * (database > 0), words]))[-1]
 
-    async def call_all(self, commands: list) -> list:
+    async def call_all(self, commands: list, foreseen: tuple[bytes, ...] = ()) -> list:
         """The replies to commands of the operator, on a connection of their own; an `Error` where there is none."""
         connection = Connection(self.site, self, "admin")
         self.world.at(self.world.now + CALL_TIMEOUT_S, connection.time_out)
-        replies = await connection.ask([OPERATOR] * (not self.is_sentinel) + commands)
+        replies = await connection.ask([OPERATOR] * (not self.is_sentinel) + commands, foreseen)
         connection.close()
         if isinstance(replies[-1], Error):
             self.world.tell(f"{self} log", f"({shown(words_of(commands[-1])[:4])} gets {shown(replies[-1])})")

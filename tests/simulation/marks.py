@@ -13,6 +13,8 @@ OWN = [
     "a process ends within a turn",
     "a client reads from a deposed primary",
     "a range of slots moves",
+    "a damaged value is refused",
+    "a command fails by a defect",
     "a search of all shards runs during a move",
     "an aggregation of all shards is compared",
 ]

@@ -27,7 +27,8 @@ class Mirror:
         self.states: dict[int, dict] = {area: {} for area in self.site.areas}
         #: Counts the times that the plain engine got data without a command.
         self.copies = 0
-        self._errors = 0
+        #: The unexpected errors of the server that have a known cause.
+        self.errors = 0
         #: The stream of its primary, as of the last look.
         self._stream = None
         self._cold_states: dict = {}
@@ -80,8 +81,8 @@ class Mirror:
 
     def _follow_stopped_stream(self) -> None:
         """A replica stops at a command whose value it cannot read.  What it serves then must still be of one moment."""
-        before, self._errors = self._errors, self.engine.stats.counters.unexpected_errors
-        if before != self._errors:
+        before, self.errors = self.errors, self.engine.stats.counters.unexpected_errors
+        if before != self.errors:
             self.world.require(self.machine.had([Cause.DISK]), f"{self.machine} has counted an unexpected error")
             self.world.counts["torn transactions"] += self.engine.storage.is_torn
 

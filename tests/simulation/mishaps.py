@@ -4,22 +4,25 @@ from contextlib import contextmanager
 
 from simulation.network import RESET
 from simulation.process import End
-from simulation.world import Cause
+from simulation.world import STILL, Cause
 
-#: Whether a machine reads in slices, fetches values, or writes a checkpoint or a new log.
+#: Whether a machine reads in slices, fetches values, writes a checkpoint or a new log, or has a child.
 LONG_WORK = [
     lambda machine: machine.engine.reads.locks,
     lambda machine: machine.engine.storage.fetching,
     lambda machine: machine.service.persistence.persistence.rewriter.is_running(),
+    lambda machine: machine.service.persistence.persistence.has_child(),
 ]
 
 
 async def machine_at(site, kinds: list):
     """Wait briefly for a machine in the middle of such work, which chance would seldom hit; None if there is none."""
+    site.at_work = []
     for _ in range(100):
         for machine in site.machines:
             if machine.is_ready and any(is_at_it(machine) for is_at_it in kinds):
                 site.world.counts["acts during long work"] += 1
+                site.at_work = [machine]
                 return machine
         await site.world.sleep(0.001)
     return None
@@ -30,7 +33,7 @@ def _duration_s(chance) -> float:
     return chance.choice([0.05, 0.3, 0.3, 1.5, 4.5])
 
 
-async def _take_down(site, chance, machines: list, how: End) -> None:
+async def take_down(site, chance, machines: list, how: End) -> None:
     site.strike(Cause.RESTART, *machines)
     for machine in machines:
         machine.is_held = True
@@ -44,12 +47,12 @@ async def _take_down(site, chance, machines: list, how: End) -> None:
 
 
 async def kill(site, chance) -> None:
-    await _take_down(site, chance, [chance.choice([site.victim(chance)] * 9 + site.sentinels)], End.KILL)
+    await take_down(site, chance, [chance.choice([site.victim(chance)] * 9 + site.sentinels)], End.KILL)
 
 
 async def cut_power(site, chance) -> None:
     is_blackout = site.survives_any_crash() and chance.random() < 0.3
-    await _take_down(site, chance, site.machines + site.sentinels if is_blackout else [site.victim(chance)], End.POWER)
+    await take_down(site, chance, site.machines + site.sentinels if is_blackout else [site.victim(chance)], End.POWER)
 
 
 @contextmanager
@@ -94,17 +97,17 @@ async def break_connections(site, chance) -> None:
 
 
 async def stall(site, chance) -> None:
-    await _stall(site, chance.choice(site.machines + site.sentinels), _duration_s(chance))
+    await stall_machine(site, chance.choice(site.machines + site.sentinels), _duration_s(chance))
 
 
 async def stall_at_work(site, chance) -> None:
-    for kind in LONG_WORK:
+    for kind in LONG_WORK[:3]:
         if machine := await machine_at(site, [kind]):
-            await _stall(site, machine, 0.6)
+            await stall_machine(site, machine, 0.6)
             site.last_event = site.world.now
 
 
-async def _stall(site, machine, seconds: float) -> None:
+async def stall_machine(site, machine, seconds: float) -> None:
     site.strike(Cause.STALL, machine)
     site.world.tell("operator", f"{machine} stalls for {seconds} s")
     machine.process.busy_until = max(machine.process.busy_until, site.world.now + seconds)
@@ -113,10 +116,10 @@ async def _stall(site, machine, seconds: float) -> None:
 
 async def set_clock(site, chance) -> None:
     machine = chance.choice(site.machines)
-    machine.clock_error_s = chance.choice([-30, -1, 0.5, 3])
+    machine.clock_error_s, machine.clock_set_s = chance.choice([-30, -1, 0.5, 3]), STILL
     site.world.tell("operator", f"the clock of {machine} is wrong by {machine.clock_error_s} s")
     await site.world.sleep(0.3)
-    machine.clock_error_s = 0
+    machine.clock_error_s, machine.clock_set_s = 0, site.world.now
 
 
 async def slow_disk(site, chance) -> None:
@@ -131,7 +134,7 @@ async def slow_disk(site, chance) -> None:
 async def _break_disk(site, chance, failing: dict[str, float]) -> None:
     machine = site.victim(chance)
     if chance.random() < 0.4:  # during or right after a start, while values are on disk and indexes are being built
-        await _take_down(site, chance, [machine], End.KILL)
+        await take_down(site, chance, [machine], End.KILL)
         if chance.random() < 0.5:
             await machine.next_start()
     site.strike(Cause.DISK, machine)
@@ -188,7 +191,7 @@ async def fail_late_in_start(site, chance) -> None:
         loading = machine.service and machine.service.persistence.persistence.startup.loading
         return bool(loading) and (loading.has_read_all() if spares_log else loading.taken() > loading.keys)
 
-    await _take_down(site, chance, [machine], End.KILL)
+    await take_down(site, chance, [machine], End.KILL)
     site.strike(Cause.DISK, machine)
     machine.disk.failing, machine.disk.fails_while = {"read": chance.choice([0.2, 1])}, is_late
     await site.world.sleep(1)

@@ -125,7 +125,7 @@ class Transport:
         self.was_broken = False
         #: What does not fit into the window.  The server finds it by the name that Twisted has for it.
         self.dataBuffer = bytearray()
-        self._in_window = 0
+        self.window_bytes, self._in_window = network.window_bytes, 0
         self._packets: deque = deque()
         self._received: deque = deque()
         self._is_reading = True
@@ -175,7 +175,7 @@ class Transport:
 
     def _fill_window(self) -> None:
         chance = self.network.chance
-        while size := min(len(self.dataBuffer), self.network.window_bytes - self._in_window):
+        while (size := min(len(self.dataBuffer), self.window_bytes - self._in_window)) > 0:
             size = chance.randint(1, size) if chance.random() < 0.1 else size
             self._in_window += size
             self._send(bytes(self.dataBuffer[:size]))

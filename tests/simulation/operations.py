@@ -22,7 +22,8 @@ BAD_MOMENTS = [
 
 
 async def configure(site, chance) -> None:
-    names = chance.sample(list(directives.CHANGING), 3)
+    fixed = directives.CLIENT_LIMITS[0] if "client-limits" in site.plan.features else ()
+    names = chance.sample([name for name in directives.CHANGING if name not in fixed], 3)
     await site.configure({name: chance.choice(directives.CHANGING[name]) for name in names})
     await chance.choice(site.machines).call("CONFIG", "REWRITE")
 
@@ -109,7 +110,9 @@ async def pause(site, chance) -> None:
 
 
 async def save(site, chance) -> None:
-    await chance.choice(site.machines).call(chance.choice(["SAVE", "BGSAVE", "BGREWRITEAOF", "BGREWRITEAOF"]))
+    ways = [["SAVE"], ["BGSAVE"], ["BGREWRITEAOF"], ["BGREWRITEAOF"], ["BGREWRITEAOF", "BGSAVE SCHEDULE"]]
+    ways += [["BGSAVE", "BGSAVE CANCEL"], ["BGSAVE", "BGREWRITEAOF"]]
+    await chance.choice(site.machines).call_all(chance.choice(ways))
 
 
 async def kill_clients(site, chance) -> None:
@@ -119,8 +122,8 @@ async def kill_clients(site, chance) -> None:
     await machine.call("CLIENT", "KILL", *which.split())
 
 
-async def restart(site, chance) -> None:
-    machine = site.victim(chance)
+async def restart(site, chance, machine=None) -> None:
+    machine = machine or site.victim(chance)
     stopped, began_s = machine.process if machine.is_ready else None, site.world.now
     site.strike(Cause.RESTART, machine)
     if machine.is_ready and chance.random() < 0.5:

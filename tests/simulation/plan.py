@@ -31,7 +31,10 @@ FEATURES = {
     "statistics": 0.3,
     "flood": 0.2,
     "mounts": 0.2,
+    "visits": 0.4,
+    "defects": 0.3,
     "small-disk": 0,
+    "client-limits": 0,
 }
 #: The memory of clients, scripts and empty indexes.
 IDLE_BYTES = 60_000
@@ -92,6 +95,8 @@ class Plan:
         settings |= {
             name: self.limit(name, chance) for name in ("hot-memory", "maxdisk", "maxmemory") if name in features
         }
+        if "client-limits" in features:
+            settings |= chance.choice(directives.CLIENT_LIMITS)
         if "password" in features:
             settings |= {"requirepass": "first", "masterauth": "first"}
         if chance.random() < 0.3:

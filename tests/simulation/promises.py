@@ -31,7 +31,7 @@ class Promises:
     def of_write(self):
         """What the reply to the command that has just run will promise; call the result when it has arrived."""
         config, number, has_log = self.engine.config, self.ledger.number, self._has_log()
-        policy = config.string("appendfsync")
+        policy, began_s = config.string("appendfsync"), self.world.now
 
         def promise() -> None:
             self.acknowledged = max(self.acknowledged, number)
@@ -39,7 +39,7 @@ class Promises:
                 return
             if policy == "always":
                 self.note_synced(number)
-            elif not self._had(Cause.DISK) and not self._has_ended:
+            elif self._machine.disk.refused_s < began_s and not self._has_ended:
                 self.written = max(self.written, number)
                 if policy == "everysec" and not config.flag("no-appendfsync-on-rewrite"):
                     self._growth.append((self.world.now, self.written))
@@ -62,7 +62,7 @@ class Promises:
             self.void()
             return False
         saves_at_stop = config.flag("appendonly") or config.save_points()
-        if how is End.STOP and saves_at_stop and not has_ended and not self._had(Cause.DISK):
+        if how is End.STOP and saves_at_stop and not has_ended:
             self.note_synced(self.ledger.number)
             return True
         is_always = config.string("appendfsync") == "always"

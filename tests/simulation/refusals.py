@@ -29,6 +29,8 @@ SHOWN_STATES = {
 #: For each pattern of errors: one of what the reports must lack.
 ABSENT_STATES = {
     b"Unknown node|don't know about node": b"\nID \\S+ (?!handshake)",
+    b"saving is currently not in progress": b"rdb_bgsave_in_progress:1",
+    b"No failover in progress": b"master_failover_state:(?!no-failover)",
     b"No migrations ongoing": rb"\n(connecting|snapshotting|waiting-for-paused|failover-\w+)\r",
 }
 
@@ -60,7 +62,7 @@ def _stop_would_lose_data(case: Case) -> bool:
     return is_new_log or _file_could_not_be_written(case)
 
 
-@proves(rb"No backup to seal: its state is failed|Can't (seal|start) the backup")
+@proves(rb"No backup to seal: its state is failed|Can't (seal|start|use) the backup", is_first=True)
 def _backup_was_disturbed(case: Case) -> bool:
     return case.in_shard(*OUTAGES) or case.site.flushed_s >= case.site.audited_s
 

@@ -54,6 +54,7 @@ async def _move(site, chance, source, slots: set[int], way) -> None:
         client.hurry()
     for machine in [] if site.is_synchronous else site.mates_of(target):
         machine.arrived_areas.update(areas)
+    site.movers = [source, target]
     site.strike(Cause.RESHARD, source, target)
     for machine in site.mates_of(source) if is_drain else ():
         site.strike(Cause.FAILOVER, machine)

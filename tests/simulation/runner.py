@@ -21,7 +21,7 @@ from inspect import iscoroutinefunction
 
 from miniredis.app.platform import is_compiled
 from miniredis.operating_system import is_at
-from simulation import backups, mishaps, operations, planted, profiles, story
+from simulation import backups, mishaps, operations, ordeals, planted, profiles, story
 from simulation.aims import AIMS
 from simulation.calls import KINDS
 from simulation.disk import posix
@@ -30,6 +30,8 @@ from simulation.plan import FEATURES, Plan
 from simulation.source import PLANT
 from simulation.world import World
 
+#: The modules of the operations and mishaps.
+ACTS = backups, mishaps, operations, ordeals
 #: A seed that needs more CPU time is in an endless loop.
 MAX_CPU_S, MAX_PLANTED_CPU_S = 400, 100
 
@@ -41,7 +43,7 @@ def seeds_in(text: str) -> list[int]:
 
 def acts_in(text: str) -> list[str]:
     for name in text.split(","):
-        if not any(iscoroutinefunction(getattr(module, name, None)) for module in (backups, mishaps, operations)):
+        if not any(iscoroutinefunction(getattr(module, name, None)) for module in ACTS):
             raise argparse.ArgumentTypeError(f"no operation or mishap has the name {name!r}")
     return text.split(",")
 

@@ -9,6 +9,7 @@ import os
 import socket
 import sys
 from collections import deque
+from contextlib import contextmanager
 from random import Random, SystemRandom
 from secrets import token_bytes
 from types import SimpleNamespace
@@ -86,6 +87,20 @@ class SystemCalls:
 
     def __init__(self, process) -> None:
         self._process, self._disk = process, process.machine.disk
+        self._paths: dict[int, str] = {}
+
+    @contextmanager
+    def _reported(self, kind: str, descriptor: int, data=b""):
+        """Tell duties.py the outcome of a call."""
+        witness, path = self._process.machine.witness, self._paths.get(descriptor, "")
+        try:
+            yield
+        except OSError:
+            if witness is not None:
+                witness.duties.note_failure(kind, path, bytes(data))
+            raise
+        if witness is not None and kind == "write":
+            witness.duties.note_write(path)
 
     def _begin(self, kind: str) -> None:
         process = self._process
@@ -112,6 +127,7 @@ class SystemCalls:
         self._begin("open")
         is_new = flags & os.O_CREAT and not os.path.exists(path)
         descriptor = self._process.own(posix.open(path, flags, mode))
+        self._paths[descriptor] = os.path.abspath(path)
         if is_new:
             self._disk.note_names(os.path.dirname(os.path.abspath(path)))
         if is_new or flags & os.O_TRUNC:
@@ -120,6 +136,7 @@ class SystemCalls:
         return descriptor
 
     def close(self, descriptor: int) -> None:
+        self._paths.pop(descriptor, None)
         self._process.close(descriptor)
 
     def pipe(self) -> tuple[int, int]:
@@ -136,6 +153,10 @@ class SystemCalls:
         if self._disk.is_mounted(descriptor):
             self._begin("mounted")
             return posix.write(descriptor, data)
+        with self._reported("write", descriptor, data):
+            return self._write(descriptor, data)
+
+    def _write(self, descriptor: int, data) -> int:
         self._begin("write")
         room = self._disk.free_bytes()
         if room < len(data):
@@ -166,7 +187,8 @@ class SystemCalls:
         return posix.preadv(descriptor, buffers, offset)
 
     def fsync(self, descriptor: int) -> None:
-        self._begin("sync")
+        with self._reported("sync", descriptor):
+            self._begin("sync")
         if not self._process.is_in_thread:
             self._process.spend(self._disk.delay_s)
         self._disk.note_sync(descriptor)

@@ -142,11 +142,11 @@ EXCUSED = {
         latency|graph cluster|replicas cluster|count-failure-reports client|capa""",
     "They concern the real process, its allocator or its modules.": "memory|malloc-stats memory|purge module|*load*",
     "A busy script polls real sockets.": "script|kill function|kill script|debug",
-    "The rights of users are the same in a whole run.": "acl|*user acl|*role* acl|load acl|save",
-    "The witness expects one reply to each request, and needs the counters.": """monitor client|reply quit reset
+    "No server has a file of users, and no client asks about roles.": "acl|load acl|save acl|[gd]*role acl|roles",
+    "The witness expects at most one reply to each request, and needs the counters.": """monitor
         config|resetstat readwrite hotkeys|* ft.config|set""",
     "They give up data or slots by design, or keep expired keys.": """syncgroup|force syncgroup|leave cluster|del*
         cluster|flushslot* trimslots client|import-source cluster|addslots cluster|bumpepoch""",
     "They need the reply of an earlier command, or a certain policy.": """function|restore ft.cursor|read ft.cursor|del
-        client|caching object|freq object|idletime""",
+        object|freq object|idletime""",
 }

@@ -9,15 +9,16 @@ import pytest
 
 from miniredis.testing.memory import MemoryServer
 from mutants.subjects import SUBJECTS
-from simulation import backups, directives, marks, mishaps, operations, planted, scan, source, templates
+from simulation import directives, marks, planted, scan, source, templates
 from simulation.aims import AIMS
 from simulation.calls import KINDS, POOLS, is_excused, repertoire
 from simulation.findings import FINDINGS
 from simulation.plan import FEATURES
+from simulation.runner import ACTS
 from tools.compiler.selection import compiled_modules
 
 #: These send commands that they name in their own code.
-SENDERS = ("backups", "clients", "connection", "installations", "operations", "resharding")
+SENDERS = ("backups", "clients", "connection", "installations", "operations", "resharding", "visits")
 
 
 @pytest.fixture(scope="module")
@@ -36,6 +37,7 @@ def sent_names() -> set[str]:
     for name in SENDERS:
         source = Path(__file__).with_name(f"{name}.py").read_text()
         calls += [" ".join(words) for words in re.findall(r'"([A-Z_]+)\b(?=(?:(?: |", ")([A-Z-]+))?)', source)]
+    calls += ["ACL SETUSER", "ACL SETROLE", "ACL DELUSER"]  # rights.py joins these words
     names = set()
     for call in calls:
         firsts, seconds = (word.strip("<>").lower().split("|") for word in [*call.split(), ""][:2])
@@ -103,7 +105,7 @@ def test_aims_name_only_what_exists():
         assert {*aim.features.split(), *aim.without.split()} <= {*FEATURES, "hoard"}
         assert {*aim.kinds.split()} <= {*KINDS}
         assert directives.table(aim.constants).keys() <= constants
-        assert all(any(hasattr(each, act) for each in (backups, mishaps, operations)) for act in aim.acts.split())
+        assert all(any(hasattr(each, act) for each in ACTS) for act in aim.acts.split())
 
 
 def test_the_scan_knows_each_query():

@@ -18,6 +18,7 @@ from simulation.calls import KINDS, repertoire
 from simulation.installations import PATIENCE_S, ClusterSite, Site
 from simulation.mishaps import LONG_WORK, machine_at, mishaps_of
 from simulation.operations import operations_of
+from simulation.ordeals import ordeals_of
 from simulation.plan import Plan
 from simulation.process import Ended
 from simulation.restores import OldFolders
@@ -84,11 +85,13 @@ async def _story(site, acts) -> None:
         world.spawn(coroutine)
     operations, mishaps = (
         _deck_of(_some_of(each, acts, site.plan.aim, chance), chance)
-        for each in (operations_of(site), mishaps_of(site))
+        for each in (operations_of(site) + ordeals_of(site), mishaps_of(site))
     )
     for _ in range(site.plan.aim.rounds):
         await site.define()
         site.begin_round(has_mishaps=chance.random() < site.plan.aim.mishaps)
+        if "defects" in site.plan.features:
+            world.spawn(_inject_defects(site, chance))
         await site.keep_busy(site.plan.aim.load_s - 0.2)
         await world.sleep(0.2)
         chains = [list(islice(operations, chance.choice(site.plan.aim.operations)))]
@@ -119,6 +122,14 @@ async def _act(site, chance, acts: list) -> None:
         site.last_event = site.world.now
         site.full_copies += 3
         await act(site, chance)
+
+
+async def _inject_defects(site, chance) -> None:
+    """Commands fail after they have changed their keys."""
+    for _ in range(4):
+        await site.world.sleep(chance.uniform(0, 0.2))
+        for machine in site.primaries():
+            machine.witness.injects = lambda command: bool(command.key_specs)
 
 
 async def _supervise(site) -> None:

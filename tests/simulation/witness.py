@@ -4,6 +4,7 @@ A command is seen after its request was sent and before its reply arrives, so th
 """
 
 import traceback
+from collections.abc import Callable
 from functools import partial
 
 from twisted.internet.defer import Deferred
@@ -19,6 +20,7 @@ from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
 from simulation import choices, cover, directives, scan
 from simulation.contents import DEFINITIONS, places_of
+from simulation.duties import Duties
 from simulation.excuses import is_of_disk
 from simulation.mirror import Mirror, stored_in
 from simulation.plain import RUNNERS, Call, PlainEngine
@@ -33,11 +35,16 @@ DROPPING = (b"ft.drop", b"ft._drop")
 SWEEPING = (b"flush", b"swapdb", b"rm", *DROPPING)
 
 
+class InjectedError(Exception):
+    """Stands for a defect in the code of a command."""
+
+
 class Witness:
     def __init__(self, machine) -> None:
         self.machine, self.site, self.world, self.engine = machine, machine.site, machine.world, machine.engine
         self.plain = PlainEngine(self.site, machine.process)
         self.promises = Promises(machine)
+        self.duties = Duties(machine)
         self.room = Room(machine, self.plain)
         self.mirror = Mirror(machine, self.plain, self.promises, self.room)
         #: By connection: its session in the plain engine, the channels that it has subscribed to, and `Mirror.copies`
@@ -51,6 +58,11 @@ class Witness:
         self._calls: list[Call | None] = []
         #: When the server last said that its queries lack a shard, and when it last ran CLIENT KILL.
         self.lacked_shard_s = self.killed_clients_s = -1.0
+        #: When it last ran CONFIG SET; the end of its last CLIENT PAUSE, and whether that holds up reads too.
+        self.configured_s = self.paused_until_s = -1.0
+        self._pauses_all = False
+        #: If set, the next write that it accepts raises an exception when it has done its work.
+        self.injects: Callable[[object], bool] | None = None
         self._wrap_commands()
 
     def _wrap_commands(self) -> None:
@@ -68,8 +80,10 @@ class Witness:
             )
             self.world.counts["checked recoveries"] += 1
 
-    def _is_compared(self, command) -> bool:
+    def _is_compared(self, command, argv: list[bytes]) -> bool:
         name = command.full_name
+        if name == b"ft.aggregate" and b"WITHCURSOR" in argv:  # its ID is random
+            return False
         if name in choices.OF_ALL_KEYS:
             return not self.site.is_cluster and "events" not in self.site.plan.features
         if self.site.is_cluster and command.module and not command.key_specs:
@@ -95,7 +109,7 @@ class Witness:
             return run(ctx, argv)
         if ctx.keyspace is not self.engine.keyspace:  # a patch of a value that returns from the disk
             return run(ctx, argv)
-        call, finish, failures = Call(argv, self._is_compared(command)), None, self.machine.disk.failures
+        call, finish, failures = Call(argv, self._is_compared(command, argv)), None, self.machine.disk.failures
         if not calls:
             finish = self._checking(self._prepare, command, session, call)
         elif calls[-1] is not None:
@@ -105,8 +119,10 @@ class Witness:
             self.world.tell(f"{self.machine} within", argv)
         if self.engine.storage.is_torn and command.flags & READONLY and command.full_name not in RUNNERS:
             self.world.fail(f"{self.machine} runs {shown(argv)} on a part of a transaction")
-        if command.full_name == b"client|kill":
+        if command.full_name == b"client|kill" and b"ID" not in argv:
             self.killed_clients_s = self.world.now
+        elif command.full_name == b"client|unpause":
+            self.paused_until_s = min(self.paused_until_s, self.world.now)
         elif command.name in (b"flushall", b"flushdb", b"swapdb"):
             self.site.flushed_s = self.world.now
         elif command.full_name in choices.SEEDED:
@@ -115,11 +131,14 @@ class Witness:
             call.expired_keys = choices.expired_keys(ctx.db)
         drops_new_index = command.name.startswith(DROPPING) and argv[1] in self.new_indexes()
         calls.append(call if command.full_name in RUNNERS else None)
+        dirty = self.engine.effects.dirty
         try:
             call.reply = run(ctx, argv)
             if drops_new_index and call.is_compared:
                 call.spared_keys = ctx.keyspace.databases[0].table.keys()
             self.world.counts[f"ran {command.full_name.decode()}"] += 1
+            if self.injects and len(calls) == 1 and dirty != self.engine.effects.dirty:
+                self._inject(command, session, call)
             return call.reply
         except ReplyError as problem:
             call.reply = problem
@@ -132,6 +151,17 @@ class Witness:
                 self._checking(self._note_early_stop, command, ctx.db, call)
             if finish is not None:
                 self._checking(finish)
+
+    def _inject(self, command, session, call: Call) -> None:
+        """The plain engine repeats the command, so the log and the replicas must get its changes all the same."""
+        connection = self.site.connections.get(session.connection.peer)
+        is_plain = command.flags & WRITE and call.is_compared and not isinstance(call.reply, Deferred)
+        if connection and not connection.id and is_plain and self.injects(command):
+            self.injects = None
+            self.mirror.errors += 1
+            connection.requests[session.commands_run - 1].foreseen = (b"ERR internal error",)
+            self.world.reach("a command fails by a defect")
+            raise InjectedError
 
     def _note_early_stop(self, command, database, call: Call) -> None:
         values = {call.argv[at]: database.table.resident(call.argv[at]) for at in command.key_positions(call.argv)}
@@ -152,6 +182,7 @@ class Witness:
         if self.site.is_cluster and any(each.kind is SHARD_MISSING for each in self.engine.problems.listed()):
             self.lacked_shard_s = self.world.now
         self.room.watch()
+        self.duties.watch()
         self._follow_unblocked()
         self.mirror.follow()
         self._serve_blocked()
@@ -180,7 +211,7 @@ class Witness:
         if request.argv != call.argv or request.has_run:
             self.world.fail(f"{self.machine} runs {shown(call.argv)} out of the order of {connection.name}")
         request.has_run, request.offset = True, self.machine.offset()
-        request.had_log = self.engine.config.flag("appendonly")
+        self._check_pause(command)
         if command.flags & WRITE and command.name != b"migrate":
             self._check_write(command, call.argv, session)
         self.world.tell(f"{self.machine} {connection.name} db{session.context.db.index}", call.argv)
@@ -233,10 +264,18 @@ class Witness:
         catalog = self.plain.engine.parts.find(Catalog)
         return [] if scan.is_judged(argv) and catalog and argv[1] in catalog.entries else argv
 
+    def _check_pause(self, command) -> None:
+        is_held = self._pauses_all or command.flags & WRITE
+        is_spared = command.container == b"client" or command.name in (b"reset", b"quit")
+        if self.world.time() < self.paused_until_s - 0.002 and is_held and not is_spared:
+            self.world.fail(f"{self.machine} runs {command.full_name} during CLIENT PAUSE")
+
     def _check_write(self, command, argv: list[bytes], session) -> None:
         areas = {self.site.area_of((0, argv[at])) for at in command.key_positions(argv)} - {None}
         if self.engine.keyspace.is_frozen or not all(map(self.mirror.leads, areas)):
             self.world.fail(f"{self.machine} runs {shown(argv)} in a pause, or without being its primary")
+        if reason := self.duties.reason_to_refuse():
+            self.world.fail(f"{self.machine} runs {shown(argv)} although {reason}")
         self.room.check_growth([command])
         self.room.check_producer(argv, session)
 
@@ -245,7 +284,7 @@ class Witness:
         if connection not in self._sessions:
             self._sessions[connection] = self.plain.new_session()
         own = self._sessions[connection]
-        if session.user_name not in (own.user_name, b"default"):
+        if session.user_name in (b"guest", b"operator") and session.user_name != own.user_name:
             self.plain.execute(own, [b"AUTH", session.user_name, b"secret"])
         own.context.resp = session.context.resp
         own.context.db = self.plain.engine.keyspace.databases[session.context.db.index]
@@ -338,9 +377,16 @@ class Witness:
         if isinstance(call.reply, ReplyError):
             request.reports = self.machine.reports() if connection.name == "admin" else b""
             return
-        if argv[:2] == [b"CONFIG", b"SET"] and argv[2].decode() in directives.SHARED:
-            self.plain.ask(argv)
-        elif verb in (b"SUBSCRIBE", b"PSUBSCRIBE"):
+        if argv[:2] == [b"CONFIG", b"SET"]:
+            self.configured_s = self.world.now
+            if argv[2].decode() in directives.SHARED:
+                self.plain.ask(argv)
+        elif argv[:2] == [b"CLIENT", b"PAUSE"]:
+            self.paused_until_s, self._pauses_all = self.world.now + int(argv[2]) / 1000, argv[3] == b"ALL"
+        elif verb == b"RESET" and connection in self._sessions:
+            self.plain.engine.disconnect(self._sessions.pop(connection))
+            self._watched_at.pop(connection, None)
+        elif verb in (b"SUBSCRIBE", b"PSUBSCRIBE") and not connection.id:
             self._channels.setdefault(connection, set()).add((verb[:1] == b"P", argv[1]))
         elif verb in (b"UNSUBSCRIBE", b"PUNSUBSCRIBE"):
             self._channels.get(connection, set()).discard((verb[:1] == b"P", argv[1]))

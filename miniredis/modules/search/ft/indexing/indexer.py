@@ -49,7 +49,7 @@ IDLE_PAUSE_SECONDS: Final = 0.000_001
 COMPARED_AT_ONCE: Final = 64
 #: Backpressure: writers wait while the long documents in the queue of an index have this size.  A query waits for the
 #: whole queue, so it is short.
-MAX_INDEXING_BACKLOG: Final = 200_000
+MAX_INDEXING_BACKLOG: int = 200_000
 #: A command with more keys than this gets one slice for them; the others are indexed between later commands.
 FEW_KEYS: Final = 16
 DAMAGED_DOCUMENTS: Final = ProblemKind(

@@ -1,0 +1,123 @@
+"""Recounts the running totals of a server from their parts, and looks for what finished work has left behind.
+
+A wrong total moves a limit only a little in a short run, but without bound in a long one.
+"""
+
+from collections import Counter
+from pathlib import Path
+
+from miniredis.datatypes.paging.queues import Queue
+from miniredis.datatypes.value import Value
+from miniredis.dispatch import gates
+from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, weight_at
+from miniredis.keyspace.segments.pages.page_cache import BLOCK_BYTES
+from miniredis.keyspace.segments.segment import LOCATION, record_of, slot_of
+
+#: Only work in progress sets these.
+PASSING_GATES = "GATE_PAUSED GATE_HELD_KEYS GATE_INDEXING GATE_LOADING GATE_WRITES_REFUSED".split()
+
+
+def wrong_total(machine) -> str:
+    """The first total that differs from its parts; empty if there is none.  It reads no file."""
+    persistence = machine.service.persistence.persistence
+    store, totals = persistence.checkpoints.store, [*_of_engine(machine.engine)]
+    totals += _of_pages(store)
+    if not persistence.rewriter.is_running():  # a new segment is adopted in steps
+        totals += _of_segments(store)
+    return next((f"{machine} counts {kept} for {name}, not {due}" for name, kept, due in totals if kept != due), "")
+
+
+def _of_engine(engine):
+    for part in (engine.pubsub, engine.tracking, engine.clients.waiting):
+        part._check()
+    for name, listed in [
+        ("reporters of memory", engine.keyspace.memory.reporters),
+        ("listeners for writes", engine.delivery.write_listeners),
+        ("sinks of events", engine.delivery.event_sinks),
+    ]:
+        yield name, len(listed), sum(each not in listed[:at] for at, each in enumerate(listed))
+    yield "the names of tracked keys", engine.tracking._name_bytes, sum(map(len, engine.tracking.readers.keys()))
+    for database in engine.keyspace.databases:
+        for key in database.table.keys():  # noqa: SIM118 (no dict)
+            value = database.table.resident(key)
+            if isinstance(value, Queue) and (paging := value.paging()) is not None:
+                extents = [each for each in (part.extent() for part in value.parts()) if each is not None]
+                due = len(extents), sum(each.end - each.first for each in extents), sum(each.size for each in extents)
+                yield f"the stubs of {key}", (paging.stubs, paging.blocks, paging.size), due
+
+
+def _of_pages(store):
+    cache = store.cache
+    cached = [block.listpack_bytes() + BLOCK_BYTES for blocks in cache._cached.values() for block in blocks]
+    yield "the cache of pages", cache.cached_bytes, sum(cached)
+    yield "unwritten pages", cache.unwritten_bytes, sum(each.memory for each in cache.unwritten.values())
+    for _, backing in store.current():
+        paged, keys = backing.paged, backing.paged.by_key.values()
+        heads = [each.recorded for each in keys if each.recorded is not None]
+        extents = [stub.extent() for head in heads for stub in head.stubs]
+        yield "patches", paged.command_bytes, sum(len(each.commands or b"") for each in keys)
+        yield "pages in use", paged.stored_bytes, sum(each.stored_bytes for each in keys)
+        yield "the clean parts of changed keys", paged.clean_bytes, sum(each.clean_bytes for each in keys)
+        yield "recorded pages", paged.recorded_bytes, sum(head.disk_bytes for head in heads)
+        yield "blocks on disk", paged.paged_bytes, sum(each.size for each in extents)
+        yield "heads without bytes", [head.disk_bytes for head in heads if head.disk_bytes <= 0], []
+
+
+def _of_segments(store):
+    """Each record is the last one of a key or a page, a new expiry, a deletion, or dead."""
+    records, sizes = Counter(), Counter()
+
+    def total(addresses: list[bytes], is_changed: bool = False) -> int:
+        found = 0
+        for address in addresses:
+            segment = store.segments[slot_of(address)]
+            state = segment.states[record_of(address)]
+            records[segment] += state not in (DEAD, DELETION) and (state == CHANGED) == is_changed
+            sizes[segment] += segment.bytes_of(address)
+            found += segment.bytes_of(address)
+        return found
+
+    for database, backing in store.current():
+        table, warm = database.table, [address for _, address in backing.warm.items()]
+        cold = [*filter(None, map(table.address, table.keys()))]
+        changed = [address for _, address in backing.changed.items() if address]
+        states = len(cold) + len(warm) + sum(map(table.contains, backing.changed.keys()))
+        yield "keys", table.size(), states
+        yield "cold keys", backing.cold_weight, sum(weight_at(each, LOCATION) for each in cold)
+        yield "warm keys", backing.warm_weight, sum(weight_at(each, LOCATION) for each in warm)
+        yield "live records", backing.live_bytes, total(cold + warm)
+        yield "the records of changed keys", backing.changed_bytes, total(changed, is_changed=True)
+        shares = [max(backing.changed.stamp(key), 0) for key in backing.changed.keys()]  # noqa: SIM118 (no dict)
+        yield "the records of deleted keys", backing.deleted_bytes, sum(shares)
+        total([each[:LOCATION] + bytes(16) for _, each in backing.expiries.recorded.items()])
+    total(list(store.cache.addresses.values()))
+    for segment in [segment for _, each in store.sets() for segment in each.segments]:
+        name, states = Path(segment.file.path).name, segment.states
+        yield f"the records of {name}", len(states) - states.count(DEAD) - states.count(DELETION), records[segment]
+        yield f"the waste of {name}", segment.dead_bytes, segment.total_bytes - segment.deletion_bytes - sizes[segment]
+
+
+def check_values(machine) -> None:
+    """Raises AssertionError.  A value on disk must come back with the encoding that the server reports for it."""
+    for database in machine.engine.keyspace.databases:
+        table = database.table
+        for key in table.keys():  # noqa: SIM118 (no dict)
+            value, address = table.peek(key), table.address(key)
+            if isinstance(value, Value) and address is not None:
+                assert value.encoding() == table.backing.stand_in(address).encoding(), f"the encoding of {key}"
+            elif isinstance(value, Queue) and value.paged_bytes() == 0:
+                value._check()
+
+
+def leftover(machine) -> str:
+    """What an idle server still holds of finished work; empty if there is nothing."""
+    engine, store = machine.engine, machine.service.persistence.persistence.checkpoints.store
+    if held := [name for name in PASSING_GATES if engine.admission.gates & getattr(gates, name)]:
+        return f"{machine} keeps {held[0]}"
+    if any(each.readers for each in store.segments.values()):
+        return f"{machine} keeps segments for a snapshot that has ended"
+    if any(backing._lent for backing in store.backings):
+        return f"{machine} keeps values lent"
+    connections = sum(each.owner is machine.process for each in machine.network.transports)
+    sessions = sum(not each.is_own for each in engine.clients.sessions.values())
+    return f"{machine} keeps {sessions} sessions for {connections} connections" * (sessions > connections)

@@ -1,0 +1,327 @@
+"""The visits (visitor.py).  Each is a coroutine of the visitor and a source of chance."""
+
+from fnmatch import fnmatchcase
+
+from simulation.rights import use_rights
+from simulation.visitor import ANY, SILENCE, DisturbedError
+from simulation.wire import LOST, Error, fields_of
+
+OK, QUEUED = b"OK", b"QUEUED"
+ERR = Error(b"ERR")
+#: A calm server ends a blocked command within this time after its timeout.
+LATE_S = 1.0
+#: The workers send CLIENT UNBLOCK for the IDs up to this one.
+UNBLOCKED_IDS = 10
+
+
+async def mute(visitor, chance) -> None:
+    """CLIENT REPLY, also for commands that answer late."""
+    connection, steps, is_on, skips = await visitor.connect(chance.choice([2, 3])), [], True, False
+    for number in range(8):
+        mode = chance.choice(["OFF", "ON", "SKIP", "SKIP", *[""] * 5]) if not skips else ""
+        if mode:
+            steps.append((f"CLIENT REPLY {mode}", OK if mode == "ON" else SILENCE))
+            is_on, skips = {"ON": True, "OFF": False}.get(mode, is_on), mode == "SKIP"
+        else:
+            late = ["BLPOP", visitor.key("none"), 0.01], None
+            command, reply = late if chance.random() < 0.2 else (f"ECHO {number}", b"%d" % number)
+            steps.append((command, reply if is_on and not skips else SILENCE))
+            skips = False
+    await visitor.expect(connection, *steps, ("CLIENT REPLY ON", OK), ("ECHO end", b"end"))
+
+
+async def watch(visitor, chance) -> None:
+    watcher, other, key = await visitor.connect(), await visitor.connect(), visitor.key("watched")
+    exists = chance.random() < 0.7
+    await visitor.expect(other, (["SET", key, "v"] if exists else ["DEL", key], ANY))
+    await visitor.expect(watcher, (["WATCH", visitor.key("none"), key, key], OK))
+    changes = [(["SET", key, "v"], True), (["GET", key], False), (["SET", visitor.key("other"), "v"], False)]
+    changes += [(["DEL", key], exists), (["PEXPIRE", key, 9_000_000], exists), (["PERSIST", key], False)]
+    command, is_broken = chance.choice(changes)
+    await visitor.expect(chance.choice([other, other, watcher]), (command, ANY))
+    if ending := chance.choice([[], [], [], [("UNWATCH", OK)], [("MULTI", OK), ("EXEC", ANY)]]):
+        await visitor.expect(watcher, *ending)
+    steps = ("MULTI", OK), ("ECHO in", QUEUED), ("EXEC", None if is_broken and not ending else [b"in"])
+    await visitor.expect(watcher, *steps, needs_calm=True)
+
+
+async def watch_flush(visitor, chance) -> None:
+    """Whatever else happens to a key that exists and is watched, a flush ends it, and so the transaction."""
+    connection, key = await visitor.connect(), visitor.key("watched")
+    steps = (["SET", key, "v"], OK), (["WATCH", key], OK), (["EXISTS", key], ANY), ("FLUSHDB", OK), ("MULTI", OK)
+    replies = await visitor.expect(connection, *steps, ("EXEC", ANY))
+    visitor.require(replies[2] == 0 or replies[-1] is None, "EXEC runs after a flush")
+
+
+async def transact(visitor, chance) -> None:
+    """A transaction runs only if all its commands were queued, and its conditions hold."""
+    connection, key, absent = await visitor.connect(), visitor.key("counter"), visitor.key("none")
+    bad = chance.choice([None, None, None, "NOSUCH x", "GET", "SAVE", "CLIENT NOSUCH"])
+    conditions = [(["IFEQ", key, 1], True), (["IFNE", key, 1], False), (["IFEQ", key, 2], False), (["XX", key], True)]
+    conditions += [(["NX", key], False), (["NX", absent], True), (["XX", absent], False), (["IFNE", absent, 1], True)]
+    chosen = [] if bad else chance.sample(conditions, chance.choice([0, 1, 2]))
+    runs = not bad and all(holds for _, holds in chosen)
+    await visitor.expect(
+        connection,
+        *[(["SET", key, 1], OK), ("MULTI", OK), (["INCR", key], QUEUED), *[(bad, ERR)] * bool(bad)],
+        (
+            ["EXEC", *[word for words, _ in chosen for word in words]],
+            Error(b"EXECABORT") if bad else runs and [2] or None,
+        ),
+        (["GET", key], b"2" if runs else b"1"),
+        needs_calm=True,
+    )
+
+
+async def block(visitor, chance) -> None:
+    """Blocked clients are served in their order, except those that have left, were let go, or have waited enough."""
+    world, pusher, key, waiting = visitor.world, await visitor.connect(), visitor.key("jobs"), []
+    if pusher.id <= UNBLOCKED_IDS:
+        return
+    await visitor.expect(pusher, (["DEL", key], ANY))
+    for _ in range(3):
+        connection, fate = (
+            await visitor.connect(),
+            chance.choice(["stays"] * 3 + ["leaves", "TIMEOUT", "ERROR", "ends"]),
+        )
+        command = ["BLPOP", visitor.key("none"), key, 0.05 if fate == "ends" else 0]
+        began_s, replies = (
+            world.now,
+            world.spawn(connection.ask([command], foreseen=(LOST if fate == "leaves" else b"UNBLOCKED",))),
+        )
+        await visitor.until_run(connection)
+        if fate == "stays":
+            waiting.append(connection)
+        elif fate == "leaves":
+            await visitor.expect(pusher, (f"CLIENT KILL ID {connection.id}", 1), needs_calm=True)
+        else:
+            if fate != "ends":
+                await visitor.expect(pusher, (f"CLIENT UNBLOCK {connection.id} {fate}", 1), needs_calm=True)
+            [reply] = await replies
+            is_timely = fate != "ends" or 0.049 <= world.now - began_s < LATE_S
+            is_right = isinstance(reply, Error) if fate == "ERROR" else reply is None
+            visitor.require(is_right and is_timely, f"{fate}: {reply} after {world.now - began_s} s", needs_calm=True)
+    jobs = [b"%d" % number for number in range(4)]
+    steps = (["RPUSH", key, *jobs], len(jobs)), (["LRANGE", key, 0, -1], jobs[len(waiting) :])
+    await visitor.expect(pusher, *steps, needs_calm=True)
+    for connection, job in zip(waiting, jobs, strict=False):
+        await world.until(lambda each=connection: "waits" * bool(each.unanswered()), LATE_S)
+        reply = connection.requests[-1].reply
+        visitor.require(reply == [key, job], f"BLPOP gives {reply}, not {job}", needs_calm=True)
+
+
+async def listen(visitor, chance) -> None:
+    """A message reaches each subscription that matches it, and no other."""
+    publisher, stem = await visitor.connect(), visitor.key(f"{visitor.steps}:")
+    protocols = {await visitor.connect(resp): resp for resp in (chance.choice([2, 3]), chance.choice([2, 3]))}
+    subscriptions: dict = {each: set() for each in protocols}
+    for _ in range(6):
+        listener, kind = chance.choice(list(protocols)), chance.choice(["", "", "P", "S"])
+        name, own = stem + chance.choice([b"*", b"[x]"] if kind == "P" else [b"x", b"y"]), subscriptions[listener]
+        verb = f"{kind}{'UN' * (chance.random() < (0.7 if (kind, name) in own else 0.1))}SUBSCRIBE"
+        (own.discard if "UN" in verb else own.add)((kind, name))
+        count = sum((each == "S") == (kind == "S") for each, _ in own)
+        await visitor.expect(listener, ([verb, name], [verb.lower().encode(), name, count]), needs_calm=True)
+    due: dict = {each: [] for each in protocols}
+    for verb, channel in [("PUBLISH", stem + b"x"), ("PUBLISH", stem + b"y"), ("SPUBLISH", stem + b"x")]:
+        reached = [
+            (listener, [f"{kind.lower()}message".encode(), *[name] * (kind == "P"), channel, b"m"])
+            for listener, own in subscriptions.items()
+            for kind, name in own
+            if (kind == "S") == (verb == "SPUBLISH") and fnmatchcase(channel, name)
+        ]
+        await visitor.expect(publisher, ([verb, channel, "m"], len(reached)), needs_calm=True)
+        for listener, message in reached:
+            due[listener].append(message)
+    for listener, resp in protocols.items():
+        is_confined = resp == 2 and subscriptions[listener]
+        await visitor.expect(
+            listener, ("ECHO x", Error(b"ERR Can't execute") if is_confined else b"x"), needs_calm=True
+        )
+        is_right = sorted(listener.pushes) == sorted(due[listener])
+        visitor.require(is_right, f"{listener.pushes} came, not {due[listener]}", needs_calm=True)
+
+
+async def get_events(visitor, chance) -> None:
+    listener, writer, key = await visitor.connect(), await visitor.connect(), visitor.key("noted")
+    await visitor.expect(writer, (["DEL", key], ANY))
+    await visitor.expect(
+        listener, (["PSUBSCRIBE", b"__keyspace@0__:" + key], ANY), ("SUBSCRIBE __keyevent@0__:hset", ANY)
+    )
+    await visitor.expect(writer, (["HSET", key, "f", "v"], ANY), (["HDEL", key, "g"], ANY), (["HDEL", key, "f"], ANY))
+    await visitor.expect(listener, ("PING", ANY))
+    events = [each[-1] for each in listener.pushes if key in b"".join(each)]
+    [(_, classes)] = await visitor.expect(writer, ("CONFIG GET notify-keyspace-events", ANY))
+    due = [b"hset", key, b"hdel", b"del"] * (b"A" in classes)
+    visitor.require(events == due, f"{events} came, not {due}", needs_calm=True)
+
+
+async def cache(visitor, chance) -> None:
+    """Two clients learn of the changes of the keys that their modes of tracking cover, and of no others."""
+    keys, writer = [visitor.key(f"cached:{name}") for name in "xyz"], await visitor.connect()
+    await visitor.expect(writer, (["MSET", *[word for key in keys for word in (key, "v")]], OK))
+    trackers = []
+    for _ in range(2):
+        tracker = receiver = await visitor.connect()
+        mode, has_no_loop = chance.choice(["", "", "OPTIN", "OPTOUT", "BCAST"]), chance.random() < 0.4
+        words = ["CLIENT", "TRACKING", "on", *mode.split(), *["NOLOOP"] * has_no_loop]
+        if chance.random() < 0.3:
+            receiver = await visitor.connect(2)
+            await visitor.expect(receiver, ("SUBSCRIBE __redis__:invalidate", ANY))
+            words += ["REDIRECT", receiver.id]
+        covered = {*chance.sample(keys, 2)} if mode == "BCAST" else set()
+        steps = [(words + [word for key in sorted(covered) for word in ("PREFIX", key)], OK)]
+        for read in (chance.sample(keys, 1), chance.sample(keys, 2)):
+            is_marked = mode.startswith("OPT") and chance.random() < 0.5
+            steps += [(f"CLIENT CACHING {'yes' if mode == 'OPTIN' else 'no'}", OK)] * is_marked
+            steps.append((["GET" if len(read) == 1 else "MGET", *read], ANY))
+            covered |= {*read} if mode != "BCAST" and is_marked == (mode == "OPTIN") else set()
+        if chance.random() < 0.15:
+            steps.append(("CLIENT TRACKING off", OK))
+            covered = set()
+        await visitor.expect(tracker, *steps)
+        trackers.append((tracker, receiver, covered, has_no_loop))
+    writers = {key: chance.choice([writer, writer, trackers[0][0]]) for key in chance.sample(keys, 2)}
+    for key, connection in writers.items():
+        await visitor.expect(connection, (["SET", key, "w"], OK))
+    forgets = writer.witness.engine.config.int("tracking-table-max-keys") < 100
+    for tracker, receiver, covered, has_no_loop in trackers:
+        await visitor.expect(receiver, ("PING", ANY), ("PING", ANY))
+        told = {key for each in receiver.pushes for key in each[-1] or keys}
+        due = {key for key in covered & writers.keys() if not (has_no_loop and writers[key] is tracker)}
+        is_right = due <= told <= (covered if forgets else due)
+        visitor.require(is_right, f"{sorted(told)} are invalidated, not {sorted(due)}", needs_calm=True)
+
+
+async def find_clients(visitor, chance) -> None:
+    """The filters of CLIENT LIST and CLIENT KILL."""
+    asker, traits = await visitor.connect(), {}
+    for _ in range(3):
+        connection, name, library = await visitor.connect(), *chance.choices(["one", "two"], k=2)
+        database, flags = chance.randrange(visitor.plan.databases), chance.choice("NePT")
+        command = {"N": "PING", "e": "CLIENT NO-EVICT on", "P": "SUBSCRIBE quiet", "T": "CLIENT NO-TOUCH on"}[flags]
+        steps = [f"CLIENT SETNAME {name}", f"CLIENT SETINFO LIB-NAME {library}", f"SELECT {database}", command]
+        await visitor.expect(connection, *[(each, ANY) for each in steps])
+        address, kind = connection.transport.getHost(), "pubsub" if flags == "P" else "normal"
+        traits[connection] = {"NAME": name, "LIB-NAME": library, "DB": database, "FLAGS": flags, "TYPE": kind}
+        traits[connection] |= {"ADDR": f"{address.host}:{address.port}", "IP": address.host, "USER": "operator"}
+    for verb in ("LIST", "LIST", "KILL"):
+        words, found, model = ["ID", *[each.id for each in traits]], list(traits), chance.choice([*traits.values()])
+        for trait in chance.sample(list(model), chance.choice([1, 1, 2])):
+            is_negated = chance.random() < 0.3
+            words += ["NOT-" * is_negated + trait, model[trait]]
+            found = [each for each in found if (traits[each][trait] == model[trait]) != is_negated]
+        [reply] = await visitor.expect(asker, (["CLIENT", verb, *words], ANY))
+        ids = [int(line.split()[0][3:]) for line in reply.removeprefix(b"txt:").splitlines()] if verb == "LIST" else []
+        is_right = ids == [each.id for each in found] if verb == "LIST" else reply == len(found)
+        visitor.require(is_right, f"CLIENT {verb} {words} gives {reply}", needs_calm=True)
+    for connection in traits:
+        await visitor.expect(connection, ("ECHO x", LOST if connection in found else b"x"), needs_calm=True)
+
+
+async def reset(visitor, chance) -> None:
+    connection, other, key = await visitor.connect(), await visitor.connect(), visitor.key("watched")
+    states = ["CLIENT SETNAME old", "CLIENT NO-EVICT on", "CLIENT NO-TOUCH on", "CLIENT TRACKING on", ["WATCH", key]]
+    states = [
+        *chance.sample(states, 3),
+        f"SELECT {visitor.plan.databases - 1}",
+        chance.choice(["MULTI", "SUBSCRIBE x"]),
+    ]
+    await visitor.expect(connection, *[(each, ANY) for each in states], ("RESET", b"RESET"))
+    await visitor.expect(other, (["SET", key, "v"], OK))
+    [line] = await visitor.expect(other, (f"CLIENT LIST ID {connection.id}", ANY))
+    fresh = {b"name=", b"db=0", b"sub=0", b"multi=-1", b"flags=N", b"resp=2", b"user=default", b"watch=0"}
+    visitor.require(fresh <= {*line.split()}, f"RESET leaves {line}", needs_calm=True)
+    has_password = bool(other.witness.engine.config.text("requirepass"))
+    await visitor.expect(connection, ("ECHO x", Error(b"NOAUTH") if has_password else b"x"), needs_calm=True)
+
+
+async def end_badly(visitor, chance) -> None:
+    """What comes before the end of a connection is answered, and nothing after it runs."""
+    connection = await visitor.connect()
+    ends = [(b"QUIT\r\n", OK), (b"*1\r\n:1\r\n", Error(b"ERR Protocol")), (b"POST / HTTP/1.1\r\n", LOST)]
+    data, reply = chance.choice(ends)
+    await visitor.expect(connection, ((b"eCHo 'a b'\r\n", [b"eCHo", b"a b"]), b"a b"))
+    await visitor.expect(connection, ((data, [b"QUIT"]), reply), ("ECHO x", LOST))
+
+
+async def filter_documents(visitor, chance) -> None:
+    """An index with a filter, whose documents have scores and payloads; often a cursor is open on it."""
+    connection, index, documents = await visitor.connect(), visitor.name, {}
+    keys = [visitor.key(f"sheet:{name}") for name in "wxyz"]
+    options = ["FILTER", "@n>1", "SCORE_FIELD", "s", "PAYLOAD_FIELD", "p", "LANGUAGE_FIELD", "l"]
+    await connection.ask([["FT.DROPINDEX", index], ["DEL", *keys]])
+    definition = [
+        "FT.CREATE",
+        index,
+        "PREFIX",
+        1,
+        visitor.key("sheet:"),
+        *options,
+        "SCHEMA",
+        "n",
+        "NUMERIC",
+        "t",
+        "TEXT",
+    ]
+    await visitor.expect(connection, (["DEL", *keys], ANY), (definition, OK), needs_calm=True)
+    for number in range(8):
+        key, other = chance.sample(keys, 2)
+        if key in documents and chance.random() < 0.4:
+            command, documents[other] = ["RENAME", key, other], documents.pop(key)
+        else:
+            pools = {"n": [1, 2, 3, 3], "s": [0.25, 0.5, "x"], "p": ["one", "two"], "l": ["english", "german"]}
+            documents[key] = {name: chance.choice(pool) for name, pool in pools.items()} | {"t": "running"}
+            command = ["HSET", key, *[word for pair in documents[key].items() for word in pair]]
+        await visitor.expect(connection, (command, ANY), needs_calm=True)
+        if number == 3 and chance.random() < 0.5:
+            await visitor.expect(connection, (f"FT.AGGREGATE {index} * WITHCURSOR COUNT 1", ANY), needs_calm=True)
+    query = chance.choice(["*", "run"])  # only English has that stem
+    search = f"FT.SEARCH {index} {query} NOCONTENT WITHSCORES WITHPAYLOADS SCORER DOCSCORE"
+    [reply, _] = await visitor.expect(connection, (search, ANY), (["FT.DROPINDEX", index], OK), needs_calm=True)
+    rows = map(fields_of, fields_of(reply)[b"results"])
+    found = {row[b"id"]: (float(row[b"score"]), row[b"payload"].decode()) for row in rows}
+    due = {
+        key: (1.0 if each["s"] == "x" else each["s"], each["p"])
+        for key, each in documents.items()
+        if each["n"] > 1 and (query == "*" or each["l"] == "english")
+    }
+    visitor.require(found == due, f"{query} finds {found}, not {due}", needs_calm=True)
+
+
+async def idle(visitor, chance) -> None:
+    timeout_s = int(visitor.site.settings["timeout"])
+    visitor.leave(await visitor.connect(), timeout_s - 0.2, "timeout")
+
+
+async def read_nothing(visitor, chance) -> None:
+    """A subscriber passes the soft or the hard limit of its output, or else maxmemory-clients."""
+    publisher, listener, channel = await visitor.connect(), await visitor.connect(), visitor.key(f"{visitor.steps}")
+    await visitor.expect(listener, (["SUBSCRIBE", channel], ANY))
+    listener.stop_reading()
+    if visitor.site.settings["client-output-buffer-limit"] == "pubsub 0 0 0":
+        size, after_s = 800_000, 0
+    else:
+        size, after_s = chance.choice([(30_000, 1), (100_000, 0)])
+    await visitor.expect(publisher, *[(["PUBLISH", channel, b"x" * (size // 10)], ANY)] * 10)
+    visitor.leave(listener, after_s - 0.5, f"{size} unread bytes")
+    if after_s == 0:
+        await visitor.world.sleep(0.5)
+        visitor.require(listener.is_lost, f"a client keeps {size} unread bytes", needs_calm=True)
+
+
+async def send_too_much(visitor, chance) -> None:
+    """A transaction passes client-query-buffer-limit or maxmemory-clients."""
+    connection, piece = await visitor.connect(), ["ECHO", b"x" * 100_000]
+    await visitor.expect(connection, ("MULTI", OK), (piece, QUEUED))
+    replies = await connection.ask([piece] * 11, foreseen=(LOST,))
+    if any(isinstance(each, Error) and each != LOST for each in replies):
+        raise DisturbedError
+    visitor.require(replies[-1] == LOST, "a client queues 1.2 MB")
+
+
+def visits_of(site) -> list:
+    found = [mute, watch, watch, transact, block, listen, get_events, cache, find_clients, reset, end_badly]
+    found += [use_rights] * 3 + [filter_documents] * (not site.is_cluster) * (1 + 8 * ("doc" in site.plan.aim.kinds))
+    found += [watch_flush] * ("flushes" in site.plan.features and not site.is_cluster)
+    return found + [idle, read_nothing, send_too_much] * ("client-limits" in site.plan.features)
