@@ -132,7 +132,10 @@ class ServerReplication(Replication):
         self._become_replica(host, port)
         if self.group is not None:
             self.group.following()
-        self.primary.cut_all()
+        # Without its link, the target of a FAILOVER may refuse all commands (replica-serve-stale-data).  The replicas
+        # are cut when it has given us the new replication ID.
+        if self.group is not None or not self.failover.is_on():
+            self.primary.cut_all()
         self._unblock_all(UNBLOCKED)
         self.primary_link.connect()
         for listener in self.on_role_changed:

@@ -182,6 +182,20 @@ def test_failover_holds_writes_and_refuses_them_after_the_change_of_roles(world:
     assert replica.info("sync_full", "stats") == "0"
 
 
+def test_failover_reaches_a_replica_that_serves_no_stale_data(world: World, pair: tuple[Node, Node]):
+    primary, replica = pair
+    other = world.add(7003).start()
+    other.follow(primary)
+    world.run_until(other.is_in_step)
+    replica.call("CONFIG", "SET", "replica-serve-stale-data", "no")
+    assert primary.call("FAILOVER", "TO", "10.0.0.1", 7002) == b"+OK\r\n"
+    world.run(3)
+    assert replica.call("SET", "k", "v") == b"+OK\r\n"
+    world.run(1)
+    assert primary.call("GET", "k") == other.call("GET", "k") == b"$1\r\nv\r\n"
+    assert other.replication.replication_id() == replica.replication.replication_id()
+
+
 def test_failover_to_promotes_the_named_replica(world: World, pair: tuple[Node, Node]):
     primary, _ = pair
     other = world.add(7003).start()

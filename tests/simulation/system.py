@@ -87,6 +87,7 @@ class SystemCalls:
 
     def __init__(self, process) -> None:
         self._process, self._disk = process, process.machine.disk
+        #: The files that are open for appending.  As on Linux, only a sync of that descriptor must report a failure.
         self._paths: dict[int, str] = {}
 
     @contextmanager
@@ -127,7 +128,7 @@ class SystemCalls:
         self._begin("open")
         is_new = flags & os.O_CREAT and not os.path.exists(path)
         descriptor = self._process.own(posix.open(path, flags, mode))
-        self._paths[descriptor] = os.path.abspath(path)
+        self._paths[descriptor] = os.path.abspath(path) if flags & os.O_APPEND else ""
         if is_new:
             self._disk.note_names(os.path.dirname(os.path.abspath(path)))
         if is_new or flags & os.O_TRUNC:
