@@ -146,6 +146,7 @@ class ServerProcess(OrderedService):
         """Cancel a shutdown that waits for replicas; returns whether there was one."""
         replication = self.engine.role.replication
         was_waiting = replication is not None and replication.stop_waiting_for_replicas()
+        self._was_signalled = False
         waiting, self._waiting = self._waiting, []
         for each in waiting:
             each.callback(error(b"Errors trying to SHUTDOWN. Check logs."))
@@ -402,7 +403,6 @@ class ServerProcess(OrderedService):
         if not self._save_for_stop(save, is_forced) and not is_forced:
             advice = "Try again when the AOF is written." if needs_time else "Another signal ends it without saving."
             self.server.log("warning", f"Errors trying to shut down the server, check the logs. {advice}")
-            self._was_signalled = False
             self._could_not_stop = not needs_time
             self._cancel_shutdown()
             return

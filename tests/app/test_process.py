@@ -714,6 +714,15 @@ def test_a_second_signal_does_not_wait_for_replicas(start: Start) -> None:
     assert process.reactor.stops == 1
 
 
+def test_a_signal_after_an_aborted_shutdown_waits_for_replicas_again(start: Start) -> None:
+    process = start("--port", "0", "--save", "")
+    Lagging(process)
+    process.handle_signal(signal.SIGTERM)
+    process.server.engine.process.abort_shutdown()
+    process.handle_signal(signal.SIGTERM)
+    assert process.reactor.stops == 0
+
+
 def test_the_log_names_directives_without_effect_once(start: Start, tmp_path: Path) -> None:
     process = start("--io-threads", "4", "--search-workers", "4", "--save", "")
     process.privilegedStartService()

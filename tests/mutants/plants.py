@@ -59,9 +59,12 @@ def name_of(change: Change) -> str:
 
 def plants_of(seed: int) -> Iterator[tuple[str, Change]]:
     """For one subject after the other.  Each plant has its own numbers, so a mend in one file changes few others."""
+    drawn = set()
     for number, subject in enumerate(cycle(SUBJECTS)):
         chance, paths, change = Random(f"{seed} {number}"), files_of(subject), None
         while change is None:
             [path] = chance.choices(paths, [path.stat().st_size // 2000 for path in paths])
             change = _draw(path, chance)
-        yield subject, change
+        if change not in drawn:
+            drawn.add(change)
+            yield subject, change

@@ -13,12 +13,14 @@ import sys
 from itertools import islice
 from pathlib import Path
 
-from mutants.subjects import HARMLESS, SUBJECTS
+from mutants.subjects import HARMLESS, PROFILES, SUBJECTS
 from simulation.findings import FINDINGS
 
 ROOT = Path(__file__).resolve().parents[2]
 #: New seeds are run and saved in so many at a time.
 BATCH = 12
+#: The share of a plant's time that each profile of one protocol gets.
+PROFILE_SHARE = 0.15
 
 
 def parse_options() -> argparse.Namespace:
@@ -70,20 +72,29 @@ class Measurement:
             self._save(key, simulate(words, package))
         return self.results[key]
 
-    def _search(self, choice: list[str], plant: list[str]) -> dict:
+    def _search(self, choice: list[str], plant: list[str], cpu_s: float) -> dict:
         first, spent_s = 1, 0
         while True:
-            result = simulate([f"{first}-2000", f"--cpu-s={self.options.cpu_s - spent_s}", *plant, *choice])
+            result = simulate([f"{first}-2000", f"--cpu-s={cpu_s - spent_s}", *plant, *choice])
             spent_s = result["cpu_s"] = spent_s + result["cpu_s"]
             if not result["failures"] or not self._seeds([result["failures"][0][0], *choice])["failures"]:
                 return result
             print(f"Seed {result['failures'][0][0]} with {shlex.join(choice)} fails without a plant")
             first = int(result["failures"][0][0]) + 1
 
-    def finds(self, name: str, choice: list[str], plant: list[str]) -> bool:
+    def _search_all(self, choice: list[str], plant: list[str], profiles) -> dict:
+        share_s = self.options.cpu_s * PROFILE_SHARE
+        result = self._search(choice, plant, self.options.cpu_s - share_s * len(profiles))
+        for profile in profiles:
+            if not result["failures"]:
+                further = self._search([f"--profile={profile}"], plant, share_s)
+                result |= {"failures": further["failures"], "cpu_s": result["cpu_s"] + further["cpu_s"]}
+        return result
+
+    def finds(self, name: str, choice: list[str], plant: list[str], profiles=()) -> bool:
         key = shlex.join(plant)
         if key not in self.results or (self.options.again and not self.results[key]["failures"]):
-            self._save(key, self._search(choice, plant))
+            self._save(key, self._search_all(choice, plant, profiles))
         result = self.results[key]
         if result["failures"]:
             print(f"found in {result['cpu_s']} s: {name}\n    {result['failures'][0][1]}", flush=True)
@@ -101,7 +112,9 @@ class Measurement:
         harmless = {name for names in HARMLESS.values() for name in names}
         plants = islice((each for each in plants_of(seed) if name_of(each[1]) not in harmless), count)
         found = sum(
-            self.finds(name_of(change), [f"--aims={SUBJECTS[subject][1]}"], ["--change", *change])
+            self.finds(
+                name_of(change), [f"--aims={SUBJECTS[subject][1]}"], ["--change", *change], PROFILES.get(subject, ())
+            )
             for subject, change in plants
         )
         return f"{found} of {count} plants of the seed {seed} were found"

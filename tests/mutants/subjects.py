@@ -2,17 +2,19 @@
 
 #: For each subject: patterns of its files, and the aims of the seeds that look for a bug in them.
 SUBJECTS = {
-    "dispatch": ("dispatch/**/*.py", "anything,eviction,anything,promotions,anything,full-queues"),
+    "dispatch": ("dispatch/**/*.py", "clients,anything,eviction,clients,promotions,full-queues,indexes"),
     "persistence": ("persistence/**/*.py", "disks,patches,disks,anything,full-queues"),
     "segments": ("keyspace/segments/**/*.py", "patches,pages,full-queues,cold-replicas,anything"),
     "paging": ("datatypes/paging/*.py **/paged_list.py **/page_*.py **/sealing.py", "pages"),
-    "replication": ("replication/**/*.py", "deposed,anything,promotions,cold-replicas"),
+    "replication": ("replication/**/*.py", "deposed,promotions,anything,cold-replicas,deposed"),
     "migration": (
         "cluster/migration/*.py cluster/ownership/*.py **/slot_form.py **/slot_view.py",
         "moves,moves,shards",
     ),
     "indexing": ("modules/search/ft/indexing/*.py", "indexes,indexes,shards"),
 }
+#: The profiles of one protocol that look for its bugs too.
+PROFILES = {"replication": ["takeovers", "histories"], "migration": ["handovers"]}
 #: These files are outside of the simulation: programs, reports, and the protocols of other servers and releases.
 LEFT_OUT = [
     *("checks/*", "history/*", "stats/*", "info.py", "diagnosis.py", "remedies.py", "upgrades.py", "other_readers.py"),
@@ -22,6 +24,18 @@ LEFT_OUT = [
 HARMLESS = {
     "The script gets the same refusal in other words.": [
         "routing.py: if refusal.message == ONLY_READS:  =>  if False:"
+    ],
+    "It costs only time: a read of one more page, or indexing at the next start.": [
+        "queues.py: return extent.end - extent.first == 1 and extent.size > MAX_OPEN_BYTES  =>  "
+        "return extent.end + extent.first == 1 and extent.size > MAX_OPEN_BYTES",
+        "snapshots.py: self.index_files.request()  =>  pass",
+    ],
+    "It changes only a statistic, or a line of the log.": [
+        "page_cache.py: self.misses += 1  =>  pass",
+        "start_files.py: if not wants_log:  =>  if False:",
+    ],
+    "The start that it keeps is still right.": [
+        "paged_list.py: self._forget(max(place - 1, 0))  =>  self._forget(max(place - 0, 0))"
     ],
     "The rules after it merge an empty segment too, only later.": ["merging.py: if empty:  =>  if False:"],
 }

@@ -157,9 +157,14 @@ class Connection(Protocol):
 
     def _is_message(self, reply) -> bool:
         """Only visitors subscribe with RESP2, where a message is an array."""
+        if not isinstance(reply, Push if not self.id else list) or not reply:
+            return False
+        if reply[0] == b"sunsubscribe":  # also sent unasked, when the slot of the channel has moved
+            request = self.unanswered()
+            return request is None or request.argv != [b"SUNSUBSCRIBE", reply[1]]
         if isinstance(reply, Push):
             return not reply[0].endswith(b"subscribe")
-        return bool(self.id) and isinstance(reply, list) and reply[:1] in ([b"message"], [b"pmessage"], [b"smessage"])
+        return reply[0] in (b"message", b"pmessage", b"smessage")
 
     def _answer(self, request: Request, reply, raw: bytes) -> None:
         request.reply = reply

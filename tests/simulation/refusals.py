@@ -23,6 +23,7 @@ SHOWN_STATES = {
     b"not allowed while failing over|FAILOVER already in progress": b"master_failover_state:(?!no-failover)",
     b"Target node is not a|only replicate a master": b"ID \\S+ (myself,)?slave",
     b"Slot ranges in migrations overlap|already migrating|[Oo]verlapping": b"EXPORT|IMPORT|\\[\\d+-",
+    b"must be STABLE": b"\\[\\d+-",
     b"another ASM task": rb"\nstate\r\n.*\n(?!success|completed|failed|cancel)",
     b"never had its primary's data": b"master_link_status:down",
 }
@@ -81,10 +82,12 @@ def _replica_was_apart(case: Case) -> bool:
 
 
 @proves(rb"have not confirmed|primary has changed during|cannot take over|[Tt]akeover|This member is running")
+@proves(rb"^NOQUORUM This replica was not promoted", is_first=True)
 def _group_was_not_whole(case: Case) -> bool:
     return case.site.is_synchronous and _replica_was_apart(case)
 
 
+@proves(rb"slot has no owner|slots belong to different source")
 @proves(rb"not the owner of hash slot|already the owner|not served by this node|is served by this node|span multiple")
 def _nodes_disagreed_on_owner(case: Case) -> bool:
     """The operator takes the owner from the nodes that serve the slot, but the bus spreads a new one later."""

@@ -1,5 +1,6 @@
 """The ways in which an operator moves slots."""
 
+import re
 from itertools import groupby
 
 from miniredis.keyspace.slots import COMING, LEAVING, OURS, SLOTS, key_slot
@@ -71,9 +72,20 @@ async def _move(site, chance, source, slots: set[int], way) -> None:
         await _see_through(site, areas, source, target, began_s)
         if len(slots) > 1 and site.owners_of(areas[0]) == [target]:
             world.reach("a range of slots moves")
+        if site.owners_of(areas[0]) == [target] and not is_drain:
+            await site.demand(lambda: _unreported(site, way, source, target), MOVE_S)
     if way is _by_target:  # it would try again for ever
         await site.insist(target, "CLUSTER", "MIGRATION", "CANCEL", "ALL")
     site.is_moving = False
+
+
+def _unreported(site, way, source, target) -> str:
+    """The operator who has begun a move must learn that it has succeeded."""
+    if way is _by_keys or site.had(OUTAGES):
+        return ""
+    asked, question = (source, "GETSLOTMIGRATIONS") if way is _by_source else (target, "MIGRATION STATUS ALL")
+    states = re.findall(rb"\nstate\r\n.*\n(.*)\r", asked.peek(f"CLUSTER {question}"))
+    return "" if {b"success", b"completed"} & {*states[:1], *states[-1:]} else f"{asked} reports a move as {states}"
 
 
 async def _see_through(site, areas: list[int], source, target, began_s: float) -> None:

@@ -124,10 +124,10 @@ class Visitor(Client):
                 raise DisturbedError
             await self.world.sleep(max(self.site.network.delay_s, (self.world.now - self._began_s) / 8))
 
-    def leave(self, connection: Connection, after_s: float, reason: str) -> None:
-        """The server must close this connection, but not within that time."""
+    def leave(self, connection: Connection, earliest_s: float, reason: str) -> None:
+        """The server must close this connection, but not before that time."""
         self._opened.remove(connection)
-        self._leftovers.append(Leftover(connection, self.world.now + after_s, reason))
+        self._leftovers.append(Leftover(connection, earliest_s, reason))
 
     def audit(self) -> str:
         for connection, earliest_s, reason in self._leftovers:

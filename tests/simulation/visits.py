@@ -290,8 +290,8 @@ async def filter_documents(visitor, chance) -> None:
 
 
 async def idle(visitor, chance) -> None:
-    timeout_s = int(visitor.site.settings["timeout"])
-    visitor.leave(await visitor.connect(), timeout_s - 0.2, "timeout")
+    earliest_s = visitor.world.now + int(visitor.site.settings["timeout"]) - 0.01
+    visitor.leave(await visitor.connect(), earliest_s, "timeout")
 
 
 async def read_nothing(visitor, chance) -> None:
@@ -303,8 +303,9 @@ async def read_nothing(visitor, chance) -> None:
         size, after_s = 800_000, 0
     else:
         size, after_s = chance.choice([(30_000, 1), (100_000, 0)])
+    earliest_s = visitor.world.now + after_s - 0.01
     await visitor.expect(publisher, *[(["PUBLISH", channel, b"x" * (size // 10)], ANY)] * 10)
-    visitor.leave(listener, after_s - 0.5, f"{size} unread bytes")
+    visitor.leave(listener, earliest_s, f"{size} unread bytes")
     if after_s == 0:
         await visitor.world.sleep(0.5)
         visitor.require(listener.is_lost, f"a client keeps {size} unread bytes", needs_calm=True)
