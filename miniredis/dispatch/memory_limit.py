@@ -29,6 +29,7 @@ from miniredis.commands.declaration import DENYOOM, Command
 from miniredis.config.config import Config
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.calls import Call
 from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
@@ -64,6 +65,8 @@ DATA_LIMIT_ON_DISK: Final = ProblemKind(
     "Run the consumers, delete keys, or provide more of the room that the cause names.",
     expiry_ms=10_000,
 )
+#: A script that consumes may pass a limit by this part of it.
+GROWTH_PART: Final = 32
 
 
 class RoomPolicy:
@@ -170,6 +173,11 @@ class MemoryLimit(Rule):
 
     def is_exceeded(self) -> bool:
         return 0 < self._bound < self._counted()
+
+    def keeps_adding(self, calls: list[Call]) -> bool:
+        """At the limit: whether these calls have a script that passes as a consumer, but only makes the data grow."""
+        allowance = min(self._bound, self._disk_limit or self._bound) // GROWTH_PART
+        return self.producers.keeps_adding(calls, self._counted() - self._bound, allowance)
 
     def refusal(self) -> ReplyError:
         if self._disk_limit > 0 and self.room is not None and self.room.disk_excess() > 0:

@@ -15,6 +15,7 @@ persistence/checkpoints/room.py decides when room is short.
 
 from __future__ import annotations
 
+import re
 from enum import Enum
 from typing import Final
 
@@ -22,7 +23,8 @@ from miniredis.commands.declaration import DENYOOM, WRITE, Command
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.dispatch.calls import Call
 from miniredis.dispatch.clients.clients import ClientTable
-from miniredis.dispatch.retries import Retries
+from miniredis.dispatch.registry import CommandTable
+from miniredis.dispatch.retries import Origin, Retries
 from miniredis.dispatch.workers import VERDICT_MS, Workers
 from miniredis.formats.crc64 import crc64
 
@@ -36,6 +38,10 @@ MIN_SCHEDULE: Final = 16
 MAX_NEW_KEYS: Final = 8
 #: At a limit, a script that consumes may have arguments of so many bytes.  More would be data that it stores.
 MAX_BOOKKEEPING_BYTES: Final = 4096
+#: A heartbeat has a name of at most so many bytes, and its set so many more members than there are clients.
+MAX_HEARTBEAT_BYTES: Final = 128
+MAX_HEARTBEATS: Final = 1024
+_QUOTED_WORD: Final = re.compile(rb"[\"'](\w+)[\"']")
 QUEUE_GROUPS: Final = ("list", "stream", "sorted_set")
 
 
@@ -116,6 +122,10 @@ class Producers:
         #: Set while room is short, and for a while after that: `note_request` then wants all writes.
         self.is_watching = False
         self._watch_until_ms: int = 0
+        #: While the limit is reached: the bytes that each shape has added; the last shape, and the excess before it.
+        self._growth: dict[int, int] = {}
+        self._last_shape: int | None = None
+        self._last_excess: int = 0
 
     def note_shortage(self, is_short: bool) -> None:
         self.is_short = is_short
@@ -138,7 +148,7 @@ class Producers:
             return None
         if is_first_try:
             jobs = [call.argv[-1] for call in calls if call.command.footprint.pushes]
-            workers.note_push(client_id, is_retry=len(jobs) == 1 and self.retries.claim(jobs[0]))
+            workers.note_push(client_id, self.retries.claim(jobs[0]) if len(jobs) == 1 else Origin.UNKNOWN)
         return workers.share_of(client_id)
 
     def _role_of(self, call: Call) -> Role:
@@ -173,6 +183,29 @@ class Producers:
             if role is not Role.UNKNOWN and not (role is Role.CONSUMER and is_small):
                 return True
         return False
+
+    def keeps_adding(self, calls: list[Call], excess: int, allowance: int) -> bool:
+        """Whether a script that seems to consume has added more than its allowance since the limit was reached."""
+        growth, last = self._growth, self._last_shape
+        if last is not None:
+            growth[last] = max(growth.get(last, 0) + excess - self._last_excess, 0)
+        shapes = [_shape_of(call.argv) for call in calls if self._role_of(call) is Role.CONSUMER]
+        is_spent = any(growth.get(shape, 0) > allowance for shape in shapes)
+        self._last_shape, self._last_excess = shapes[0] if shapes and not is_spent else None, excess
+        return is_spent
+
+    def note_room(self) -> None:
+        """The limit is not reached."""
+        if self._last_shape is not None or self._growth:
+            self._growth, self._last_shape = {}, None
+
+    def is_heartbeat(self, call: Call, source: bytes, commands: CommandTable) -> bool:
+        """Whether a script that can take jobs only notes that its worker is alive, as some do before all else."""
+        members = _sorted_set_of(call) if len(call.argv) == 4 and len(call.argv[-1]) <= MAX_HEARTBEAT_BYTES else None
+        if members is None or members.size() >= len(self._clients.sessions) + MAX_HEARTBEATS:
+            return False
+        named = [commands.commands.get(word.lower()) for word in _QUOTED_WORD.findall(source)]
+        return any(each is not None and each.group == "list" and _may_remove(each) for each in named)
 
     def learn(self, shape: int, role: Role) -> None:
         """A shape that has ever consumed stays a consumer, although its next call may find the queue empty."""

@@ -1,7 +1,7 @@
 """Recognises the retry of a job by its ID, whatever connection sends it.
 
 A worker may open a connection for its first retry, and a producer may open one after each refusal.  Only the job tells
-them apart: a retry has the ID of a job that was just taken.  So has the next job of a chain.
+them apart: a retry has the ID of a job that was just taken.  So has a job that names its parent.
 
 An *ID* is a long hexadecimal word or a UUID near either end of a job.  Jobs also have the IDs of their producers.  But
 such an ID is in many jobs that are added or taken.  That of a job returns once after each take, and only a few times.
@@ -11,11 +11,14 @@ from __future__ import annotations
 
 import re
 from collections import deque
+from enum import Enum, auto
 from typing import Final
 
 #: The bytes at the start and at the end of a job that are searched; its arguments are usually between them.
 HEAD_BYTES: Final = 256
 TAIL_BYTES: Final = 512
+#: The same for a new job, which may name its parent before a description of its arguments.
+NEW_TAIL_BYTES: Final = 4096
 #: The number of taken jobs that are remembered, and that of their IDs.
 MAX_JOBS: Final = 256
 MAX_IDS: Final = 1024
@@ -25,8 +28,16 @@ MAX_ATTEMPTS: Final = 4
 _ID: Final = re.compile(rb"[0-9a-fA-F][0-9a-fA-F-]{19,63}")
 
 
-def _ends_of(job: bytes) -> bytes:
-    return job if len(job) <= HEAD_BYTES + TAIL_BYTES else job[:HEAD_BYTES] + b" " + job[-TAIL_BYTES:]
+class Origin(Enum):
+    """Where the IDs of a new job say that it comes from."""
+
+    UNKNOWN = auto()
+    WORKER = auto()
+    PRODUCER = auto()
+
+
+def _ends_of(job: bytes, tail: int) -> bytes:
+    return job if len(job) <= HEAD_BYTES + tail else job[:HEAD_BYTES] + b" " + job[-tail:]
 
 
 def _ids_in(ends: bytes) -> list[bytes]:
@@ -43,10 +54,10 @@ class Retries:
         self._attempts: dict[bytes, int] = {}
 
     def note_taken(self, job: bytes) -> None:
-        self._taken.append(_ends_of(job))
+        self._taken.append(_ends_of(job, TAIL_BYTES))
 
-    def claim(self, job: bytes) -> bool:
-        """Whether a job is a retry.  That is true at most once for each take."""
+    def claim(self, job: bytes) -> Origin:
+        """Where a new job comes from.  Each take explains one job."""
         counts = self._counts
         while self._taken:
             for name in _ids_in(self._taken.popleft()):
@@ -54,13 +65,18 @@ class Retries:
                 counts[name] = takes + 1, retries
                 if len(counts) > MAX_IDS:
                     del counts[next(iter(counts))]
-        names, attempts, is_retry = _ids_in(_ends_of(job)), self._attempts, False
+        names, attempts, is_retry = _ids_in(_ends_of(job, NEW_TAIL_BYTES)), self._attempts, False
         for name in names:
             takes, retries = counts.get(name, (0, 0))
-            if takes == retries + 1 and takes <= MAX_TAKES and attempts.get(name, 0) <= MAX_ATTEMPTS:
-                counts[name], is_retry = (takes, takes), True
-        for name in [] if is_retry else names:
+            if retries < takes <= MAX_TAKES and attempts.get(name, 0) <= MAX_ATTEMPTS:
+                counts[name], is_retry = (takes, retries + 1), True
+        if is_retry:
+            return Origin.WORKER
+        origin = Origin.UNKNOWN
+        for name in names:
             attempts[name] = attempts.pop(name, 0) + 1
+            if attempts[name] > MAX_ATTEMPTS:
+                origin = Origin.PRODUCER
             if len(attempts) > MAX_IDS:
                 del attempts[next(iter(attempts))]
-        return is_retry
+        return origin

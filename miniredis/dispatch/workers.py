@@ -8,8 +8,8 @@ request is refused, and that request is the same as a producer's (producers.py).
 - Any other may be a further connection of a worker, since it adds at most one job for each that was taken.
 
 The likelier a worker, the more of the reserve a connection may use for jobs.  A new one gets least, because Celery's
-producers connect again after each refusal, and so escape their verdict.  A job that retries.py recognises gets the
-share of a worker on any connection.
+producers connect again after each refusal, and so escape their verdict.  The job itself may tell more (retries.py):
+a retry gets the share of a worker on any connection, and a job with a producer's ID gets nothing on a new one.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.dispatch.clients.clients import ClientTable
+from miniredis.dispatch.retries import Origin
 
 #: A verdict holds for this time after its last evidence.
 VERDICT_MS: Final = 60_000
@@ -38,8 +39,8 @@ class _Habit:
         self.takes: int = takes
         #: Whether it has added a job to the reserve, or took one.
         self.is_known = False
-        #: Whether the last job that it has tried to add is a retry.
-        self.is_retrying = False
+        #: Of the last job that it has tried to add.
+        self.origin = Origin.UNKNOWN
 
 
 class Workers:
@@ -77,21 +78,23 @@ class Workers:
     def share_of(self, client_id: int) -> int:
         """The eighths of the reserve that a client may use for jobs."""
         habit, now_ms = self._habit_of(client_id), self._clients.keyspace.now_ms
-        if habit.is_retrying:
+        if habit.origin is Origin.WORKER:
             return OF_WORKER
         if now_ms < habit.producer_until_ms:
             return 0
         if now_ms < habit.worker_until_ms:
             return OF_WORKER
+        if habit.origin is Origin.PRODUCER and not habit.is_known:
+            return 0
         if now_ms >= self._active_until_ms:
             return OF_NEW_WITHOUT_WORKERS
         return OF_KNOWN if habit.is_known else OF_NEW
 
-    def note_push(self, client_id: int, is_retry: bool) -> None:
+    def note_push(self, client_id: int, origin: Origin) -> None:
         """A client tries to add a job."""
         habit = self._habit_of(client_id)
-        habit.is_retrying = is_retry
-        if is_retry:
+        habit.origin = origin
+        if origin is Origin.WORKER:
             return
         habit.debt, habit.takes = max(habit.debt - (self._takes - habit.takes), 0) + 1, self._takes
         now_ms = self._clients.keyspace.now_ms

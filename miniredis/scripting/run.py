@@ -45,7 +45,11 @@ class Run:
         self.flags = flags
         self.is_read_only = is_read_only
         self.is_function = False
+        #: The text of a script; empty for a function.
+        self.source: bytes = b""
         self.has_written = False
+        #: Whether its only writes so far were heartbeats at a limit.
+        self._only_beats = False
         self.is_out_of_memory = False
         #: Set while room on disk, or with hot-memory, is short.
         self._watch: ScriptWatch | None = None
@@ -120,20 +124,34 @@ class Run:
             if gates & GATE_REPLICA:
                 raise ReplyError(READ_ONLY_REPLICA)
             engine.admission.rules[GATE_WRITES_REFUSED].apply(self.caller, command, argv)
-        is_stopped = self.is_out_of_memory and not self.flags & ALLOW_OOM and not self.has_written
-        if is_stopped and flags & DENYOOM and not engine.memory_limit.lets_pass(command):
-            raise engine.memory_limit.refusal()
-        if flags & WRITE:
-            watch = self._watch
-            if watch is not None:
-                refusal = engine.memory_limit.producers.disk_refusal
-                if refusal and flags & DENYOOM and not self.has_written and not is_move(command):
-                    raise ReplyError(refusal)
-                watch.note(Call(command, argv, session.context.db))
-            self.has_written = True
+        if flags & WRITE and self._watch is not None:
+            self._admit_while_short(engine, self._watch, Call(command, argv, session.context.db))
+        else:
+            self._demand_room(engine, command)
+            self.has_written = self.has_written or flags & WRITE != 0
         if gates & GATE_CLUSTER and not gates & GATE_PRIMARY_LINK:
             self._admit_slots(engine, session, command, argv)
         return command
+
+    def _has_begun(self) -> bool:
+        return self.has_written and not self._only_beats
+
+    def _demand_room(self, engine: Engine, command: Command) -> None:
+        is_stopped = self.is_out_of_memory and not self.flags & ALLOW_OOM and not self._has_begun()
+        if is_stopped and command.flags & DENYOOM and not engine.memory_limit.lets_pass(command):
+            raise engine.memory_limit.refusal()
+
+    def _admit_while_short(self, engine: Engine, watch: ScriptWatch, call: Call) -> None:
+        """At the limit a heartbeat passes, but it does not count as the first write, after which all others would."""
+        command, producers = call.command, engine.memory_limit.producers
+        may_stop = not self._has_begun() and (self.is_out_of_memory or len(producers.disk_refusal) > 0)
+        is_heartbeat = may_stop and producers.is_heartbeat(call, self.source, engine.commands)
+        if may_stop and not is_heartbeat:
+            self._demand_room(engine, command)
+            if producers.disk_refusal and command.flags & DENYOOM and not is_move(command):
+                raise ReplyError(producers.disk_refusal)
+        watch.note(call)
+        self.has_written, self._only_beats = True, is_heartbeat
 
     def _admit_slots(self, engine: Engine, session: Session, command: Command, argv: list[bytes]) -> None:
         """Check the slots of a command's keys in cluster mode.

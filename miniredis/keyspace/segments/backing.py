@@ -85,6 +85,8 @@ class Backings(KeyStorage):
         #: maxdisk, or 0; and the keys that got a record above it.
         self.disk_limit: int = 0
         self.unfit_keys: list[bytes] = []
+        #: A value is written whole if its pages may have more deleted bytes; 0 for no such bound.
+        self.max_page_waste: int = 0
         self.has_lent = False
         #: Whether the running command may give a value another encoding, which a record keeps although it is no change.
         self.may_convert = False

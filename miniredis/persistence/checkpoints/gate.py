@@ -147,10 +147,13 @@ class DiskGate(Rule):
             shortage = self.refusal or (limit.refusal().message if is_full else room.shortage(eighths=0))
             producers.note_shortage(len(shortage) > 0)
             producers.disk_refusal = self.refusal
+            if not is_full:
+                producers.note_room()
             if shortage:
                 calls = calls_of(session, command, argv)
                 if is_full or self.refusal:
                     is_stopped = producers.is_producer(calls, of_any_queue=False) or producers.has_adding_script(calls)
+                    is_stopped = is_stopped or (is_full and limit.keeps_adding(calls))
                 else:
                     eighths = producers.share_of(session.id, calls, session.retried is None)
                     is_stopped = eighths is not None and len(room.shortage(eighths)) > 0

@@ -48,6 +48,8 @@ from miniredis.resp.errors import ReplyError
 HOT_PART: Final = 8
 #: Producers leave this part of maxmemory and of maxdisk to consumers, and on the disk this part of the data.
 CONSUMERS_PART: Final = 8
+#: Within the reserve, deleted parts of a value and changes of unknown size may each take this part of maxdisk.
+DOUBT_PART: Final = 64
 #: Changes may pass maxmemory or maxdisk by this part, or by MIN_SLACK_BYTES, before they force a checkpoint.
 SLACK_PART: Final = 16
 MIN_SLACK_BYTES: Final = 1 << 16
@@ -107,6 +109,7 @@ class Room(RoomPolicy):
     def apply_limits(self) -> None:
         engine, store = self._engine, self._store
         store.limit, store.disk_limit = engine.config.int("hot-memory"), engine.config.int("maxdisk")
+        store.max_page_waste = 0
         self._grant(store.limit)
         engine.memory_limit.set_disk_limit(store.disk_limit)
         engine.on_take = engine.memory_limit.producers.retries.note_taken if self.has_limits() else None
@@ -227,6 +230,12 @@ class Room(RoomPolicy):
             return True
         if store.disk_limit > 0:
             unknown = store.unrecorded_bytes()
+            is_short = not self._engine.memory_limit.eviction.has_candidates() and (
+                store.recorded_bytes() + unknown > store.disk_limit - store.disk_limit // CONSUMERS_PART
+            )
+            store.max_page_waste = max(store.disk_limit // DOUBT_PART, MIN_SLACK_BYTES) if is_short else 0
+            if 0 < store.max_page_waste < max(unknown, store.freed_page_bytes()):
+                return True
             if min(store.recorded_bytes() + unknown - store.disk_limit, unknown) > _slack(store.disk_limit):
                 return True
         is_uncovered = min(self.excess_of_lists(), store.lists) > _slack(self._engine.memory_limit.limit)

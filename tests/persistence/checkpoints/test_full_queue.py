@@ -387,7 +387,41 @@ def test_a_retry_on_a_new_connection_passes_producers_that_connect_again(begin, 
         taken.append(take())
         fills()
         assert puts(job := taken.pop(0)) and not puts(job)
-    assert figure(server, "disk_data_bytes") < MB * 15 / 16 + 3 * 7000
+    assert figure(server, "disk_data_bytes") < MB * 7 / 8 + 6 * 7000
+
+
+def test_a_broker_that_begins_with_a_heartbeat_consumes_beyond_the_limit_after_a_restart(begin):
+    client = (server := begin(**PLAIN)).client()
+    for number in range(9):
+        send(server, client, QUEUES["script"][0](b"job%d" % number))
+    server.checkpoint()
+    client = (server := begin("copy", maxdisk="100kb", **PLAIN)).client()
+    assert b"OOM" in send(server, client, QUEUES["script"][0](b"late")) and run(server, "HLEN texts") == b":9\r\n"
+    assert b"OOM" in send(server, client, [[b"EVAL", CALL, b"0", b"ZADD", b"alive", b"1", b"other"]])
+    assert [send(server, client, QUEUES["script"][1](b"")) for _ in range(9)] == [b":1\r\n"] * 9
+
+
+def test_jobs_that_leave_a_large_hash_free_their_room_in_the_reserve(begin):
+    client = (server := begin(maxdisk="3mb", **PLAIN)).client()
+    for number in range(MB * 3 * 29 // 32 // len(VALUE)):
+        send(server, client, [[b"HSET", b"texts", b"%d" % number, VALUE]])
+    for number in range(40):  # each is retried
+        replies = send(
+            server, client, [[b"HSET", b"texts", b"r%d" % number, VALUE], [b"HDEL", b"texts", b"%d" % number]]
+        )
+        assert replies == b":1\r\n:1\r\n"
+        server.poll(0.2)
+    assert figure(server, "disk_data_bytes") < 3 * MB * 31 / 32
+
+
+def test_a_script_that_only_seems_to_consume_is_stopped_near_the_limit(begin):
+    client = (server := begin(maxdisk="200kb", **PLAIN)).client()
+    script = b"redis.call('ZREMRANGEBYSCORE', 'z', 0, 0) return redis.call('ZADD', 'z', 1, ARGV[1])"
+    for number in range(200):
+        if b"OOM" in send(server, client, [[b"EVAL", script, b"0", VALUE[number : number + 3000]]]):
+            break
+        server.poll(0.01)
+    assert 50 < number < 100
 
 
 def test_a_script_that_consumes_stores_no_large_value_at_the_limit(begin):

@@ -169,6 +169,8 @@ class PagedForm(CheckpointForm):
         is_exact = not backing.recent.contains(key) and not paged.is_pending
         backing.paged.stop_patch(key)
         head = Head(Kind(kind_line(value, 0, version, b"", has_extension=False)), entry.weight)
+        if last is not None and commands is not None and 0 < self.store.max_page_waste < _waste(last, head, commands):
+            commands = None
         if last is not None and commands is not None and is_exact and _may_follow(last, head):
             head.kind, head.base = last.kind.with_encoding(head.kind.encoding()), last.base
             head.patches = last.patches + ([self._write_new_page(PATCH, [bytes(commands)])] if commands else [])
@@ -201,6 +203,11 @@ def _payload(code: int, body: list[bytes], version: int) -> list[bytes]:
     for part in parts:
         crc = crc64(part, crc)
     return [*parts, crc.to_bytes(8, "little")]
+
+
+def _waste(last: Head, head: Head, commands: bytearray) -> int:
+    """The bytes that a further patch might leave on disk, although they are deleted from the value."""
+    return max(last.base_bytes - head.weight, 0) + last.patch_bytes + len(commands)
 
 
 def _may_follow(last: Head, head: Head) -> bool:
