@@ -34,6 +34,8 @@ class Aim:
     #: The share of the rounds with mishaps, and the time of full load at the beginning of each round.
     mishaps: float = 0.7
     load_s: float = 0.2
+    #: The clients pause so many times longer, which leaves the time of a run to its operations.
+    slowness: float = 1
     #: The share of the audits that convert their copy of a log (conversions.py).
     conversions: float = 0.3
 
@@ -59,11 +61,13 @@ AIMS = {
         "single single replicas",
         features="log",
         without="hoard flood",
-        acts="""save save back_up back_up switch_log restart restore_one stop_on_bad_disk spoil_log fail_without_keys
+        acts="""save save back_up back_up switch_log restart restore_one stop_on_bad_disk stop_on_bad_disk
+            spoil_log fail_without_keys abort_backup
             fail_rewrite fail_rewrite fail_disk fill_disk take_descriptors cut_power cut_power""",
         rounds=3,
-        operations=(2, 3),
+        operations=(4, 5),
         mishaps=0.9,
+        slowness=3,
         conversions=0.8,
     ),
     "pages": Aim(
@@ -197,6 +201,7 @@ AIMS = {
         acts="depose depose usurp replace_replica hand_over kill",
         operations=(3, 4),
         mishaps=0.3,
+        slowness=2,
     ),
     "moves": Aim(
         "cluster cluster sync-cluster",

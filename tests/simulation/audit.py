@@ -4,6 +4,7 @@ import os
 import shutil
 from pathlib import Path
 
+from simulation import templates
 from simulation.backups import loaded_by, spare_machine
 from simulation.books import check_values, leftover, wrong_total
 from simulation.contents import NEVER, places_of, states_of
@@ -37,6 +38,8 @@ MAX_OPEN_FILES = 8
 
 async def audit(site) -> dict:
     """Returns the states that all disks must have now."""
+    if not site.is_cluster and b"docs" in site.indexes and site.chance.random() < 0.3:  # no query helps it to fill
+        await site.primary_of().call_all(["FT.DROPINDEX docs", templates.INDEXES[0]])
     await site.demand(lambda: unfinished_work(site), 30)
     data = _compare_data(site)
     _check_definitions(site)

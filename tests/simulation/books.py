@@ -22,6 +22,8 @@ def wrong_total(machine) -> str:
     persistence = machine.service.persistence.persistence
     store, totals = persistence.checkpoints.store, [*_of_engine(machine.engine)]
     totals += _of_pages(store)
+    if (barrier := machine.engine.replying.reply_barrier) is not None and machine.is_primary:
+        totals.append(("the confirmed part of its stream", barrier.committed, min(barrier.committed, machine.offset())))
     if not persistence.rewriter.is_running():  # a new segment is adopted in steps
         totals += _of_segments(store)
     return next((f"{machine} counts {kept} for {name}, not {due}" for name, kept, due in totals if kept != due), "")

@@ -15,7 +15,7 @@ FINDINGS = {
     "waiting-times-out": ("--aims=indexes --acts=stall_at_work", "Wrong reply|Timeout"),
     "unlocked-rows": ("--aims=indexes", "Wrong reply"),
     "unmoved-acks": ("--aims=moves", "never was|acknowledged write is lost"),
-    "orphaned-slots": ("--aims=moves,anything --profile=cluster --acts=reshard,fail_over_late", "No progress"),
+    "orphaned-slots": ("--aims=moves --profile=cluster --acts=restore_after_move", "No progress"),
     "deleted-only-copies": ("--aims=anything --profile=cluster --acts=reshard,restore_all --having log", "only copies"),
     "forgotten-documents": ("--aims=indexes --acts=fail_late_in_start --having hot-memory", "Wrong reply"),
     "failed-by-cancel": ("--aims=pages --acts=switch_log", "MISCONF|has not repeated"),
@@ -35,5 +35,6 @@ FINDINGS = {
     "forgotten-scripts": ("--aims=full-queues", "NOSCRIPT"),
     "unchecked-producers": ("--aims=full-queues", "lets a producer"),
     "uncounted-fields": ("--aims=patches", "counts"),
+    "unrefused-writes": ("--aims=disks", "although"),
     "unlimited-scripts": ("--aims=full-queues", "above maxmemory"),
 }

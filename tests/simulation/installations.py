@@ -89,7 +89,8 @@ class Site:
     def pause_s(self) -> float:
         if self.busy_tag:
             return max(self.network.delay_s, 0.0005) * len(self.clients) / 2
-        return min(BUSY_PAUSE_S * (1 + 60 * (self.world.now - self.last_event) ** 2) * len(self.clients), 0.6)
+        busy_s = BUSY_PAUSE_S * self.plan.aim.slowness * len(self.clients)
+        return min(busy_s * (1 + 60 * (self.world.now - self.last_event) ** 2), 0.6)
 
     async def keep_busy(self, seconds: float) -> None:
         """Let the clients work at full speed."""

@@ -9,7 +9,7 @@ from simulation.audit import unfinished_work
 from simulation.machine import PORT
 from simulation.mishaps import cut_off, machine_at
 from simulation.process import End
-from simulation.refusals import FIRST_BASE
+from simulation.refusals import FIRST_BASE, lacked_disk
 from simulation.resharding import drain, reshard
 from simulation.restores import restore_all, restore_one
 from simulation.world import OUTAGES, Cause
@@ -132,7 +132,8 @@ async def restart(site, chance, machine=None) -> None:
         await machine.call("SHUTDOWN")
     process = stopped or machine.process
     if await site.world.until(lambda: "running" * process.is_alive, 11):
-        is_hindered = machine.had([Cause.DISK, Cause.STALL]) or machine.has_logged(FIRST_BASE, began_s)
+        is_hindered = machine.had([Cause.STALL]) or machine.has_logged(FIRST_BASE, began_s)
+        is_hindered = is_hindered or lacked_disk(machine, began_s)
         site.world.require(is_hindered or stopped is None, f"No progress: {machine} does not stop")
 
 

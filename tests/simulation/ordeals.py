@@ -30,15 +30,30 @@ async def _calm_primary(site, chance):
 
 async def stop_on_bad_disk(site, chance) -> None:
     """A server that has stopped without an error has lost nothing."""
-    machine, kind = site.victim(chance), chance.choice(["write", "sync", "rename", "open"])
+    machine, kind = site.victim(chance), chance.choice(["write", "write", "sync", "rename", "open"])
     site.strike(Cause.DISK, machine)
     site.world.tell("operator", f"the disk of {machine} fails before a stop: {kind}")
     machine.disk.failing, machine.disk.fails_while = {kind: 1}, None
+    key = f"{{{chance.choice(site.tags)}}}last"
+    for _ in range(2):  # the first write fails in the log, and the second must be refused
+        await machine.call("SET", key, "word")
     await site.keep_busy(chance.choice([0.05, 0.15]))
     site.world.at(site.world.now + chance.choice([0, 0.3]), machine.disk.heal)
     site.strike(Cause.RESTART, machine)
     await machine.call("SHUTDOWN")
     await site.world.sleep(0.3)
+
+
+async def abort_backup(site, chance) -> None:
+    """A backup that is given up leaves no file."""
+    machine, began_s = site.primary_of(chance.choice(site.areas)), site.world.now
+    await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP", "BACKUP START"])
+    await site.world.sleep(chance.choice([0, 0.01, 0.15]))
+    if await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP"]) == [b"OK", b"OK"] and machine.is_ready:
+        folder = Path(machine.disk.folder, machine.engine.config.string("backupdirname"))
+        await site.world.sleep(0.4)
+        is_spared = not machine.had([Cause.DISK, Cause.RESTART], began_s)
+        site.world.require(not (is_spared and any(folder.glob("*"))), f"An aborted backup leaves files on {machine}")
 
 
 async def spoil_log(site, chance) -> None:
@@ -181,7 +196,7 @@ async def restore_after_move(site, chance) -> None:
 
 def ordeals_of(site) -> list:
     has_replicas, is_logged = len(site.machines) > len(site.primaries()), "log" in site.plan.features
-    found = [stop_on_bad_disk, fail_without_keys] + [spoil_log] * is_logged
+    found = [stop_on_bad_disk, abort_backup, fail_without_keys] + [spoil_log] * is_logged
     found += [reconnect, stop_before_replica] * has_replicas
     found += [abort_failover] * (has_replicas and not site.is_cluster and not site.sentinels)
     if not site.is_cluster:

@@ -173,6 +173,9 @@ CHANGES = {
     "uncounted-fields": [
         Change("hashes.py", "def memory(self) -> int:", "def memory(self) -> int:\n        return 100")
     ],
+    "unrefused-writes": [
+        Change("live_log.py", "refuse_writes(self.engine.admission, LOG, reason, also_ping=True)", "pass")
+    ],
     "unlimited-scripts": [
         Change("largest.py", "self._backing, self.key = backing, key", "pass"),
     ],

@@ -5,6 +5,7 @@ Most say that the command does not fit the server's state.  `Request.reports` ha
 
 import re
 
+from miniredis.dispatch.gates import GATE_WRITES_REFUSED
 from simulation.excuses import Case, excuse_for, proves
 from simulation.wire import Error
 from simulation.world import OUTAGES, Cause
@@ -57,10 +58,16 @@ def _file_could_not_be_written(case: Case) -> bool:
     return case.on_machine(Cause.DISK) and case.machine.disk.refused_s >= case.site.audited_s
 
 
+def lacked_disk(machine, since_s: float) -> bool:
+    """Whether its disk has failed since that time, or an earlier failure still made it refuse writes."""
+    was_refusing = any(each.gates & GATE_WRITES_REFUSED for each in machine.conditions.since(since_s))
+    return machine.had([Cause.DISK], since_s) and (was_refusing or machine.disk.refused_s >= since_s)
+
+
 @proves(rb"Errors trying to SHUTDOWN")
 def _stop_would_lose_data(case: Case) -> bool:
     is_new_log = case.machine.has_logged(FIRST_BASE, case.since_s) and case.in_shard(*OUTAGES, Cause.STORAGE)
-    return is_new_log or _file_could_not_be_written(case)
+    return is_new_log or lacked_disk(case.machine, case.since_s)
 
 
 @proves(rb"No backup to seal: its state is failed|Can't (seal|start|use) the backup", is_first=True)

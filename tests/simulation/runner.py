@@ -33,7 +33,7 @@ from simulation.world import World
 #: The modules of the operations and mishaps.
 ACTS = backups, mishaps, operations, ordeals
 #: A seed that needs more CPU time is in an endless loop.
-MAX_CPU_S, MAX_PLANTED_CPU_S = 400, 100
+MAX_CPU_S, MAX_PLANTED_CPU_S = 400, 60
 
 
 def seeds_in(text: str) -> list[int]:
