@@ -3,6 +3,7 @@
 import os
 import shutil
 from contextlib import suppress
+from pathlib import Path
 
 from miniredis.persistence.checkpoints.checkpoints import HOLD_OVERRIDDEN
 from simulation.conversions import Conversion
@@ -88,11 +89,37 @@ async def _snapshot(machine, spare) -> bool:
     return True
 
 
+def _folder_of_backups(machine) -> Path:
+    return Path(machine.disk.folder, machine.site.settings.get("backupdirname", "backupdir"))
+
+
+async def _begin_backup(machine) -> None:
+    """The operator deletes what a crash or a failing disk has left of the last one."""
+    await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP"])
+    if (
+        machine.had([Cause.RESTART, Cause.DISK], machine.backed_up_s)
+        and (folder := _folder_of_backups(machine)).exists()
+    ):
+        for path in folder.iterdir():
+            path.unlink()
+        machine.disk.note_names(str(folder))
+    machine.backed_up_s = machine.world.now
+    await machine.call("BACKUP", "START")
+
+
+async def abort_backup(site, chance) -> None:
+    """A backup that is given up leaves no file."""
+    machine, began_s = site.primary_of(chance.choice(site.areas)), site.world.now
+    await _begin_backup(machine)
+    await site.world.sleep(chance.choice([0, 0.01, 0.15]))
+    if await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP"]) == [b"OK", b"OK"]:
+        await site.world.sleep(0.4)
+        has_files = any(_folder_of_backups(machine).glob("*")) and not machine.had([Cause.DISK, Cause.RESTART], began_s)
+        site.world.require(not has_files, f"An aborted backup leaves files on {machine}")
+
+
 async def _sealed(machine, spare) -> bool:
-    await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP", "BACKUP START"])
-    if machine.site.chance.random() < 0.5:  # one that was given up must not spoil the next
-        await machine.world.sleep(machine.site.chance.choice([0, 0.01, 0.15]))
-        await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP", "BACKUP START"])
+    await _begin_backup(machine)
     for _ in range(50):
         status = await machine.call("BACKUP", "STATUS")
         if isinstance(status, Error) or fields_of(status)[b"state"] not in (b"pending", b"snapshotting"):

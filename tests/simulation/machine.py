@@ -54,6 +54,8 @@ class Machine:
         #: By how much its clock is wrong, and until when it has last been.
         self.clock_error_s, self.clock_set_s = 0.0, -1.0
         self.boots = 0
+        #: When the operator has last begun a backup on it.
+        self.backed_up_s = 0.0
         self.process = self.server = self.service = self.engine = self.witness = None
         #: The witness of the last process with data, which knows what the next one must load.
         self.promises = None

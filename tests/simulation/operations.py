@@ -249,7 +249,7 @@ def operations_of(site) -> list:
     has_replicas = len(site.machines) > len(site.primaries())
     found = [configure, change_limit, change_password, pause, save, save, kill_clients, restart, backups.back_up]
     found += [try_policies] * ("maxmemory" in site.plan.features) + [work_off] * ("queue" in site.plan.kinds)
-    found += [change_replies] + [usurp] * (has_replicas and site.is_cluster)
+    found += [change_replies, backups.abort_backup] + [usurp] * (has_replicas and site.is_cluster)
     found += [promote, depose, replace_replica] * has_replicas + [hand_over] * 2 * (has_replicas and not site.sentinels)
     if not site.is_synchronous:
         found += [restore_one, restore_all] * (1 + site.is_cluster) + [switch_log] * ("log" in site.plan.features)

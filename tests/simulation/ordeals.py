@@ -44,18 +44,6 @@ async def stop_on_bad_disk(site, chance) -> None:
     await site.world.sleep(0.3)
 
 
-async def abort_backup(site, chance) -> None:
-    """A backup that is given up leaves no file."""
-    machine, began_s = site.primary_of(chance.choice(site.areas)), site.world.now
-    await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP", "BACKUP START"])
-    await site.world.sleep(chance.choice([0, 0.01, 0.15]))
-    if await machine.call_all(["BACKUP ABORT", "BACKUP CLEANUP"]) == [b"OK", b"OK"] and machine.is_ready:
-        folder = Path(machine.disk.folder, machine.engine.config.string("backupdirname"))
-        await site.world.sleep(0.4)
-        is_spared = not machine.had([Cause.DISK, Cause.RESTART], began_s)
-        site.world.require(not (is_spared and any(folder.glob("*"))), f"An aborted backup leaves files on {machine}")
-
-
 async def spoil_log(site, chance) -> None:
     """Another program deletes or shortens a file of the log.  The server writes a new one, also at a stop."""
     machine = await _calm_primary(site, chance)
@@ -196,7 +184,7 @@ async def restore_after_move(site, chance) -> None:
 
 def ordeals_of(site) -> list:
     has_replicas, is_logged = len(site.machines) > len(site.primaries()), "log" in site.plan.features
-    found = [stop_on_bad_disk, abort_backup, fail_without_keys] + [spoil_log] * is_logged
+    found = [stop_on_bad_disk, fail_without_keys] + [spoil_log] * is_logged
     found += [reconnect, stop_before_replica] * has_replicas
     found += [abort_failover] * (has_replicas and not site.is_cluster and not site.sentinels)
     if not site.is_cluster:

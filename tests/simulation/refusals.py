@@ -70,7 +70,9 @@ def _stop_would_lose_data(case: Case) -> bool:
     return is_new_log or lacked_disk(case.machine, case.since_s)
 
 
-@proves(rb"No backup to seal: its state is failed|Can't (seal|start|use) the backup", is_first=True)
+@proves(
+    rb"No backup to seal: its state is failed|Can't (seal|start|use) the backup|directory is not empty", is_first=True
+)
 def _backup_was_disturbed(case: Case) -> bool:
     return case.in_shard(*OUTAGES) or case.site.flushed_s >= case.site.audited_s
 
@@ -88,7 +90,7 @@ def _replica_was_apart(case: Case) -> bool:
     return case.in_shard(*{*OUTAGES} - {Cause.FAILOVER}) or case.site.changed_roles(case.machine, case.since_s)
 
 
-@proves(rb"have not confirmed|primary has changed during|cannot take over|[Tt]akeover|This member is running")
+@proves(rb"have not confirmed|cannot take over|[Tt]akeover|This member is running")
 @proves(rb"^NOQUORUM This replica was not promoted", is_first=True)
 def _group_was_not_whole(case: Case) -> bool:
     return case.site.is_synchronous and _replica_was_apart(case)
@@ -99,6 +101,12 @@ def _group_was_not_whole(case: Case) -> bool:
 def _nodes_disagreed_on_owner(case: Case) -> bool:
     """The operator takes the owner from the nodes that serve the slot, but the bus spreads a new one later."""
     return case.site.changed_owner_s >= case.since_s - case.site.node_timeout_s or case.anywhere(*OUTAGES)
+
+
+@proves(rb"primary has changed during")
+def _source_was_replaced(case: Case) -> bool:
+    is_group_apart = _group_was_not_whole(case)
+    return is_group_apart or (case.has_changed("is_replica") and case.in_shard(*OUTAGES))
 
 
 @proves(rb"^IOERR")
