@@ -23,6 +23,8 @@ from miniredis.resp.bytework import encode_bulk
 POSITION_MASK: Final = (1 << 32) - 1
 #: The position after the last.
 END: Final = POSITION_MASK + 1
+#: The most keys that `fetch_keys` takes: BATCH of records.c.
+FETCHED_KEYS: Final = 32
 # What `put` returns.
 ADDED: Final = 0
 REPLACED_BYTES: Final = -1
@@ -254,6 +256,9 @@ class RecordsInPython:
     def fetch(self, requests: list[list[bytes]], word: int) -> None:
         """Prefetch what looking up the word with this index of each request will read; only C can."""
 
+    def fetch_keys(self, words: list[bytes], first: int, step: int) -> None:
+        """The same for up to FETCHED_KEYS of words[first::step]."""
+
     def expect(self, count: int) -> None:
         """Prepare the index for so many keys; only C needs that."""
 
@@ -366,6 +371,30 @@ class RecordsInPython:
         """
         return position, record, b""
 
+    def write_strings(
+        self, keys: list[bytes], longest: int, room: int, offset: int, kind: int, stamp_flag: int, others: list[bytes]
+    ) -> tuple[bytes, bytes, int, int]:
+        """Encode keys for a segment that has `offset` bytes so far, and in which plain strings have this kind.
+
+        Returns their text, their entries for the key list, and the sums of their values' bytes and of their weights.
+        C takes strings of at most `longest` bytes until the text has `room` bytes.  The other keys are appended to
+        `others`; here these are all.
+        """
+        others += keys
+        return b"", b"", 0, 0
+
+    def move_saved(
+        self, data: bytes, position: int, record: int, last: int, prefix: bytes, shortest: int,
+        warm: RecordsInPython, recent: RecordsInPython, retimed: RecordsInPython,
+    ) -> tuple[int, int, bytes, int, int]:  # fmt: skip
+        """For the table of changed keys: move those of a key list to `warm`, each with its new address.
+
+        Takes entries and returns the first three results as `load_cold` does; then the sums of `write_strings`.
+        C also stops at another kind than the first, at a value below `shortest` bytes, and at a key that has a stamp
+        here or is in one of the three tables.  This version stops at once.
+        """
+        return position, record, b"", 0, 0
+
     # -- random keys
 
     def _draw(self, random: Random) -> bytes:
@@ -430,6 +459,13 @@ class RecordsInPython:
         other._heap = self._heap[:]
         other._stamps = dict(self._stamps)
         other._bytes = self._bytes
+        return other
+
+    def copy_keys(self) -> RecordsInPython:
+        """The same keys, with empty strings as values and without expiries and stamps."""
+        other = RecordsInPython()
+        for block in self._blocks:
+            other.put_all(list(block), [b""] * len(block))
         return other
 
     def free(self, steps: int) -> bool:
