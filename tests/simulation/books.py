@@ -3,6 +3,7 @@
 A wrong total moves a limit only a little in a short run, but without bound in a long one.
 """
 
+import os
 from collections import Counter
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from miniredis.dispatch import gates
 from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, weight_at
 from miniredis.keyspace.segments.pages.page_cache import BLOCK_BYTES
 from miniredis.keyspace.segments.segment import LOCATION, record_of, slot_of
+from miniredis.modules.search.ft.catalog import Catalog
 
 #: Only work in progress sets these.
 PASSING_GATES = "GATE_PAUSED GATE_HELD_KEYS GATE_INDEXING GATE_LOADING GATE_WRITES_REFUSED".split()
@@ -24,6 +26,8 @@ def wrong_total(machine) -> str:
     totals += _of_pages(store)
     if (barrier := machine.engine.replying.reply_barrier) is not None and machine.is_primary:
         totals.append(("the confirmed part of its stream", barrier.committed, min(barrier.committed, machine.offset())))
+    if (log := persistence.log) is not None and log.held:
+        totals.append(("the part of its log whose replies may leave", log.released, max(log.released, log.durable())))
     if not persistence.rewriter.is_running():  # a new segment is adopted in steps
         totals += _of_segments(store)
     return next((f"{machine} counts {kept} for {name}, not {due}" for name, kept, due in totals if kept != due), "")
@@ -120,6 +124,12 @@ def leftover(machine) -> str:
         return f"{machine} keeps segments for a snapshot that has ended"
     if any(backing._lent for backing in store.backings):
         return f"{machine} keeps values lent"
+    catalog = engine.parts.find(Catalog)
+    if catalog is not None and any(each.current_index.needs_cleaning() for each in catalog.entries.values()):
+        return f"{machine} keeps the postings of many deleted documents"
+    is_deletable = machine.disk.refused_s < machine.process.began_s
+    if left := [path for path in machine.process.system.temporary_paths if is_deletable and os.path.exists(path)]:
+        return f"{machine} keeps {left[0]}"
     connections = sum(each.owner is machine.process for each in machine.network.transports)
     sessions = sum(not each.is_own for each in engine.clients.sessions.values())
     return f"{machine} keeps {sessions} sessions for {connections} connections" * (sessions > connections)

@@ -3,6 +3,7 @@
 from typing import NamedTuple
 
 from miniredis.dispatch.gates import GATE_LOADING, GATE_STALE, GATE_STREAM_WAITS, GATE_WRITES_REFUSED
+from miniredis.modules.search.ft.catalog import Catalog
 
 GATES = GATE_LOADING | GATE_STALE | GATE_STREAM_WAITS | GATE_WRITES_REFUSED
 
@@ -21,6 +22,8 @@ class Condition(NamedTuple):
     password: bytes = b""
     #: Counts the logs that it has begun; 0 while it has none.
     log_number: int = 0
+    #: Counts the changes of its indexes.
+    index_changes: int = 0
 
 
 class Conditions:
@@ -44,6 +47,7 @@ class Conditions:
                 *((world.routing.states, world.held.slots, not world.routing.is_up) if world else (None, 0, False)),
                 engine.config.text("requirepass"),
                 self._number_of(engine.replying.log_buffer),
+                catalog.changes if (catalog := engine.parts.find(Catalog)) else 0,
             )
         if now != self._seen[-1][1]:
             self._seen.append((machine.world.now, Condition(*now)))

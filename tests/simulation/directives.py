@@ -121,6 +121,7 @@ keyspace.snapshot.STEP_KEYS=3; formats.large_values.STEP_ELEMENTS=4; formats.lar
 formats.large_values.MAX_COPIED_ENTRIES=4; dispatch.forkless.SLICE_STEPS=2; dispatch.forkless.MIN_LIMIT_BYTES=4096
 persistence.loading.COMMANDS_A_STEP=5; persistence.index_files.MIN_CHANGES=4
 replication.primary_link.COMMANDS_AT_ONCE=3
+replication.primary_link.MAX_WAITING=2048
 replication.incoming.KEYS_A_STEP=3; replication.primary.PIECE_BYTES=4096; modules.search.ft.searching.MATCHES_AT_ONCE=8
 modules.search.ft.searching.KEYS_AT_ONCE=2; modules.search.ft.searching.SHOWN_AT_ONCE=2
 modules.search.index.search_index.MIN_GARBAGE=8; modules.search.ft.index_files.term_file.MIN_DOCUMENTS=4

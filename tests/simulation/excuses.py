@@ -111,7 +111,15 @@ def _connection_was_ended(case: Case) -> bool:
     if machine.disk.refused_s >= case.since_s and case.on_machine(Cause.DISK):  # the log lacks a write that has run
         return True
     # An error cannot take the place of a pushed message, or of a part of a long reply.
-    return case.site.is_synchronous and connection.is_irreplaceable() and _replicas_did_not_confirm(case)
+    return case.site.is_synchronous and connection.is_irreplaceable() and _message_was_not_confirmed(case)
+
+
+def _message_was_not_confirmed(case: Case) -> bool:
+    """A message may have waited for the replicas since before the request."""
+    is_old = (case.site.world.now - case.connection.made_s) * 1000 >= int(
+        case.site.settings["sync-replication-timeout"]
+    )
+    return _replicas_did_not_confirm(case) or (is_old and case.in_shard(*OUTAGES))
 
 
 def _was_idle(case: Case) -> bool:
@@ -208,6 +216,8 @@ def _slot_was_open(case: Case) -> bool:
 def _definitions_differed(case: Case) -> bool:
     if case.error.code == "SEARCH_TIMEOUT":
         return _shard_did_not_answer(case) and case.witness.lacked_shard_s >= case.since_s
+    if case.error.code == "SEARCH_INDEX_NOT_FOUND" and case.request.is_spread and case.has_changed("index_changes"):
+        return True  # it was dropped under the query
     return case.asks_shards() and case.site.disagreed_since(case.since_s)
 
 

@@ -35,7 +35,7 @@ class Ended(BaseException):
 class Process:
     def __init__(self, machine) -> None:
         self.machine, self.world, self.host = machine, machine.world, machine.host
-        self.pid = machine.new_pid()
+        self.pid, self.began_s = machine.new_pid(), self.world.now
         self.system = SystemCalls(self)
         #: Its open files with their inodes, since Python's file objects close theirs without `os.close`.
         self.descriptors: dict[int, int] = {}

@@ -12,6 +12,8 @@ from simulation.world import OUTAGES, Cause
 
 #: As Redis, a server refuses to stop before a log that was turned on, or begun anew, has its base.
 FIRST_BASE = "Writing initial AOF, can't exit"
+#: A move or an import that has not ended.
+UNFINISHED = rb"\nstate\r\n.*\n(?!success|completed|failed|cancel)"
 #: For each pattern of errors: one of what the reports must have.  `ID` stands for the ID of a node in the command.
 SHOWN_STATES = {
     b"Background save already": b"rdb_bgsave_in_progress:1",
@@ -23,9 +25,9 @@ SHOWN_STATES = {
     b"Only primaries can|only with masters|not valid when server is a replica": b"role:slave",
     b"not allowed while failing over|FAILOVER already in progress": b"master_failover_state:(?!no-failover)",
     b"Target node is not a|only replicate a master": b"ID \\S+ (myself,)?slave",
-    b"Slot ranges in migrations overlap|already migrating|[Oo]verlapping": b"EXPORT|IMPORT|\\[\\d+-",
+    b"Slot ranges in migrations overlap|already migrating|[Oo]verlapping": UNFINISHED + rb"|\[\d+-",
     b"must be STABLE": b"\\[\\d+-",
-    b"another ASM task": rb"\nstate\r\n.*\n(?!success|completed|failed|cancel)",
+    b"another ASM task": UNFINISHED,
     b"never had its primary's data": b"master_link_status:down",
 }
 #: For each pattern of errors: one of what the reports must lack.

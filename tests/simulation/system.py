@@ -6,6 +6,7 @@ process of its own, which is why nothing is ever put back.
 
 import errno
 import os
+import re
 import socket
 import sys
 from collections import deque
@@ -89,6 +90,8 @@ class SystemCalls:
         self._process, self._disk = process, process.machine.disk
         #: The files that are open for appending.  As on Linux, only a sync of that descriptor must report a failure.
         self._paths: dict[int, str] = {}
+        #: The files that it has created under a temporary name.
+        self.temporary_paths: dict[str, None] = {}
 
     @contextmanager
     def _reported(self, kind: str, descriptor: int, data=b""):
@@ -129,6 +132,8 @@ class SystemCalls:
         is_new = flags & os.O_CREAT and not os.path.exists(path)
         descriptor = self._process.own(posix.open(path, flags, mode))
         self._paths[descriptor] = os.path.abspath(path) if flags & os.O_APPEND else ""
+        if is_new and re.search(r"^temp-|\.tmp$", os.path.basename(path)):
+            self.temporary_paths[os.path.abspath(path)] = None
         if is_new:
             self._disk.note_names(os.path.dirname(os.path.abspath(path)))
         if is_new or flags & os.O_TRUNC:

@@ -3,6 +3,7 @@
 from fnmatch import fnmatchcase
 
 from simulation.rights import use_rights
+from simulation.story import shown
 from simulation.visitor import ANY, SILENCE, DisturbedError
 from simulation.wire import LOST, Error, fields_of
 
@@ -219,6 +220,23 @@ async def find_clients(visitor, chance) -> None:
         await visitor.expect(connection, ("ECHO x", LOST if connection in found else b"x"), needs_calm=True)
 
 
+async def weigh(visitor, chance) -> None:
+    """What a client makes the server keep counts as its memory."""
+    connection, other, long = await visitor.connect(), await visitor.connect(), visitor.key("x" * 5000)
+    ways = [[["BLPOP", long, 0]], ["MULTI", ["ECHO", long]], [["SUBSCRIBE", long]], [["WATCH", long]]]
+    sizes, commands = [], chance.choice([*ways, [["CLIENT", "TRACKING", "on", "BCAST", "PREFIX", long]]])
+    for is_first in (True, False):
+        [line] = await visitor.expect(other, (f"CLIENT LIST ID {connection.id}", ANY))
+        sizes += [int(word[8:]) for word in line.split() if word.startswith(b"tot-mem=")]
+        if is_first and commands is ways[0]:
+            visitor.world.spawn(connection.ask(commands))
+            await visitor.until_run(connection)
+        elif is_first:
+            await visitor.expect(connection, *[(each, ANY) for each in commands])
+    is_counted = connection.id <= UNBLOCKED_IDS or sizes[-1] >= sizes[0] + len(long)
+    visitor.require(is_counted, f"{shown(commands[-1][0])} changes its memory by {sizes}", needs_calm=True)
+
+
 async def reset(visitor, chance) -> None:
     connection, other, key = await visitor.connect(), await visitor.connect(), visitor.key("watched")
     states = ["CLIENT SETNAME old", "CLIENT NO-EVICT on", "CLIENT NO-TOUCH on", "CLIENT TRACKING on", ["WATCH", key]]
@@ -322,7 +340,7 @@ async def send_too_much(visitor, chance) -> None:
 
 
 def visits_of(site) -> list:
-    found = [mute, watch, watch, transact, block, listen, get_events, cache, find_clients, reset, end_badly]
+    found = [mute, watch, watch, transact, block, listen, get_events, cache, find_clients, weigh, reset, end_badly]
     found += [use_rights] * 3 + [filter_documents] * (not site.is_cluster) * (1 + 8 * ("doc" in site.plan.aim.kinds))
     found += [watch_flush] * ("flushes" in site.plan.features and not site.is_cluster)
     return found + [idle, read_nothing, send_too_much] * ("client-limits" in site.plan.features)

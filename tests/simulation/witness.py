@@ -489,7 +489,9 @@ class Witness:
             if fact[0] > now_ms
         ]
         for request, (own, seen) in self._sliced.items():
-            if facts != seen:
+            if request.argv[1] in self.new_indexes():  # created anew, so that the query begins again on a part of it
+                request.expected, request.is_spread = None, True
+            elif facts != seen and request.expected is not None:
                 self._sliced[request] = own, facts
                 if seen is not None:
                     request.expected.append(encode_reply(self.plain.execute(own, request.argv), own.context.resp))
