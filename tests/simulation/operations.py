@@ -9,7 +9,7 @@ from simulation.audit import unfinished_work
 from simulation.machine import PORT
 from simulation.mishaps import cut_off, machine_at
 from simulation.process import End
-from simulation.refusals import FIRST_BASE
+from simulation.refusals import FIRST_BASE, lacked_disk
 from simulation.resharding import drain, reshard
 from simulation.restores import restore_all, restore_one
 from simulation.world import OUTAGES, Cause
@@ -132,7 +132,8 @@ async def restart(site, chance, machine=None) -> None:
         await machine.call("SHUTDOWN")
     process = stopped or machine.process
     if await site.world.until(lambda: "running" * process.is_alive, 11):
-        is_hindered = machine.had([Cause.DISK, Cause.STALL]) or machine.has_logged(FIRST_BASE, began_s)
+        is_hindered = machine.had([Cause.STALL]) or machine.has_logged(FIRST_BASE, began_s)
+        is_hindered = is_hindered or lacked_disk(machine, began_s)
         site.world.require(is_hindered or stopped is None, f"No progress: {machine} does not stop")
 
 
@@ -248,7 +249,7 @@ def operations_of(site) -> list:
     has_replicas = len(site.machines) > len(site.primaries())
     found = [configure, change_limit, change_password, pause, save, save, kill_clients, restart, backups.back_up]
     found += [try_policies] * ("maxmemory" in site.plan.features) + [work_off] * ("queue" in site.plan.kinds)
-    found += [change_replies] + [usurp] * (has_replicas and site.is_cluster)
+    found += [change_replies, backups.abort_backup] + [usurp] * (has_replicas and site.is_cluster)
     found += [promote, depose, replace_replica] * has_replicas + [hand_over] * 2 * (has_replicas and not site.sentinels)
     if not site.is_synchronous:
         found += [restore_one, restore_all] * (1 + site.is_cluster) + [switch_log] * ("log" in site.plan.features)

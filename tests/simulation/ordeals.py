@@ -30,10 +30,13 @@ async def _calm_primary(site, chance):
 
 async def stop_on_bad_disk(site, chance) -> None:
     """A server that has stopped without an error has lost nothing."""
-    machine, kind = site.victim(chance), chance.choice(["write", "sync", "rename", "open"])
+    machine, kind = site.victim(chance), chance.choice(["write", "write", "sync", "rename", "open"])
     site.strike(Cause.DISK, machine)
     site.world.tell("operator", f"the disk of {machine} fails before a stop: {kind}")
     machine.disk.failing, machine.disk.fails_while = {kind: 1}, None
+    key = f"{{{chance.choice(site.tags)}}}last"
+    for _ in range(2):  # the first write fails in the log, and the second must be refused
+        await machine.call("SET", key, "word")
     await site.keep_busy(chance.choice([0.05, 0.15]))
     site.world.at(site.world.now + chance.choice([0, 0.3]), machine.disk.heal)
     site.strike(Cause.RESTART, machine)

@@ -5,12 +5,15 @@ Most say that the command does not fit the server's state.  `Request.reports` ha
 
 import re
 
+from miniredis.dispatch.gates import GATE_WRITES_REFUSED
 from simulation.excuses import Case, excuse_for, proves
 from simulation.wire import Error
 from simulation.world import OUTAGES, Cause
 
 #: As Redis, a server refuses to stop before a log that was turned on, or begun anew, has its base.
 FIRST_BASE = "Writing initial AOF, can't exit"
+#: A move or an import that has not ended.
+UNFINISHED = rb"\nstate\r\n.*\n(?!success|completed|failed|cancel)"
 #: For each pattern of errors: one of what the reports must have.  `ID` stands for the ID of a node in the command.
 SHOWN_STATES = {
     b"Background save already": b"rdb_bgsave_in_progress:1",
@@ -22,9 +25,9 @@ SHOWN_STATES = {
     b"Only primaries can|only with masters|not valid when server is a replica": b"role:slave",
     b"not allowed while failing over|FAILOVER already in progress": b"master_failover_state:(?!no-failover)",
     b"Target node is not a|only replicate a master": b"ID \\S+ (myself,)?slave",
-    b"Slot ranges in migrations overlap|already migrating|[Oo]verlapping": b"EXPORT|IMPORT|\\[\\d+-",
+    b"Slot ranges in migrations overlap|already migrating|[Oo]verlapping": UNFINISHED + rb"|\[\d+-",
     b"must be STABLE": b"\\[\\d+-",
-    b"another ASM task": rb"\nstate\r\n.*\n(?!success|completed|failed|cancel)",
+    b"another ASM task": UNFINISHED,
     b"never had its primary's data": b"master_link_status:down",
 }
 #: For each pattern of errors: one of what the reports must lack.
@@ -57,13 +60,21 @@ def _file_could_not_be_written(case: Case) -> bool:
     return case.on_machine(Cause.DISK) and case.machine.disk.refused_s >= case.site.audited_s
 
 
+def lacked_disk(machine, since_s: float) -> bool:
+    """Whether its disk has failed since that time, or an earlier failure still made it refuse writes."""
+    was_refusing = any(each.gates & GATE_WRITES_REFUSED for each in machine.conditions.since(since_s))
+    return machine.had([Cause.DISK], since_s) and (was_refusing or machine.disk.refused_s >= since_s)
+
+
 @proves(rb"Errors trying to SHUTDOWN")
 def _stop_would_lose_data(case: Case) -> bool:
     is_new_log = case.machine.has_logged(FIRST_BASE, case.since_s) and case.in_shard(*OUTAGES, Cause.STORAGE)
-    return is_new_log or _file_could_not_be_written(case)
+    return is_new_log or lacked_disk(case.machine, case.since_s)
 
 
-@proves(rb"No backup to seal: its state is failed|Can't (seal|start|use) the backup", is_first=True)
+@proves(
+    rb"No backup to seal: its state is failed|Can't (seal|start|use) the backup|directory is not empty", is_first=True
+)
 def _backup_was_disturbed(case: Case) -> bool:
     return case.in_shard(*OUTAGES) or case.site.flushed_s >= case.site.audited_s
 
@@ -81,7 +92,7 @@ def _replica_was_apart(case: Case) -> bool:
     return case.in_shard(*{*OUTAGES} - {Cause.FAILOVER}) or case.site.changed_roles(case.machine, case.since_s)
 
 
-@proves(rb"have not confirmed|primary has changed during|cannot take over|[Tt]akeover|This member is running")
+@proves(rb"have not confirmed|cannot take over|[Tt]akeover|This member is running")
 @proves(rb"^NOQUORUM This replica was not promoted", is_first=True)
 def _group_was_not_whole(case: Case) -> bool:
     return case.site.is_synchronous and _replica_was_apart(case)
@@ -92,6 +103,12 @@ def _group_was_not_whole(case: Case) -> bool:
 def _nodes_disagreed_on_owner(case: Case) -> bool:
     """The operator takes the owner from the nodes that serve the slot, but the bus spreads a new one later."""
     return case.site.changed_owner_s >= case.since_s - case.site.node_timeout_s or case.anywhere(*OUTAGES)
+
+
+@proves(rb"primary has changed during")
+def _source_was_replaced(case: Case) -> bool:
+    is_group_apart = _group_was_not_whole(case)
+    return is_group_apart or (case.has_changed("is_replica") and case.in_shard(*OUTAGES))
 
 
 @proves(rb"^IOERR")
