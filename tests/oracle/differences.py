@@ -97,6 +97,14 @@ DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         REDIS8,
+        rb"AROP \S+ \S+ \S+ (SUM|MIN|MAX)",
+        rb"\$\d+\r\n-?\d+\.\d*(0{9}|9{9})\d+\r\n",
+        rb"\$\d+\r\n-?\d+\.\d+\r\n",
+        "miniredis computes with the decimal numbers as they are written; Redis first rounds some to a double.",
+        ("ARSET a 0 5.23", "AROP a 0 0 SUM"),
+    ),
+    Difference(
+        REDIS8,
         rb"BITCOUNT \S+ \S+",
         rb"-ERR syntax error\r\n",
         rb":\d+\r\n|-.*",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
-from miniredis.commands.arrays.arrays import parse_index, parse_limit, read_array
+from miniredis.commands.arrays.arrays import index_reply, parse_index, parse_limit, read_array
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ_KEY
@@ -151,7 +151,7 @@ def argrep(ctx: Context, argv: list[bytes]) -> object:
     for run in value.runs(start, end):
         for index, element in run:
             if search.holds(element):
-                found.append([index, element] if search.with_values else index)
+                found.append([index_reply(index), element] if search.with_values else index_reply(index))
                 if len(found) == search.limit:
                     return found
     return found

@@ -14,8 +14,8 @@ from miniredis.commands.key_specs import DELETE_KEY, READ_KEY, UPDATE_KEY
 from miniredis.datatypes.arrays import MAX_INDEX, NO_CURSOR, SLICE_SIZE, ArrayValue
 from miniredis.keyspace.effects import NOTIFY_ARRAY
 from miniredis.resp.errors import error, syntax_error, wrong_number_of_arguments, wrong_type
-from miniredis.resp.numbers import parse_int64, parse_uint64
-from miniredis.resp.replies import MapReply
+from miniredis.resp.numbers import INT64_MAX, parse_int64, parse_uint64
+from miniredis.resp.replies import BigNumber, MapReply
 
 group = CommandGroup("array")
 
@@ -54,6 +54,11 @@ def parse_index(argument: bytes) -> int:
     if index is None or index > MAX_INDEX:
         raise error(b"invalid array index")
     return index
+
+
+def index_reply(index: int) -> object:
+    """An integer of RESP has a sign, so it lacks the upper half of the indexes."""
+    return index if index <= INT64_MAX else BigNumber(b"%d" % index)
 
 
 def _parse_indexes(argv: list[bytes], step: int) -> list[int]:
@@ -150,7 +155,7 @@ def arscan(ctx: Context, argv: list[bytes]) -> object:
             for index, element in run:
                 if len(found) == limit:
                     return found
-                found.append([index, element])
+                found.append([index_reply(index), element])
     return found
 
 
@@ -270,7 +275,7 @@ def ardelrange(ctx: Context, argv: list[bytes]) -> object:
 )
 def arlen(ctx: Context, argv: list[bytes]) -> object:
     value = read_array(ctx, argv[1])
-    return 0 if value is None else value.length()
+    return 0 if value is None else index_reply(value.length())
 
 
 @group.command(
@@ -308,7 +313,7 @@ def arinsert(ctx: Context, argv: list[bytes]) -> object:
         value.put(index + at - 2, argv[at])
     value.cursor = index + len(argv) - 3
     _store(ctx, key, found, value, b"arinsert", len(argv) - 2)
-    return value.cursor
+    return index_reply(value.cursor)
 
 
 @group.command(
@@ -350,7 +355,7 @@ def arnext(ctx: Context, argv: list[bytes]) -> object:
     value = read_array(ctx, argv[1])
     if value is None:
         return 0
-    return None if value.cursor == MAX_INDEX else value.next_cursor()
+    return None if value.cursor == MAX_INDEX else index_reply(value.next_cursor())
 
 
 @group.command(
@@ -430,8 +435,8 @@ def arinfo(ctx: Context, argv: list[bytes]) -> object:
     places, directories = value.directory_sizes()
     fields: list[object] = [
         b"count", value.size(),
-        b"len", value.length(),
-        b"next-insert-index", 0 if value.cursor == MAX_INDEX else value.next_cursor(),
+        b"len", index_reply(value.length()),
+        b"next-insert-index", 0 if value.cursor == MAX_INDEX else index_reply(value.next_cursor()),
         b"slices", value.slice_total(),
         b"directory-size", places,
         b"super-dir-entries", directories,

@@ -202,3 +202,12 @@ def test_an_array_knows_its_memory_also_after_removals(step: int, text: bytes) -
     assert all(counted == pytest.approx(real, rel=0.15) for counted, real in sizes), sizes
     array.remove_range(0, 1 << 40)
     assert array.memory() == empty
+
+
+def test_an_index_beyond_the_integers_of_resp_is_a_big_number(run):
+    run("ARSET a 9223372036854775808 x")
+    run("ARSEEK a 9223372036854775808")
+    for line in ("ARSCAN a 0 9223372036854775808", "ARGREP a - + EXACT x", "ARNEXT a", "ARINSERT a y"):
+        assert b"$19\r\n9223372036854775808\r\n" in run(line), line
+    run("HELLO 3")
+    assert run("ARLEN a") == b"(9223372036854775809\r\n" and run("ARINFO a").count(b"(9223372036854775809") == 2
