@@ -118,8 +118,10 @@ class SessionProtocol(Protocol):
             self.connection.is_full = True
 
     def resumeProducing(self) -> None:
-        if self.connection is not None:
-            self.connection.resume_output()
+        if (connection := self.connection) is not None:
+            connection.resume_output()
+            if getattr(self.transport, "disconnecting", False) and not connection.is_full:
+                self.transport.unregisterProducer()  # a subclass has closed the transport, which waits for this
 
     def stopProducing(self) -> None:
         """Read what the kernel still holds: after a write has failed, Twisted closes the socket without that."""

@@ -261,10 +261,10 @@ class HubTransport(HubConnection):
         if unsent.size == 0:
             self._unsent = None
             self._renew_interest()
-            if self.disconnecting:
-                self._close(connectionDone)
-            elif self._producer is not None:
+            if self._producer is not None:  # as in Twisted, it may write the rest before a close
                 self._producer.resumeProducing()
+            if self.disconnecting and self._unsent is None:
+                self._close(connectionDone)
 
     def hang_up(self, is_readable: bool) -> None:
         if self.disconnecting:

@@ -84,6 +84,24 @@ async def test_a_wrapping_factory_governs_all_ports(servers, has_hub):
     assert await client.ping() == "PONG"
 
 
+@with_and_without_hub
+@ensureDeferred
+async def test_a_subclass_that_closes_behind_a_wrapper_sends_its_long_reply_first(servers, has_hub):
+    class Closing(SessionProtocol):
+        def dataReceived(self, data):
+            super().dataReceived(data)
+            if b"GET" in data:
+                self.transport.loseConnection()
+
+    service = servers.new_with_all_ports(fast_endpoint=has_hub)
+    service.factory.protocol, service.ports.factory = Closing, policies.WrappingFactory(service.factory)
+    await servers.start(service)
+    client = await servers.connect(service, "tcp")
+    await client.execute_command("SETRANGE", "k", 20_000_000, "x")
+    assert len(await client.get("k")) == 20_000_001
+    await servers.until(lambda: not service.engine.clients.sessions)
+
+
 @ensureDeferred
 async def test_a_port_of_the_application_is_a_child_and_may_refuse_clients(servers):
     service, port = servers.new(), free_port()
