@@ -263,7 +263,7 @@ class HubTransport(HubConnection):
             self._renew_interest()
             if self._producer is not None:  # as in Twisted, it may write the rest before a close
                 self._producer.resumeProducing()
-            if self.disconnecting and self._unsent is None:
+            if self.disconnecting and self.unsent_bytes() == 0:
                 self._close(connectionDone)
 
     def hang_up(self, is_readable: bool) -> None:
