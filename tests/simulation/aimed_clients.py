@@ -81,7 +81,7 @@ def clients_of(site) -> list[Client]:
     classes += [Librarian] * 3 * (site.plan.kinds.count("doc") > 1 and not aimed)
     classes += [Visitor] * ("visits" in features)
     named = {each.__name__: each for each in (Drill, Producer, Onlooker, Loyalist, Settler, Librarian, Visitor)}
-    classes += [named[name] for name in aimed or ["Settler"] * site.is_cluster]
+    classes += [named[site.chance.choice(name.split("|"))] for name in aimed or ["Settler"] * site.is_cluster]
     return [
         each(site, f"{each.__name__.lower()}{number}", *[visits_of(site)] * (each is Visitor))
         for number, each in enumerate(classes)

@@ -21,7 +21,8 @@ class Aim:
     settings: str = ""
     shared: str = ""
     constants: str = ""
-    #: Classes of aimed_clients.py.  A `Drill` sends `calls` to a primary, an `Onlooker` `reads` to any server.
+    #: Classes of aimed_clients.py; `|` joins alternatives.
+    #: A `Drill` sends `calls` to a primary, an `Onlooker` `reads` to any server.
     clients: str = ""
     calls: str = ""
     reads: str = ""
@@ -136,7 +137,7 @@ AIMS = {
         settings="""hot-memory=20000; maxmemory=80000|80000|0; maxdisk=0|40000; maxmemory-policy=noeviction
             aof-history-seconds=0; rdbcompression=no""",
         constants=SMALL_PAGES,
-        clients="Drill Drill Producer",
+        clients="Drill Drill Drill|Producer",
         calls="""RPUSH <queue> <job> <job>; RPUSH <queue> <job>; XADD <stream> * f <job>; LPOP <queue>
             EVAL & HSET {a}jobs <serial> <job> & RPUSH <queue> <serial>
             EVAL & HSET {a}jobs <serial> <job> <serial> <job>

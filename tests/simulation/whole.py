@@ -9,6 +9,7 @@ from twisted.logger import globalLogBeginner
 
 from miniredis.engine_commands.config_commands import NOT_REWRITTEN
 from miniredis.persistence.history.keeper import NO_HISTORY
+from miniredis.persistence.index_files import INDEX_FILE
 from miniredis.persistence.live_log import REWRITE
 from miniredis.persistence.snapshots import SNAPSHOT
 from simulation import source, system
@@ -25,7 +26,7 @@ from simulation.restores import OldFolders
 from simulation.world import Cause
 
 #: The problems of a failed command, which nothing but the operator tries again.
-REMEDIES = [(NOT_REWRITTEN, "CONFIG REWRITE"), (SNAPSHOT, "BGSAVE"), (REWRITE, "BGREWRITEAOF")]
+REMEDIES = [(NOT_REWRITTEN, "CONFIG REWRITE"), (SNAPSHOT, "BGSAVE"), (REWRITE, "BGREWRITEAOF"), (INDEX_FILE, "SAVE")]
 
 
 def import_all() -> None:
