@@ -364,9 +364,12 @@ class AofFiles:
         self.save(manifest)
 
     def begin_folder(self) -> None:
-        """Create the directory with an empty manifest, so that files are ignored until the manifest lists them."""
+        """Create the directory with an empty manifest, so that files are ignored until the manifest lists them.
+
+        It takes the place of none that another program has deleted: a start would find no data, and not complain.
+        """
         self.disk.make_folder(self.folder())
-        if not self.disk.exists(self.manifest_path()):
+        if self.manifest.is_empty() and not self.disk.exists(self.manifest_path()):
             self.save(Manifest())
 
     def save(self, manifest: Manifest) -> None:

@@ -175,6 +175,7 @@ class IndexFiles:
         state.is_requested = False
         with suppress(OSError):
             if kind.size() == 0:
+                self._engine.problems.remove(INDEX_FILE, kind.suffix)
                 if disk.is_file(path):
                     disk.unlink(path)
                 return None

@@ -283,6 +283,16 @@ def test_deleted_segments_are_put_back_without_loading_their_values(begin, tmp_p
 
 
 @pytest.mark.medium
+def test_a_spill_puts_no_empty_manifest_in_the_place_of_a_deleted_one(begin, tmp_path):
+    server = begin(hot_memory="100kb")
+    store(server, range(20))
+    manifest = tmp_path / "data" / "appendonlydir" / "appendonly.aof.manifest"
+    manifest.unlink()
+    script = b"for i = 1, 200 do redis.call('SET', 'k' .. i, ARGV[1]) end"
+    server.client().call(b"EVAL", script, b"0", VALUE)
+    assert not manifest.exists() or b".incr.aof" in manifest.read_bytes()
+
+
 def test_a_write_that_not_even_the_reserve_has_room_for_is_not_answered(begin, disk):
     store(server := begin(disk=disk, hot_memory="1mb"), range(2))
     disk.room = 1

@@ -327,3 +327,13 @@ def test_a_bad_file_is_replaced(tmp_path: Path, damage: str) -> None:
     assert database.replies() == before
     database.stop()
     assert database.start() == 0
+
+
+def test_a_failure_to_save_is_no_problem_once_the_index_is_gone(tmp_path: Path) -> None:
+    database = Database(tmp_path)
+    database.disk.fails = lambda number, name: name == "open"
+    database.server.persistence.snapshots.index_files.save()
+    assert b"index_file" in call(database.client, "INFO problems")
+    database.disk.fails = lambda number, name: False
+    database.run("FT.DROPINDEX i", "SAVE")
+    assert b"index_file" not in call(database.client, "INFO problems")
