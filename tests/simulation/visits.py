@@ -177,19 +177,17 @@ async def cache(visitor, chance) -> None:
             steps += [(f"CLIENT CACHING {'yes' if mode == 'OPTIN' else 'no'}", OK)] * is_marked
             steps.append((["GET" if len(read) == 1 else "MGET", *read], ANY))
             covered |= {*read} if mode != "BCAST" and is_marked == (mode == "OPTIN") else set()
-        if chance.random() < 0.15:
-            steps.append(("CLIENT TRACKING off", OK))
-            covered = set()
-        await visitor.expect(tracker, *steps)
-        trackers.append((tracker, receiver, covered, has_no_loop))
+        is_on = chance.random() < 0.85
+        await visitor.expect(tracker, *steps, *[("CLIENT TRACKING off", OK)] * (not is_on))
+        trackers.append((tracker, receiver, covered, has_no_loop, is_on))
     writers = {key: chance.choice([writer, writer, trackers[0][0]]) for key in chance.sample(keys, 2)}
     for key, connection in writers.items():
         await visitor.expect(connection, (["SET", key, "w"], OK))
     forgets = writer.witness.engine.config.int("tracking-table-max-keys") < 100
-    for tracker, receiver, covered, has_no_loop in trackers:
+    for tracker, receiver, covered, has_no_loop, is_on in trackers:
         await visitor.expect(receiver, ("PING", ANY), ("PING", ANY))
         told = {key for each in receiver.pushes for key in each[-1] or keys}
-        due = {key for key in covered & writers.keys() if not (has_no_loop and writers[key] is tracker)}
+        due = {key for key in covered & writers.keys() if is_on and not (has_no_loop and writers[key] is tracker)}
         is_right = due <= told <= (covered if forgets else due)
         visitor.require(is_right, f"{sorted(told)} are invalidated, not {sorted(due)}", needs_calm=True)
 
@@ -322,7 +320,8 @@ async def read_nothing(visitor, chance) -> None:
     else:
         size, after_s = chance.choice([(30_000, 1), (100_000, 0)])
     earliest_s = visitor.world.now + after_s - 0.01
-    await visitor.expect(publisher, *[(["PUBLISH", channel, b"x" * (size // 10)], ANY)] * 10)
+    for _ in range(10):
+        await visitor.expect(publisher, (["PUBLISH", channel, b"x" * (size // 10)], ANY))
     visitor.leave(listener, earliest_s, f"{size} unread bytes")
     if after_s == 0:
         await visitor.world.sleep(0.5)
