@@ -26,6 +26,8 @@ USES_DATA: Final = WRITE | READONLY | MAY_REPLICATE | SHOWS_DATA
 RECEIVES_PUSHES: Final = GATE_SUBSCRIBED | GATE_TRACKING
 OK_LINE: Final = b"+OK\r\n"
 QUEUED_LINE: Final = b"+QUEUED\r\n"
+#: How a pushed message begins in RESP3, and in RESP2.
+MESSAGE_HEADS: Final = [b">", b"*3\r\n$7\r\nmessage\r\n", b"*4\r\n$8\r\npmessage\r\n", b"*3\r\n$8\r\nsmessage\r\n"]
 
 
 class HeldOutput:
@@ -149,19 +151,23 @@ class ReplyBarrier(Rule):
             self._give_up(each)
 
     def _give_up(self, held: HeldOutput) -> None:
-        """Replace each reply by an error.  A client that would miss pushed messages is disconnected."""
+        """Replace each reply by an error.  A client that would miss pushed messages is disconnected.
+
+        It may have unsubscribed after them.
+        """
         session = held.session
         if session.closed:
             return
         # rare: replies stay unconfirmed
         data = b"".join(session.out)
         session.out.clear()
-        if session.gates & RECEIVES_PUSHES or held.is_partial or session.drawn is not None:
+        frames: list[bytes] = [] if held.is_partial or session.drawn is not None else _frames(data)
+        has_message = any(frame.startswith(head) for frame in frames for head in MESSAGE_HEADS)
+        if session.gates & RECEIVES_PUSHES or has_message or held.is_partial or session.drawn is not None:
             session.closing = True
             session.connection.is_held = False
             session.connection.close(abort=True)
             return
-        frames = _frames(data)
         for at in range(len(frames)):
             if _belongs_to_multi(frames, at, session):
                 session.out.append(frames[at])

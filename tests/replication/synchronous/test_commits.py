@@ -189,6 +189,19 @@ def test_a_subscriber_that_would_miss_messages_is_disconnected(world: World):
     assert client.port.is_closed
 
 
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_a_client_that_has_just_unsubscribed_gets_no_error_for_a_message(world: World, protocol: int):
+    primary, _ = formed(world, 2, sync_replication_timeout="100")
+    listener = Client(primary)
+    listener.call(f"HELLO {protocol}", "SUBSCRIBE news")
+    isolate(world, primary)
+    listener.port.session.decoder.feed(b"UNSUBSCRIBE\r\n")
+    Client(primary).send("MULTI", "SET k v", "PUBLISH news v", "EXEC")
+    world.run(1)
+    assert listener.received() == b""
+    assert listener.port.is_closed
+
+
 def test_clients_that_leave_while_they_wait_are_forgotten(world: World):
     primary, _ = formed(world, 2, sync_replication_timeout="100")
     for cut in (set(), {(7001, 7002)}):
