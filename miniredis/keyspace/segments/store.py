@@ -187,7 +187,7 @@ class SegmentStore(Backings):
 
     def _measure_pinned(self) -> None:
         """A value that a checkpoint would write whole lets other changes of half its size collect first."""
-        room = self.unsaved_limit // 2
+        room = max(self.unsaved_limit, self.limit - self.shortfall) // 2  # saved parts add nothing to the disk
         for pin in self.pinned.pins:
             weight = 0
             for index in range(self.keyspace.statistics.used_databases):

@@ -414,6 +414,17 @@ def test_jobs_that_leave_a_large_hash_free_their_room_in_the_reserve(begin):
     assert figure(server, "disk_data_bytes") < 3 * MB * 31 / 32
 
 
+def test_small_changes_of_two_large_hashes_that_fit_hot_memory_wait_for_no_checkpoint(begin):
+    client = (server := begin(hot_memory="20mb", maxdisk="8mb", rdbcompression="no")).client()
+    for key in (b"ready", b"delayed"):
+        send(server, client, [[b"HSET", key, *[word for number in range(125) for word in (b"%d" % number, VALUE)]]])
+    server.checkpoint()
+    server.poll()
+    assert [client.run(f"HDEL {key} {number}") for number in range(3) for key in ("ready", "delayed")] == [
+        b":1\r\n"
+    ] * 6
+
+
 def test_a_script_that_only_seems_to_consume_is_stopped_near_the_limit(begin):
     client = (server := begin(maxdisk="200kb", **PLAIN)).client()
     script = b"redis.call('ZREMRANGEBYSCORE', 'z', 0, 0) return redis.call('ZADD', 'z', 1, ARGV[1])"
