@@ -209,7 +209,7 @@ AIMS = {
         features="tiny",
         without="hoard flushes",
         kinds="stream queue list",
-        constants=f"{SMALL_PAGES}; MAX_CREDIT_BYTES=200; MIN_CREDIT_BYTES=200",
+        constants=f"{SMALL_PAGES}; MAX_CREDIT_BYTES=20; MIN_CREDIT_BYTES=20",
         clients="Settler Settler Drill",
         calls="""XADD <stream> MAXLEN 30 1-* f v; XGROUP CREATE <stream> g 0 MKSTREAM; XACK <stream> g <id> <id> <id>
             XREADGROUP GROUP g <consumer> COUNT 2 STREAMS <stream> >; RPUSH <queue> <value>; LPOP <queue>""",

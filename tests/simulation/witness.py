@@ -61,6 +61,7 @@ class Witness:
         #: When it last ran CONFIG SET; the end of its last CLIENT PAUSE, and whether that holds up reads too.
         self.configured_s = self.paused_until_s = -1.0
         self._pauses_all = False
+        self._new_entries: dict = {}
         #: If set, the next write that it accepts raises an exception when it has done its work.
         self.injects: Callable[[object], bool] | None = None
         self._wrap_commands()
@@ -97,14 +98,21 @@ class Witness:
         """As in Redis, queries do not wait until a new index has all the keys that were there before it."""
         catalog = self.engine.parts.find(Catalog)
         entries = catalog.entries.items() if catalog else ()
-        return [
-            name for name, each in entries if each.is_scanning() and not each.stale_number and not each.is_rebuilding()
-        ]
+        self._new_entries = {
+            name: each
+            for name, each in entries
+            if each.is_scanning()
+            and not each.is_rebuilding()
+            and (not each.stale_number or self._new_entries.get(name) is each)
+        }
+        return list(self._new_entries)
 
     # -- within the server
 
     def _run(self, command, run, ctx, argv: list[bytes]):
         session, calls = ctx.client, self._calls
+        if command.module == b"search":
+            self.new_indexes()  # an index stays new if this command alters it
         if session.is_replaying and (self.engine.role.is_replica or not self.machine.is_ready):
             return run(ctx, argv)
         if ctx.keyspace is not self.engine.keyspace:  # a patch of a value that returns from the disk
