@@ -7,6 +7,7 @@ from pkgutil import walk_packages
 from twisted.internet.defer import gatherResults
 from twisted.logger import globalLogBeginner
 
+from miniredis.data_folder.names import INDEX_SUFFIXES
 from miniredis.engine_commands.config_commands import NOT_REWRITTEN
 from miniredis.persistence.history.keeper import NO_HISTORY
 from miniredis.persistence.index_files import INDEX_FILE
@@ -157,7 +158,7 @@ async def _recover(site) -> None:
             checks = 0
     for machine in site.machines:
         for kind, remedy in REMEDIES:
-            if machine.is_ready and machine.engine.problems.find(kind) is not None:
+            if machine.is_ready and any(machine.engine.problems.find(kind, each) for each in ("", *INDEX_SUFFIXES)):
                 await site.insist(machine, *remedy.split())
     await site.demand(lambda: _standing_problem(site))
     for client in site.clients:
