@@ -60,5 +60,6 @@ class Duties:
 
 def _is_listed(path: Path) -> bool:
     with suppress(FileNotFoundError):
-        return any(path.name in each.read_text() for each in path.parent.glob("*.manifest"))
+        lines = [line for each in path.parent.glob("*.manifest") for line in each.read_text().splitlines()]
+        return any(path.name in line and " type i" in line for line in lines)
     return False
