@@ -257,7 +257,7 @@ class RecordsInPython:
         """Prefetch what looking up the word with this index of each request will read; only C can."""
 
     def fetch_keys(self, words: list[bytes], first: int, step: int) -> None:
-        """The same for up to FETCHED_KEYS of words[first::step]."""
+        """Prefetch the records of the keys in words[first::step], at most FETCHED_KEYS of them."""
 
     def expect(self, count: int) -> None:
         """Prepare the index for so many keys; only C needs that."""

@@ -17,7 +17,7 @@ from typing import Final
 #: The bytes at the start and at the end of a job that are searched; its arguments are usually between them.
 HEAD_BYTES: Final = 256
 TAIL_BYTES: Final = 512
-#: The same for a new job, which may name its parent before a description of its arguments.
+#: A new job is searched further from its end, since a text about its arguments may follow the ID of its parent.
 NEW_TAIL_BYTES: Final = 4096
 #: The number of taken jobs that are remembered, and that of their IDs.
 MAX_JOBS: Final = 256

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from miniredis.formats.crc64 import crc64
 
-#: So many bytes at the start are not compressed, so a short text costs nothing.
+#: Compression begins after this number of bytes, so a short text costs no CPU time.
 PLAIN_BYTES: int = 1 << 18
 
 

@@ -60,7 +60,7 @@ class Client:
         return ""
 
     def obstacle(self) -> str:
-        """What it still waits for; empty if it is between two steps."""
+        """What the client still waits for; empty between two of its steps."""
         for machine, connection in self.connections.items():
             if request := connection.unanswered():
                 return f"{machine} does not answer {shown(request.argv)} of {self.name}"

@@ -27,7 +27,7 @@ class ClientHost:
 class Request:
     argv: list[bytes]
     sent_s: float
-    #: What is sent in the place of the encoded words.
+    #: The raw bytes that the client sends instead of the encoded request.
     data: bytes = b""
     #: The beginnings of the errors that its client has caused on purpose, and whether it has turned the reply off.
     foreseen: tuple[bytes, ...] = ()

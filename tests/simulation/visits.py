@@ -75,7 +75,7 @@ async def transact(visitor, chance) -> None:
 
 
 async def block(visitor, chance) -> None:
-    """Blocked clients are served in their order, except those that have left, were let go, or have waited enough."""
+    """Blocked clients are served in order, unless they have disconnected, were unblocked or have timed out."""
     world, pusher, key, waiting = visitor.world, await visitor.connect(), visitor.key("jobs"), []
     if pusher.id <= UNBLOCKED_IDS:
         return
@@ -253,7 +253,7 @@ async def reset(visitor, chance) -> None:
 
 
 async def end_badly(visitor, chance) -> None:
-    """What comes before the end of a connection is answered, and nothing after it runs."""
+    """The server answers the requests before the one that ends a connection, and runs none after it."""
     connection = await visitor.connect()
     ends = [(b"QUIT\r\n", OK), (b"*1\r\n:1\r\n", Error(b"ERR Protocol")), (b"POST / HTTP/1.1\r\n", LOST)]
     data, reply = chance.choice(ends)
