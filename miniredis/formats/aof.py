@@ -22,6 +22,7 @@ at most a twentieth of the file.  The manifest has a checksum too, and the size 
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from typing import Final
 
 from mypy_extensions import i64
@@ -121,6 +122,8 @@ class AofReader:
         self._total_size: int = total_size
         self._verify: bool = verify
         self._needed: int = 0  # size of _data at which another attempt can succeed
+        #: The other arguments of a command, while only the rest of its last one is missing.
+        self._leading: list[bytes] | None = None
         self._after: i64 = 0  # start of the line after the number that _number has parsed
         #: The commands that the parser in C has read at once.  The first `_taken` lie before `_position`.
         self._parsed: list[list[bytes]] = []
@@ -194,8 +197,32 @@ class AofReader:
                 return NEED_INPUT
             self._refill()
 
+    def pass_over(self, read: Callable[[int, int], bytes], piece_bytes: int) -> int:
+        """After NEED_INPUT: take a command whose last argument lacks more than a piece, and leave that argument empty.
+
+        `read(offset, size)` gives the rest, and the next chunk must follow it.  Otherwise returns NEED_INPUT.
+        """
+        end, leading = self._base + self._needed, self._leading
+        if leading is None or self._torn or end - self._fed <= piece_bytes or end > self._total_size:
+            return NEED_INPUT
+        if read(end - 2, 2) != b"\r\n":
+            raise self._damaged("Bad file format")
+        for piece in [self._data[self._summed :], *self._waiting]:
+            self._crc = crc64(piece, self._crc)
+        for offset in range(self._fed, end, piece_bytes):
+            self._crc = crc64(read(offset, min(piece_bytes, end - offset)), self._crc)
+        self._data, self._waiting, self._leading = b"", [], None
+        self._waiting_size = self._needed = self._summed = 0
+        self._base = self._fed = end
+        return self._take_command([*leading, b""], 0)
+
+    def fed(self) -> int:
+        """The offset in the file of the next chunk."""
+        return self._fed
+
     def _refill(self) -> None:
         self._sum_up()
+        self._leading = None
         position = self._position
         self._waiting.insert(0, self._data[position:])
         self._data = b"".join(self._waiting)
@@ -265,6 +292,7 @@ class AofReader:
             start: i64 = self._after
             if length > size - start - 2:
                 self._needed = start + length + 2
+                self._leading = argv if count == 1 and argv else None
                 raise IncompleteError
             end: i64 = start + length
             if data[end] != 13 or data[end + 1] != 10:

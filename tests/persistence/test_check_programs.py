@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 from miniredis import REDIS_VERSION, __version__
-from miniredis.formats.aof import encode_command
+from miniredis.formats.aof import checksum_record, encode_command
+from miniredis.formats.crc64 import crc64
 from miniredis.persistence.checks import check_aof, check_rdb
 from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer, fill
@@ -245,3 +246,32 @@ def test_check_rdb_holds_a_small_part_of_a_backlog(start: Start, tmp_path: Path,
         assert tracemalloc.get_traced_memory()[1] < 1_000_000
     finally:
         tracemalloc.stop()
+
+
+def log_with_long_value(tmp_path: Path) -> tuple[Path, bytes]:
+    text = encode_command([b"SET", b"a", b"1"]) + encode_command([b"HSET", b"k", b"page", bytes(range(256)) * 8000])
+    text += checksum_record(crc64(text), len(text)) + encode_command([b"SET", b"b", b"2"])
+    (path := tmp_path / "long.aof").write_bytes(text)
+    return path, text
+
+
+def test_check_aof_holds_a_small_part_of_a_long_value(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(check_aof, "CHUNK", 50_001)
+    path, text = log_with_long_value(tmp_path)
+    tracemalloc.start()
+    try:
+        assert log(str(path)) == (0, f"{path}: 3 commands, {len(text)} bytes, as they were written")
+        assert tracemalloc.get_traced_memory()[1] < len(text) // 5
+    finally:
+        tracemalloc.stop()
+
+
+@pytest.mark.parametrize("offset", [57, 99, 50_001, 1_000_000, 2_048_066, 2_048_067, 2_048_068, 2_048_069])
+@pytest.mark.parametrize("is_cut", [False, True])
+def test_check_aof_finds_the_same_damage_in_a_long_value(tmp_path: Path, monkeypatch, offset, is_cut) -> None:
+    path, text = log_with_long_value(tmp_path)
+    path.write_bytes(text[:offset] + (b"" if is_cut else b"1" + text[offset + 1 :]))
+    monkeypatch.setattr(check_aof, "CHUNK", len(text))
+    whole = vars(check_aof.check_aof(str(path)))
+    monkeypatch.setattr(check_aof, "CHUNK", 50_001)
+    assert vars(check_aof.check_aof(str(path))) == whole and whole["problem"]

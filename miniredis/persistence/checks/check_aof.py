@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import partial
 
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import Disk
@@ -125,15 +126,16 @@ def check_aof(path: str, until_s: int = -1, disk: Disk | None = None) -> AofRepo
 
 
 def _events(reader: AofReader, path: str, disk: Disk) -> Iterator[tuple[int, int]]:
-    """Each event of a file with the offset of its record, up to END or TORN."""
-    fed, event = reader.offset(), aof.NEED_INPUT
+    """Each event of a file with the offset of its record, up to END or TORN.  A page may be larger than memory."""
+    event, read = aof.NEED_INPUT, partial(disk.read_part, path)
     while event not in (aof.END, aof.TORN):
         start = reader.offset()
         event = reader.next_event()
+        if event == aof.NEED_INPUT:
+            event = reader.pass_over(read, CHUNK)
         if event != aof.NEED_INPUT:
             yield event, start
-        elif chunk := disk.read_part(path, fed, CHUNK):
-            fed += len(chunk)
+        elif chunk := read(reader.fed(), CHUNK):
             reader.feed(chunk)
         else:
             reader.finish()
