@@ -45,7 +45,7 @@ class Run:
         self.flags = flags
         self.is_read_only = is_read_only
         self.is_function = False
-        #: The text of a script; empty for a function.
+        #: The text of a script, or of a function's library.
         self.source: bytes = b""
         self.has_written = False
         #: Whether its only writes so far were heartbeats at a limit.

@@ -1,5 +1,6 @@
 """Limits hold for every way to write, and stop the producers of a queue before its consumers."""
 
+import errno
 import tracemalloc
 from itertools import count, takewhile
 
@@ -399,6 +400,18 @@ def test_a_broker_that_begins_with_a_heartbeat_consumes_beyond_the_limit_after_a
     assert b"OOM" in send(server, client, QUEUES["script"][0](b"late")) and run(server, "HLEN texts") == b":9\r\n"
     assert b"OOM" in send(server, client, [[b"EVAL", CALL, b"0", b"ZADD", b"alive", b"1", b"other"]])
     assert [send(server, client, QUEUES["script"][1](b"")) for _ in range(9)] == [b":1\r\n"] * 9
+
+
+def test_a_function_that_begins_with_a_heartbeat_consumes_on_a_full_disk(begin):
+    client = (server := begin(**PLAIN)).client()
+    function = b"{function_name='broker', flags={'allow-oom'}, callback=function(_, ARGV) %b end}" % BROKER
+    client.call(b"FUNCTION", b"LOAD", b"#!lua name=own\nredis.register_function" + function)
+    put = [b"FCALL", b"broker", b"0", b"put"]
+    assert send(server, client, [[*put, b"one", VALUE], [*put, b"two", VALUE]]) == b":1\r\n:2\r\n"
+    server.poll(2)
+    server.persistence.checkpoints.room.on_write_error(OSError(errno.ENOSPC, "No space left on device"))
+    assert b"disk is full" in client.call(*put, b"late", VALUE)
+    assert client.call(b"FCALL", b"broker", b"0", b"take") == b":1\r\n"
 
 
 def test_jobs_that_leave_a_large_hash_free_their_room_in_the_reserve(begin):
