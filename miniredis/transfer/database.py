@@ -19,7 +19,9 @@ from typing import Any, Final
 import redis
 from redis.crc import key_slot
 
+from miniredis.embedded.database import Database as OpenFolder
 from miniredis.embedded.database import open as open_database
+from miniredis.embedded.errors import OpenError
 from miniredis.private_names import socket_of
 from miniredis.remote.addresses import may_be_host, server_url
 from miniredis.remote.blocking import BlockingClient, ServerClosed
@@ -216,14 +218,24 @@ class Database:
                 yield from keys
 
 
+def _open_folder(path: str, only_reads: bool) -> OpenFolder:
+    """Joining the folder's server needs no second copy of the data, but it needs the right and the room to write."""
+    try:
+        return open_database(path)
+    except OpenError:
+        if not only_reads:
+            raise
+    return open_database(path, readonly=True)
+
+
 @contextmanager
-def connect(database: str) -> Iterator[Database]:
+def connect(database: str, only_reads: bool = False) -> Iterator[Database]:
     """A folder is made if it is missing."""
     with ExitStack() as stack:
         settings = dict(SETTINGS)
         url = url_of(database)
         if url is None:
-            url = stack.enter_context(open_database(database)).url
+            url = stack.enter_context(_open_folder(database, only_reads)).url
         else:
             settings["password"] = os.environ.get("REDISCLI_AUTH")
         try:

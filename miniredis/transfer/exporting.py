@@ -93,7 +93,7 @@ def _run(options: argparse.Namespace) -> int:
     with Spool() as spool:
         writer = _writer(form, spool, prefix, options)
         writer.is_plain = options.like == "0.3"
-        with databases.connect(options.database) as database, progress("Reading") as bar:
+        with databases.connect(options.database, only_reads=True) as database, progress("Reading") as bar:
             export = Export(database, prefix.encode())
             for page in export.pages():
                 writer.add(page)
