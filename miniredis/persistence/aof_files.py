@@ -26,7 +26,7 @@ from miniredis.formats.manifest import (
 )
 from miniredis.persistence import remedies
 from miniredis.persistence.loading import LoadedFile, LoadError, inaccessible
-from miniredis.persistence.log_state import LogOnDisk, fingerprint
+from miniredis.persistence.log_state import LogOnDisk, Rereader, fingerprint
 
 _DISPOSABLE: Final = (names.KEY_LIST, names.RESERVE, names.KEY_MAP)
 
@@ -44,6 +44,7 @@ class AofFiles:
         self.manifest: Manifest = Manifest()
         #: The last manifest that this server has begun to write, with its text.
         self._written: tuple[bytes, Manifest] | None = None
+        self._reader = Rereader(disk)
         self._folder: str = ""
         #: Sequence of the last base that was started.  The manifest on disk may contain it even if that attempt failed.
         self._base_sequence: int = 0
@@ -185,7 +186,7 @@ class AofFiles:
 
     def on_disk(self) -> LogOnDisk:
         """Raises OSError."""
-        return LogOnDisk(self.disk, self.manifest_path(), self._written)
+        return LogOnDisk(self.disk, self._reader, self.manifest_path(), self._written)
 
     # -- the RDB file
 
@@ -382,13 +383,15 @@ class AofFiles:
         path = self.manifest_path()
         manifest.record_format()
         text = manifest.format(self.config.flag("aof-checksum"))
-        self._written = text, manifest.copy()
+        self._written = written = text, manifest.copy()
         has_new_names = not set(self.manifest.files()).issuperset(manifest.files())
 
         def write() -> None:
             if has_new_names:  # a disk may store the manifest's name before theirs
                 self.disk.sync_folder(os.path.dirname(path))
             self.disk.replace(path, text)
+            with suppress(OSError):  # it only spares the reactor the first read of these files
+                LogOnDisk(self.disk, self._reader, path, written).state()
 
         return write
 

@@ -23,10 +23,45 @@ from miniredis.formats.manifest import Manifest, ManifestEntry, parse_manifest
 
 #: A fingerprint covers this much at each end of a file.  The files have their checksums near the end.
 END_BYTES: Final = 4096
+#: The pieces that a `Rereader` keeps: a manifest and the ends of two files, before and after a checkpoint.
+KEPT_PIECES: Final = 12
 _STATE: Final = re.compile(rb"[0-9a-f]{8}\.([0-9]{1,18})\.([0-9]{1,18})\.[0-9a-f]{8}")
 
 
-def fingerprint(disk: Disk, path: str, size: int) -> int:
+class Rereader:
+    """Reads the same pieces of files again and again, and waits for the disk only if a file has changed.
+
+    A server looks at its files twice a second.  With more data than memory, the system has often dropped them from its
+    cache by then, and a busy disk would delay all clients.  Any thread may use it.
+    """
+
+    def __init__(self, disk: Disk) -> None:
+        self._disk = disk
+        self._pieces: dict[tuple[str, int, int], tuple[tuple[int, int, int, int], bytes]] = {}
+
+    def read_part(self, path: str, offset: int, size: int) -> bytes:
+        key, identity = (path, offset, size), self._disk.identity(path)
+        before, data = self._pieces.get(key, (None, b""))
+        has_grown = before is not None and before[:2] == identity[:2] and offset + size <= before[3] < identity[3]
+        if before != identity and not has_grown:
+            data = self._disk.read_part(path, offset, size)
+        elif (cached := self._read_cached(path, offset, size)) is not None:
+            data = cached  # a change within one tick of the clock leaves the identity as it was
+        others = [each for each in self._pieces.items() if each[0] != key]
+        self._pieces = dict([*others[1 - KEPT_PIECES :], (key, (identity, data))])
+        return data
+
+    def _read_cached(self, path: str, offset: int, size: int) -> bytes | None:
+        descriptor = self._disk.open_read(path)
+        try:
+            return self._disk.read_cached(descriptor, offset, size)
+        except NotImplementedError:
+            return self._disk.read_at(descriptor, offset, size)
+        finally:
+            self._disk.close(descriptor)
+
+
+def fingerprint(disk: Disk | Rereader, path: str, size: int) -> int:
     """A number for the name and the first `size` bytes of a file, which reads only their ends.  Raises OSError."""
     length = min(size, END_BYTES)
     ends = disk.read_part(path, 0, length) + disk.read_part(path, size - length, length)
@@ -47,10 +82,11 @@ class LogOnDisk:
     parsing that again would delay the clients by milliseconds.
     """
 
-    def __init__(self, disk: Disk, manifest_path: str, written: tuple[bytes, Manifest] | None = None) -> None:
+    def __init__(self, disk: Disk, reader: Rereader, path: str, written: tuple[bytes, Manifest] | None) -> None:
         self._disk: Disk = disk
-        self._folder: str = os.path.dirname(manifest_path)
-        self._text: bytes | None = disk.read_file(manifest_path) if disk.exists(manifest_path) else None
+        self._reader: Rereader = reader
+        self._folder: str = os.path.dirname(path)
+        self._text: bytes | None = reader.read_part(path, 0, disk.size(path)) if disk.exists(path) else None
         self._manifest: Manifest | None = None
         if written is not None and self._text == written[0]:
             self._manifest = written[1]
@@ -103,7 +139,7 @@ class LogOnDisk:
 
     def _fingerprint(self, entry: ManifestEntry, size: int) -> int:
         path = self._path(entry)
-        return fingerprint(self._disk, path, size) if self._disk.is_file(path) else 0
+        return fingerprint(self._reader, path, size) if self._disk.is_file(path) else 0
 
     def _size(self, entry: ManifestEntry) -> int:
         path = self._path(entry)

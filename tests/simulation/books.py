@@ -111,9 +111,7 @@ def check_values(machine) -> None:
             value, address = table.peek(key), table.address(key)
             if isinstance(value, Value) and address is not None:
                 encodings = value.encoding(), table.backing.stand_in(address).encoding()
-                # A record of a collection without expiring items does not say that it once had some.
-                is_plain_again = encodings == (b"listpack", b"listpackex") and not value.has_expiries()
-                assert encodings[0] == encodings[1] or is_plain_again, f"{key} has the encodings {encodings}"
+                assert encodings[0] == encodings[1], f"{key} has the encodings {encodings}"
             elif isinstance(value, Queue) and value.paged_bytes() == 0:
                 value._check()
 

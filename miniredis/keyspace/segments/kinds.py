@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.datatypes.expiring_sets import ExpiringSet
+from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.value import Value
 from miniredis.formats.rdb_file import TYPE_STRING
 from miniredis.formats.rdb_primitives import RdbSource
@@ -88,6 +90,10 @@ class Kind(Value):
         if isinstance(value, Value) and value.encoding() != self._encoding:
             if self._encoding in _LIMITS:
                 value = self._load_with(registry, data, _LIMITS[self._encoding])
+            if isinstance(value, SetValue) and self._encoding == b"listpackex" and not isinstance(value, ExpiringSet):
+                members = ExpiringSet(registry.limits)  # its last expiry has ended, so the record has none
+                members.take_from(value)
+                return members
             if isinstance(value, Value):
                 value.restore_encoding(self._encoding)
         return value

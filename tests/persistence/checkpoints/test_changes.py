@@ -1,6 +1,10 @@
 """A checkpoint writes the keys that have changed, and no others."""
 
+import os
+
 import pytest
+
+from miniredis.data_folder.disk import Disk
 
 GROUP = "XADD s 1 a b; XGROUP CREATE s g 0; XREADGROUP GROUP g c STREAMS s >"
 MODULE = """
@@ -67,3 +71,47 @@ def test_a_server_does_not_parse_the_manifests_that_it_has_written(begin, monkey
     monkeypatch.setattr("miniredis.persistence.log_state._parsed", None)
     server.checkpoint()
     assert server.persistence.live.check_files()
+
+
+@pytest.mark.parametrize("members", ["a b", "1 2"])
+def test_a_set_keeps_its_encoding_on_disk_after_its_last_expiry(begin, members):
+    first = members[0]
+    run(server := begin(), f"SADD s {members}; SEXPIRE s 99 MEMBERS 1 {first}; SPERSIST s MEMBERS 1 {first}")
+    expected = run(server, "OBJECT ENCODING s")
+    server.checkpoint()
+    again = begin("copy")
+    assert run(again, "OBJECT ENCODING s") == run(again, "SMEMBERS s; OBJECT ENCODING s") == expected
+    assert run(again, "SADD s c; SCARD s") == b":3\r\n"
+
+
+class UncachedDisk(Disk):
+    """The system has nothing in its cache."""
+
+    waits = 0
+
+    def read_cached(self, descriptor, offset, size):
+        return None
+
+    def read(self, descriptor, size):
+        self.waits += 1
+        return super().read(descriptor, size)
+
+    def read_at(self, descriptor, offset, size):
+        self.waits += 1
+        return super().read_at(descriptor, offset, size)
+
+
+def test_the_regular_look_at_the_log_waits_for_the_disk_only_after_a_foreign_change(begin):
+    run(server := begin(disk=(disk := UncachedDisk())), "SET a 1")
+    server.checkpoint()
+    server.poll(1)
+    before = disk.waits
+    for _ in range(3):
+        run(server, "SET a 2")
+        server.poll(1)
+    assert disk.waits == before and not server.said("nother program")
+    [base] = server.folder.glob("*/*.base.rdb")
+    base.write_bytes(base.read_bytes().swapcase())
+    os.utime(base, (1, 1))
+    server.poll(1)
+    assert server.said("nother program")
