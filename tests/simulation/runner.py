@@ -21,17 +21,16 @@ from inspect import iscoroutinefunction
 
 from miniredis.app.platform import is_compiled
 from miniredis.operating_system import is_at
-from simulation import backups, mishaps, operations, ordeals, planted, profiles, story
+from simulation import planted, profiles, story
 from simulation.aims import AIMS
 from simulation.calls import KINDS
 from simulation.disk import posix
 from simulation.marks import Marks
 from simulation.plan import FEATURES, Plan
 from simulation.source import PLANT
+from simulation.whole import ACTS
 from simulation.world import World
 
-#: The modules of the operations and mishaps.
-ACTS = backups, mishaps, operations, ordeals
 #: A seed that needs more CPU time is in an endless loop.
 MAX_CPU_S, MAX_PLANTED_CPU_S = 400, 60
 

@@ -14,7 +14,7 @@ from simulation.aims import AIMS
 from simulation.calls import KINDS, POOLS, is_excused, repertoire
 from simulation.findings import FINDINGS
 from simulation.plan import FEATURES
-from simulation.runner import ACTS
+from simulation.whole import ACTS
 from tools.compiler.selection import compiled_modules
 
 #: These send commands that they name in their own code.

@@ -13,19 +13,31 @@ from miniredis.persistence.history.keeper import NO_HISTORY
 from miniredis.persistence.index_files import INDEX_FILE
 from miniredis.persistence.live_log import REWRITE
 from miniredis.persistence.snapshots import SNAPSHOT
-from simulation import source, system
+from simulation import (
+    backups,
+    file_ordeals,
+    mishaps,
+    operations,
+    ordeals,
+    replica_ordeals,
+    slot_ordeals,
+    source,
+    system,
+)
 from simulation.aimed_clients import clients_of
 from simulation.audit import audit
 from simulation.calls import KINDS, repertoire
 from simulation.installations import PATIENCE_S, ClusterSite, Site
 from simulation.mishaps import LONG_WORK, machine_at, mishaps_of
 from simulation.operations import operations_of
-from simulation.ordeals import ordeals_of
 from simulation.plan import Plan
 from simulation.process import Ended
 from simulation.restores import OldFolders
 from simulation.world import Cause
 
+ORDEALS = ordeals, file_ordeals, replica_ordeals, slot_ordeals
+#: The modules of the operations and mishaps.
+ACTS = backups, mishaps, operations, *ORDEALS
 #: The problems of a failed command, which nothing but the operator tries again.
 REMEDIES = [(NOT_REWRITTEN, "CONFIG REWRITE"), (SNAPSHOT, "BGSAVE"), (REWRITE, "BGREWRITEAOF"), (INDEX_FILE, "SAVE")]
 
@@ -85,9 +97,9 @@ async def _story(site, acts) -> None:
     site.clients = clients_of(site)
     for coroutine in [_supervise(site), *[client.run() for client in site.clients]]:
         world.spawn(coroutine)
-    operations, mishaps = (
-        _deck_of(_some_of(each, acts, site.plan.aim, chance), chance)
-        for each in (operations_of(site) + ordeals_of(site), mishaps_of(site))
+    possible = operations_of(site) + [each for module in ORDEALS for each in module.ordeals_of(site)]
+    planned, faults = (
+        _deck_of(_some_of(each, acts, site.plan.aim, chance), chance) for each in (possible, mishaps_of(site))
     )
     for _ in range(site.plan.aim.rounds):
         await site.define()
@@ -96,10 +108,8 @@ async def _story(site, acts) -> None:
             world.spawn(_inject_defects(site, chance))
         await site.keep_busy(site.plan.aim.load_s - 0.2)
         await world.sleep(0.2)
-        chains = [list(islice(operations, chance.choice(site.plan.aim.operations)))]
-        chains += [
-            list(islice(mishaps, chance.choice([1, 2]))) for _ in range(chance.choice([1, 2]) * site.has_mishaps)
-        ]
+        chains = [list(islice(planned, chance.choice(site.plan.aim.operations)))]
+        chains += [list(islice(faults, chance.choice([1, 2]))) for _ in range(chance.choice([1, 2]) * site.has_mishaps)]
         operator, *troubles = [world.spawn(_act(site, chance, chain)) for chain in chains]
         await gatherResults(troubles)
         site.has_mishaps = False

@@ -1,0 +1,5 @@
+"""Ordeals (ordeals.py)."""
+
+
+def ordeals_of(site) -> list:
+    return []
