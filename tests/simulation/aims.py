@@ -39,6 +39,8 @@ class Aim:
     slowness: float = 1
     #: The share of the audits that convert their copy of a log (conversions.py).
     conversions: float = 0.3
+    #: The modules of the folder `rehearsals` with which each seed ends.
+    rehearsals: str = ""
 
 
 SMALL_PAGES = "PAGED_BYTES=400|2000; MIN_UNSAVED_BYTES=4096; READ_BYTES=0; LONG_BYTES=0"
@@ -70,6 +72,7 @@ AIMS = {
         mishaps=0.9,
         slowness=3,
         conversions=0.8,
+        rehearsals="starts saves",
     ),
     "pages": Aim(
         "single single replicas",
@@ -84,6 +87,7 @@ AIMS = {
         acts="save restart back_up switch_log kill cut_power fail_reads",
         load_s=0.3,
         conversions=0.8,
+        rehearsals="pages",
     ),
     "patches": Aim(
         "single",
@@ -113,6 +117,7 @@ AIMS = {
         acts="pause pause configure change_password kill_clients break_connections",
         mishaps=0.2,
         load_s=0.6,
+        rehearsals="clients",
     ),
     "eviction": Aim(
         "single single replicas",
@@ -147,13 +152,14 @@ AIMS = {
         other_acts=0,
         mishaps=0.3,
         load_s=0.6,
+        rehearsals="limits",
     ),
     "indexes": Aim(
         "single single replicas",
         features="expiry transactions tiny visits",
         without=LIMITS,
         kinds="doc json",
-        constants=f"{SLICED_SEARCHES}; MIN_GARBAGE=8; MIN_DOCUMENTS=4; MAX_INDEXING_BACKLOG=1",
+        constants=f"{SLICED_SEARCHES}; MIN_GARBAGE=8; MIN_DOCUMENTS=4; MAX_INDEXING_BACKLOG=1; SLICE_NS=10000",
         clients="Drill Drill Librarian",
         calls=f"""HSET <doc> t <text> g <colour> n <small>; HSET <doc> t <text> g <colour> n <small>
             JSON.SET <json> $ <tree>; <RENAME|RENAMENX> <doc> <doc>; RENAME <doc> <doc>; RENAME <json> <json>
@@ -164,6 +170,7 @@ AIMS = {
             FT.SEARCH trees <query> LIMIT 0 999; {SEARCHES}""",
         acts="restart restart save create_anew create_anew kill fail_late_in_start set_clock stall_at_work",
         load_s=0.4,
+        rehearsals="indexes",
     ),
     "promotions": Aim(
         "replicas",

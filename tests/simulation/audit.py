@@ -5,11 +5,12 @@ import shutil
 from pathlib import Path
 
 from simulation import templates
-from simulation.backups import loaded_by, spare_machine
+from simulation.backups import loaded_by
 from simulation.books import check_values, leftover, wrong_total
 from simulation.contents import NEVER, places_of, states_of
 from simulation.ledger import Loss
 from simulation.mirror import stored_in
+from simulation.spare import spare_machine
 from simulation.weights import miscount
 from simulation.wire import Error
 

@@ -7,22 +7,11 @@ from pathlib import Path
 
 from miniredis.persistence.checkpoints.checkpoints import HOLD_OVERRIDDEN
 from simulation.conversions import Conversion
-from simulation.disk import ROOMY_BYTES
 from simulation.mirror import stored_in
 from simulation.process import End
+from simulation.spare import spare_machine
 from simulation.wire import Error, fields_of
 from simulation.world import OUTAGES, Cause
-
-
-def spare_machine(site):
-    """A machine outside of the installation, for a copy of somebody's files."""
-    spare = site.new_machine()
-    spare.settings = {"cluster-enabled": "no", "min-sync-replicas": "0", "maxmemory": "0", "maxdisk": "0"}
-    spare.settings |= {"aof-checkpoints": "yes"} if "maxdisk" in site.plan.features else {}
-    spare.settings |= {"min-replicas-to-write": "0", "stream-keyspace-events": ""}
-    spare.is_spare = True
-    spare.disk.usual_capacity = spare.disk.capacity = ROOMY_BYTES
-    return spare
 
 
 async def loaded_by(spare, converts: bool = False) -> dict:

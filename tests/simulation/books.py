@@ -5,25 +5,28 @@ A wrong total moves a limit only a little in a short run, but without bound in a
 
 import os
 from collections import Counter
+from math import inf
 from pathlib import Path
 
 from miniredis.datatypes.paging.queues import Queue
 from miniredis.datatypes.value import Value
 from miniredis.dispatch import gates
-from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, weight_at
-from miniredis.keyspace.segments.pages.page_cache import BLOCK_BYTES
+from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, size_at, weight_at
+from miniredis.keyspace.segments.pages.page_cache import BLOCK_BYTES, MIN_PAGES
 from miniredis.keyspace.segments.segment import LOCATION, record_of, slot_of
 from miniredis.modules.search.ft.catalog import Catalog
 
 #: Only work in progress sets these.
 PASSING_GATES = "GATE_PAUSED GATE_HELD_KEYS GATE_INDEXING GATE_LOADING GATE_WRITES_REFUSED".split()
+#: An index counts its memory at each change, so what queries have built in it since may be missing.
+QUERY_BYTES = 0
 
 
 def wrong_total(machine) -> str:
     """The first total that differs from its parts; empty if there is none.  It reads no file."""
     persistence = machine.service.persistence.persistence
     store, totals = persistence.checkpoints.store, [*_of_engine(machine.engine)]
-    totals += _of_pages(store)
+    totals += [*_of_pages(store), *_of_clients(machine.engine), *_of_indexes(machine.engine)]
     if (barrier := machine.engine.replying.reply_barrier) is not None and machine.is_primary:
         totals.append(("the confirmed part of its stream", barrier.committed, min(barrier.committed, machine.offset())))
     if (log := persistence.log) is not None and log.held:
@@ -52,6 +55,31 @@ def _of_engine(engine):
                 yield f"the stubs of {key}", (paging.stubs, paging.blocks, paging.size), due
 
 
+def _of_clients(engine):
+    sessions = engine.clients.sessions.values()
+    yield "the memory of clients", engine.clients.memory.total, sum(each.counted_bytes for each in sessions)
+    yield "transactions that have ended", sum(each.queued_bytes for each in sessions if not each.queued), 0
+
+
+def _of_indexes(engine):
+    catalog = engine.parts.find(Catalog)
+    entries = list(catalog.entries.values()) if catalog else []
+    for entry in entries:
+        waiting = sum(size for key, size in entry.long_sizes.items() if key in entry.changed_keys)
+        yield "long documents that wait", entry.backlog, waiting
+        yield "the keys that a query awaits", entry.bulk_keys, min(entry.bulk_keys, len(entry.changed_keys))
+    if entries:
+        yield "indexes", catalog.memory.indexes, sum(entry.current_index.counted_bytes for entry in entries)
+
+
+def _pages_bytes(cache, head) -> int:
+    def size(page) -> int:
+        return size_at(cache.addresses[page.number], LOCATION)
+
+    whole = sum(map(size, filter(None, [head.base, *head.patches])))
+    return whole + sum(min(size(stub.extent().page), stub.extent().size) for stub in head.stubs)
+
+
 def _of_pages(store):
     cache = store.cache
     cached = [block.listpack_bytes() + BLOCK_BYTES for blocks in cache._cached.values() for block in blocks]
@@ -66,7 +94,7 @@ def _of_pages(store):
         yield "the clean parts of changed keys", paged.clean_bytes, sum(each.clean_bytes for each in keys)
         yield "recorded pages", paged.recorded_bytes, sum(head.disk_bytes for head in heads)
         yield "blocks on disk", paged.paged_bytes, sum(each.size for each in extents)
-        yield "heads without bytes", [head.disk_bytes for head in heads if head.disk_bytes <= 0], []
+        yield "the pages of heads", [head.disk_bytes for head in heads], [_pages_bytes(cache, head) for head in heads]
 
 
 def _of_segments(store):
@@ -116,6 +144,34 @@ def check_values(machine) -> None:
                 value._check()
 
 
+def _of_idle_index(engine, entry) -> str:
+    index, database = entry.current_index, engine.keyspace.databases[0]
+    if index.needs_cleaning() or entry.cleaning is not None:
+        return "keeps the postings of many deleted documents"
+    if entry.changed_keys or entry.long_document is not None:
+        return "never indexes some changes"
+    if abs(index.counted_bytes - index.memory()) > QUERY_BYTES:
+        return f"counts {index.counted_bytes} bytes for an index of {index.memory()}"
+    for key in [key for key in database.table.keys() if index.documents.find(key) is not None]:  # noqa: SIM118
+        deadline = entry.deadlines._keys.score(key) or inf
+        if engine.keyspace.now_ms < database.expiry(key) < deadline:
+            return f"has an index that does not know when {key} expires"
+    return ""
+
+
+def _stray_file(machine) -> str:
+    """A base, increment or segment that the manifest does not list, or lists as replaced."""
+    persistence = machine.service.persistence.persistence
+    segments = persistence.checkpoints.store.segments.values()
+    if persistence.log is None or persistence.rewriter.is_running() or not all(each.is_committed for each in segments):
+        return ""
+    folder = Path(persistence.log.path).parent
+    lines = [line.split() for path in folder.glob("*.manifest") for line in path.read_text().splitlines()]
+    listed = {words[1] for words in lines if words[0] == "file" and words[5] != "h"}
+    names = [path.name for path in folder.iterdir() if path.suffix in (".aof", ".rdb", ".keys")]
+    return next((name for name in sorted(names) if name.removesuffix(".keys") not in listed), "")
+
+
 def leftover(machine) -> str:
     """What an idle server still holds of finished work; empty if there is nothing."""
     engine, store = machine.engine, machine.service.persistence.persistence.checkpoints.store
@@ -126,11 +182,16 @@ def leftover(machine) -> str:
     if any(backing._lent for backing in store.backings):
         return f"{machine} keeps values lent"
     catalog = engine.parts.find(Catalog)
-    if catalog is not None and any(each.current_index.needs_cleaning() for each in catalog.entries.values()):
-        return f"{machine} keeps the postings of many deleted documents"
+    entries = catalog.entries.values() if catalog else ()
+    if left := next(filter(None, (_of_idle_index(engine, each) for each in entries)), ""):
+        return f"{machine} {left}"
+    if store.cache.cached_bytes > store.cache.capacity and len(store.cache._cached) > MIN_PAGES:
+        return f"{machine} keeps too many pages in its cache"
     is_deletable = machine.disk.refused_s < machine.process.began_s
     if left := [path for path in machine.process.system.temporary_paths if is_deletable and os.path.exists(path)]:
         return f"{machine} keeps {left[0]}"
+    if is_deletable and (stray := _stray_file(machine)):
+        return f"{machine} keeps {stray}"
     connections = sum(each.owner is machine.process for each in machine.network.transports)
     sessions = sum(not each.is_own for each in engine.clients.sessions.values())
     return f"{machine} keeps {sessions} sessions for {connections} connections" * (sessions > connections)

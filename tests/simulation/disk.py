@@ -7,6 +7,7 @@ the synced one on, and the names as they were at some moment, but in no folder o
 import os
 import shutil
 import stat
+from contextlib import contextmanager
 from pathlib import Path
 
 from miniredis.real_time import untouched
@@ -64,6 +65,12 @@ class Disk:
     def heal(self) -> None:
         self.failing, self.capacity, self.delay_s = {}, self.usual_capacity, self.usual_delay_s
         self.fails_while = None
+
+    @contextmanager
+    def slowed(self):
+        self.delay_s = 0.2
+        yield
+        self.delay_s = self.usual_delay_s
 
     def is_mounted(self, file: int | str) -> bool:
         paths = Path(self.folder).glob("*.conf") if self.has_mounts else ()

@@ -69,6 +69,11 @@ class Machine:
         self.settings: dict[str, str] = {}
         #: Whether it only tries a copy of another machine's files.
         self.is_spare = False
+        #: If set, these take the place of the lines of the plan in its configuration.
+        self.plan_lines: list[str] | None = None
+        self.refuses_forks = False
+        #: Called after each turn.
+        self.on_turn: list = []
         self.is_ready = False
         self._pids = count(1000)
         self._turns = 0
@@ -116,7 +121,9 @@ class Machine:
         )
         settings = self.site.settings | self.settings
         lines = [f"{name} {value or repr('')}" for name, value in settings.items()]
-        self.write_configuration([*lines, *self.site.plan.lines(), *re.findall("(?m)^replicaof .*", old)])
+        self.write_configuration(
+            [*lines, *(self.plan_lines or self.site.plan.lines()), *re.findall("(?m)^replicaof .*", old)]
+        )
 
     def write_configuration(self, lines: list[str]) -> None:
         self.config_file.write_text("".join(f"{line}\n" for line in lines))
@@ -161,17 +168,17 @@ class Machine:
 
     def after_turn(self) -> None:
         self.conditions.look()
-        if not self.is_ready or self.witness is None:
+        for observe in self.on_turn:
+            observe()
+        if not self.is_ready or self.is_sentinel:
             return
-        if not self.is_up:
-            self.witness.after_last_turn()
-        else:
-            self.witness.after_turn()
-            self._turns += 1
-            if self._turns % CHECKED_TURNS == 0:
-                self.service.persistence.persistence.check_invariants()
-            if self._turns % RECOUNTED_TURNS == 0 and (wrong := wrong_total(self)):
-                self.world.fail(wrong)
+        if self.witness is not None:
+            self.witness.after_turn() if self.is_up else self.witness.after_last_turn()
+        self._turns += 1
+        if self.is_up and self._turns % CHECKED_TURNS == 0:
+            self.service.persistence.persistence.check_invariants()
+        if self.is_up and self._turns % RECOUNTED_TURNS == 0 and (wrong := wrong_total(self)):
+            self.world.fail(wrong)
 
     # -- end
 

@@ -125,10 +125,8 @@ async def set_clock(site, chance) -> None:
 async def slow_disk(site, chance) -> None:
     machine = chance.choice(site.machines)
     site.strike(Cause.STALL, machine)
-    disk = machine.disk
-    disk.delay_s = 0.2
-    await site.world.sleep(_duration_s(chance))
-    disk.delay_s = disk.usual_delay_s
+    with machine.disk.slowed():
+        await site.world.sleep(_duration_s(chance))
 
 
 async def _break_disk(site, chance, failing: dict[str, float]) -> None:

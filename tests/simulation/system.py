@@ -282,6 +282,8 @@ class Child(child.Child):
     """A forked child that does its work at once, and is found to have ended some time later."""
 
     def __init__(self, process, work, now_s: float) -> None:
+        if process.machine.refuses_forks:
+            raise os_error(errno.ENOMEM)
         disk, parent = process.machine.disk, process.pid
         super().__init__(process.machine.new_pid(), -1, now_s, child.Progress())
         self._world = process.world

@@ -15,10 +15,10 @@ from miniredis.persistence.live_log import REWRITE
 from miniredis.persistence.snapshots import SNAPSHOT
 from simulation import (
     backups,
-    file_ordeals,
     mishaps,
     operations,
     ordeals,
+    rehearsals,
     replica_ordeals,
     slot_ordeals,
     source,
@@ -35,7 +35,7 @@ from simulation.process import Ended
 from simulation.restores import OldFolders
 from simulation.world import Cause
 
-ORDEALS = ordeals, file_ordeals, replica_ordeals, slot_ordeals
+ORDEALS = ordeals, replica_ordeals, slot_ordeals
 #: The modules of the operations and mishaps.
 ACTS = backups, mishaps, operations, *ORDEALS
 #: The problems of a failed command, which nothing but the operator tries again.
@@ -121,6 +121,8 @@ async def _story(site, acts) -> None:
             site.old_folders = OldFolders(site, on_disk)
     for machine in site.machines:
         machine.count_figures()
+    for rehearsal in rehearsals.chosen_for(site.plan.aim, acts, chance):
+        await rehearsals.rehearse(site, rehearsal)
     world.counts["seconds"] = int(world.now)
 
 

@@ -379,8 +379,8 @@ def test_a_value_that_reaches_the_cache_soon_needs_no_thread(begin, disk, misses
     store(server := begin(), range(2))
     server.checkpoint()
     looks = iter(range(1, misses + 1))
-    disk.read_cached = lambda *place: None if next(looks, 0) else disk.read_at(*place)
     server = begin(disk=disk, hot_memory="1mb").stepwise()
+    disk.read_cached = lambda *place: None if next(looks, 0) else disk.read_at(*place)
     reader = server.client()
     assert (reader.run("GET k0"), server.engine.storage.fetching) == (b"", 1)
     for _ in range(9):

@@ -45,6 +45,8 @@ _NUMBER: Final = Struct("<cd")
 PAUSE_SECONDS: Final = 0.0015
 #: The same if no client has run a command since the last slice: only a turn of the reactor.
 IDLE_PAUSE_SECONDS: Final = 0.000_001
+#: The longest time for one slice, also for one that a command runs itself.
+SLICE_NS: int = 1_500_000
 #: The saved documents that are compared with their keys in one step.
 COMPARED_AT_ONCE: Final = 64
 #: Backpressure: writers wait while the long documents in the queue of an index have this size.  A query waits for the
@@ -246,8 +248,7 @@ class Indexer:
         self._slices: int = 0
         #: The time that all requests had taken when the last slice was scheduled.
         self._request_ns: int = -1
-        #: The longest time for one slice, also for one that a command runs itself.
-        self.slice_ns: int = 1_500_000
+        self.slice_ns: int = SLICE_NS
 
     def slice_end_ns(self) -> int:
         return self.engine.time.monotonic_ns() + self.slice_ns

@@ -1,5 +1,0 @@
-"""Ordeals (ordeals.py)."""
-
-
-def ordeals_of(site) -> list:
-    return []

@@ -1,0 +1,32 @@
+"""A *rehearsal* takes a spare server (spare.py) through a rare event, and demands what the manual promises for it.
+
+Each is a coroutine of a `Spare` that has not started yet.  They end a run, on a copy of the files of a machine.
+"""
+
+from simulation.rehearsals import clients, indexes, limits, pages, saves, starts
+from simulation.spare import Spare
+
+#: For each name that an aim can give, its rehearsals.
+GROUPS = {
+    each.__name__.rpartition(".")[2]: each.REHEARSALS for each in (clients, indexes, limits, pages, saves, starts)
+}
+BY_NAME = {each.__name__: each for group in GROUPS.values() for each in group}
+#: No limit of a client, and no snapshot of its own accord, may disturb a rehearsal.
+CALM = {"timeout": "0", "maxmemory-clients": "0", "save": "", "search-timeout": "0", "key-load-delay": "0"}
+
+
+def chosen_for(aim, names, chance) -> list:
+    """Those with these names; or else those of the aim; or else any one."""
+    if names:
+        return [BY_NAME[name] for name in names if name in BY_NAME]
+    aimed = [each for name in aim.rehearsals.split() for each in GROUPS[name]]
+    return aimed or [chance.choice(list(BY_NAME.values()))]
+
+
+async def rehearse(site, rehearsal) -> None:
+    spare = Spare.copy_of(site.chance.choice(site.primaries()), f"The rehearsal {rehearsal.__name__}")
+    spare.machine.settings |= CALM
+    site.world.tell("operator", f"rehearses {rehearsal.__name__} on {spare}")
+    site.world.counts[f"rehearsed {rehearsal.__name__}"] += 1
+    await rehearsal(spare)
+    spare.discard()

@@ -1,0 +1,119 @@
+"""A server at its limits: what it refuses, and for whom it keeps its reserve (docs/disk.rst)."""
+
+from uuid import UUID
+
+from simulation.spare import OK
+from simulation.visitor import ANY
+from simulation.wire import Error, fields_of
+
+OOM, QUEUED = Error(b"OOM"), b"QUEUED"
+#: So much that the jobs of a rehearsal move the data by far less than an eighth of the reserve.
+BALLAST_BYTES = 600_000
+#: Notes that it is alive before it knows what to do, and keeps its jobs in a hash.
+BROKER = """redis.call('ZADD', 'alive', 1, 'client')
+if ARGV[1] == 'put' then redis.call('HSET', 'texts', ARGV[2], 'text') return redis.call('RPUSH', 'jobs', ARGV[2]) end
+redis.call('HDEL', 'texts', redis.call('LPOP', 'jobs')) return redis.call('SADD', 'taken', ARGV[2])"""
+#: Gives a job that is due a later time, and passes it to the workers.
+PROMOTER = "redis.call('ZADD', 'due', ARGV[1], ARGV[2]) return redis.call('RPUSH', 'jobs', ARGV[2])"
+SCHEDULER = "redis.call('SET', 'job:' .. ARGV[1], 'text') return redis.call('ZADD', 'due', 1, ARGV[1])"
+#: Begins with a write that needs no room.
+SNEAK = "redis.call('DEL', 'none') return redis.call('SET', ARGV[1], 'text')"
+
+
+async def _start_empty(spare, **settings) -> None:
+    plain = {"appendonly": "yes", "maxmemory_policy": "noeviction", "rdbcompression": "no", "hot_memory": 0}
+    await spare.start(**plain | {"maxdisk": "100mb"} | settings)
+    await spare.order("FLUSHALL")
+
+
+async def _fill_to(spare, share: float) -> None:
+    """Choose maxdisk so that the data takes this share of it."""
+    await spare.rewrite()
+    await spare.order(f"CONFIG SET maxdisk {int(int(spare.figure('disk_data_bytes')) / share)}")
+
+
+async def _start_with_queues(spare, jobs: list) -> None:
+    await _start_empty(spare)
+    due = [word for number in range(40) for word in (1, f"n{number}")]
+    await spare.order(["SET", "ballast", bytes(BALLAST_BYTES)], ["RPUSH", "jobs", *jobs], ["ZADD", "due", *due])
+    await spare.order("ZADD alive 1 client", "XADD log * f v")
+
+
+async def share_reserve(spare) -> None:
+    """The likelier a connection belongs to a worker, the more of the reserve its jobs may use."""
+    ids = [str(UUID(int=spare.chance.getrandbits(128))) for _ in range(12)]
+    await _start_with_queues(spare, [f"id={each}" for each in ids[:8]])
+    producer, worker = await spare.connect(), await spare.connect()
+    await _fill_to(spare, 0.85)
+    await spare.expect(*[("RPUSH jobs plain", ANY)] * 4, on=producer)
+    await _fill_to(spare, 0.915)  # only the last five eighths of the reserve are left
+    await spare.expect(*[(f"RPUSH jobs from={ids[-1]}", OOM)] * 6, ("XADD log * f v", OOM), on=producer)
+    await spare.expect(("RPUSH jobs plain", OOM), ("RPUSH result x", 1), ("HSET results a b", 1))
+    await spare.until(lambda: spare.has_problem("data_limit"), "it does not list the limit")
+    await spare.expect(*[("LPOP jobs", ANY)] * 4, on=worker)
+    await spare.expect(("RPUSH jobs plain", ANY))
+    await spare.expect((f"RPUSH jobs from={ids[-1]}", OOM))
+    await spare.expect(("RPUSH jobs plain", OOM), on=producer)
+    await _fill_to(spare, 0.953)  # three eighths
+    await spare.expect(("RPUSH jobs plain", ANY), on=worker)
+    await spare.expect((f"RPUSH jobs id={ids[-2]}", OOM))
+    await spare.expect((f"RPUSH jobs id={ids[0]}", ANY))
+    await spare.expect((f"RPUSH jobs id={ids[0]}", OOM))
+    await _fill_to(spare, 0.985)
+    await spare.expect(("RPUSH jobs plain", OOM), ("LMOVE jobs active LEFT RIGHT", ANY), ("SET done x", OK), on=worker)
+    await _fill_to(spare, 0.5)
+    await spare.expect(("RPUSH jobs plain", ANY), on=producer)
+    await spare.until(lambda: not spare.has_problem("data_limit"), "it goes on listing the limit")
+
+
+async def judge_scripts(spare) -> None:
+    """A script is judged by its earlier call.  Beyond the limit only one that consumes may add anything."""
+    await _start_with_queues(spare, [f"j{number}" for number in range(20)])
+    await _fill_to(spare, 0.98)
+    for script, words in [(BROKER, ["put"]), (SCHEDULER, [])]:
+        await spare.expect((["EVAL", script, 0, *words, "n91"], ANY), (["EVAL", script, 0, *words, "n92"], OOM))
+    steps = ("MULTI", OK), ("SET job:n93 text", QUEUED), ("ZADD due 1 n93", QUEUED), ("EXEC", Error(b""))
+    await spare.expect(*steps, ("EXISTS job:n92 job:n93", 0), ("ZADD due 2 n1", 0), ("ZADD due 2 other", 1))
+    await spare.expect(*[(["EVAL", PROMOTER, 0, 50 + number, "n2"], ANY) for number in range(3)])
+    await _fill_to(spare, 1.2)
+    await spare.expect(("SET done x", OOM), *[(["EVAL", BROKER, 0, "take", f"n{each}"], 1) for each in range(10, 14)])
+    await spare.expect((["EVAL", SNEAK, 0, "k1"], OK), (["EVAL", SNEAK, 0, "k2"], OOM), ("EXISTS k2", 0))
+    await spare.expect((["EVAL", BROKER, 0, "take", "9" * 5000], OOM), ("LMOVE jobs active LEFT RIGHT", ANY))
+
+
+async def refuse_unfit(spare) -> None:
+    """A value that can never fit is refused, or else evicted before any other."""
+    await _start_empty(spare, maxmemory_policy="allkeys-lru", hot_memory=20_000, rdbcompression="yes")
+    await spare.order("MSET a 1 b 2 c 3", "CONFIG SET maxdisk 60000")
+    noise = spare.chance.randbytes(40_000)
+    other = spare.chance.randbytes(40_000)
+    await spare.expect((["SET", "large", noise + other], OOM), (["RPUSH", "large", noise, other], OOM))
+    await spare.expect((["SET", "zeros", bytes(80_000)], OK), (["SET", "large", noise], OK))
+    await spare.order(["APPEND", "large", other])
+    await spare.rewrite()
+    await spare.expect(("SET d 4", OK), ("EXISTS large", 0), ("EXISTS a b c d zeros", 5))
+    limit = int(spare.figure("used_memory", "memory")) + 200_000
+    await spare.order(f"CONFIG SET maxdisk 0 maxmemory {limit}")
+    await spare.expect((["SET", "large", bytes(limit + 1)], OOM), ("EXISTS a b c d", 4))
+
+
+async def bound_events(spare) -> None:
+    """The stream of events keeps the newest ones within a tenth of maxmemory, and says when it drops them."""
+    await _start_empty(spare, stream_keyspace_events="A", stream_keyspace_events_maxlen=9999, maxdisk=0)
+    limit = int(spare.figure("used_memory", "memory")) + 100_000
+    await spare.order(f"CONFIG SET maxmemory {limit}")
+    for part in range(3):
+        await spare.order(*[["SET", "k" * 300, number] for number in range(limit // 5000)], f"SET last{part} x")
+        size, [(_, newest)] = await spare.order("MEMORY USAGE __events__", "XREVRANGE __events__ + - COUNT 1")
+        spare.require(size < limit // 9, f"the events take {size} of {limit} bytes")
+        spare.require(fields_of(newest)[b"key"] == b"last%d" % part, f"the newest event is {newest}")
+    spare.require(size > limit // 20, f"the events take only {size} of {limit} bytes")
+    spare.remember()
+    await spare.restart()
+    await spare.order("SET __events__ word", "SET k x")
+    spare.require(spare.has_problem("keyspace_events_dropped"), "it drops events without a word")
+    await spare.expect(("GET __events__", b"word"), ("DEL __events__", 1), ("SET k y", OK), ("XLEN __events__", 1))
+    spare.require(not spare.has_problem("keyspace_events_dropped"), "it goes on listing dropped events")
+
+
+REHEARSALS = [share_reserve, judge_scripts, refuse_unfit, bound_events]
