@@ -146,6 +146,18 @@ def test_backup_abort_removes_the_files(start: Start, tmp_path: Path) -> None:
     assert status(client)[b"error"] == b""
 
 
+def test_a_backup_can_be_cleaned_up_right_after_its_failure(start: Start, tmp_path: Path) -> None:
+    client = (server := start()).client()
+    client.run("BACKUP START")
+    server.wait_for_child()
+    next(tmp_path.glob("backupdir/*.incr.aof")).unlink()
+    server.keeps_threads = True
+    assert client.run("BACKUP SEAL").startswith(b"-ERR Can't seal")
+    reply = client.run("BACKUP CLEANUP")
+    server.run_threads()
+    assert reply + client.received() == OK and status(client)[b"state"] == b"idle"
+
+
 def test_a_backup_is_refused_in_a_directory_with_other_files(start: Start, tmp_path: Path) -> None:
     (tmp_path / "backupdir").mkdir()
     (tmp_path / "backupdir" / "other").write_text("mine")

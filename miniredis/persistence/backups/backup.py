@@ -221,6 +221,8 @@ class Backup:
 
     def clean_up(self, follow: Callable[[OSError | None], None]) -> None:
         """Delete a sealed backup, or reset the state after a failed one."""
+        if self.state == FAILED:
+            self.settle()  # its files may still be being deleted
         if self.state not in (SEALED, FAILED) or self._step is not None:
             raise error(b"No backup to clean up: its state is " + self.state)
         self.state = IDLE
