@@ -87,7 +87,7 @@ AIMS = {
         acts="save restart back_up switch_log kill cut_power fail_reads",
         load_s=0.3,
         conversions=0.8,
-        rehearsals="pages",
+        rehearsals="pages costs",
     ),
     "patches": Aim(
         "single",
@@ -107,6 +107,7 @@ AIMS = {
         acts="change_replies change_replies save restart kill cut_power fail_reads",
         load_s=0.5,
         conversions=0.8,
+        rehearsals="costs",
     ),
     "clients": Aim(
         "single replicas",

@@ -73,6 +73,10 @@ def _of_indexes(engine):
 
 
 def _pages_bytes(cache, head) -> int:
+    pages = [*filter(None, [head.base, *head.patches]), *[stub.extent().page for stub in head.stubs]]
+    if not all(page.number in cache.addresses for page in pages):  # a checkpoint is writing them
+        return head.disk_bytes
+
     def size(page) -> int:
         return size_at(cache.addresses[page.number], LOCATION)
 

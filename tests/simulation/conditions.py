@@ -22,8 +22,8 @@ class Condition(NamedTuple):
     password: bytes = b""
     #: Counts the logs that it has begun; 0 while it has none.
     log_number: int = 0
-    #: Counts the changes of its indexes.
-    index_changes: int = 0
+    #: Each name or alias of an index, with a number that no other index of this machine has had.
+    indexes: tuple = ()
 
 
 class Conditions:
@@ -32,6 +32,7 @@ class Conditions:
         #: Each with the time at which it was first seen.
         self._seen = [(0.0, Condition())]
         self._log, self._logs = None, 0
+        self._index_numbers: dict = {}
 
     def look(self) -> None:
         """Call this after each turn, before each command, and when the process has ended."""
@@ -47,7 +48,7 @@ class Conditions:
                 *((world.routing.states, world.held.slots, not world.routing.is_up) if world else (None, 0, False)),
                 engine.config.text("requirepass"),
                 self._number_of(engine.replying.log_buffer),
-                catalog.changes if (catalog := engine.parts.find(Catalog)) else 0,
+                self._indexes_of(engine.parts.find(Catalog)),
             )
         if now != self._seen[-1][1]:
             self._seen.append((machine.world.now, Condition(*now)))
@@ -56,6 +57,14 @@ class Conditions:
         if log is not self._log:
             self._log, self._logs = log, self._logs + 1
         return 0 if log is None else self._logs
+
+    def _indexes_of(self, catalog) -> tuple:
+        numbers, entries = self._index_numbers, catalog.entries.items() if catalog else ()
+        return tuple(
+            (each, numbers.setdefault(entry, len(numbers)))
+            for name, entry in entries
+            for each in [name, *entry.aliases]
+        )
 
     def since(self, time_s: float) -> list[Condition]:
         found = []

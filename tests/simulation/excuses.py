@@ -6,6 +6,7 @@ No error is excused by the name of its command.  refusals.py has the proofs for 
 """
 
 import re
+from itertools import pairwise
 
 from miniredis.dispatch.gates import GATE_LOADING, GATE_STALE, GATE_WRITES_REFUSED
 from miniredis.keyspace.slots import COMING, COPYING, LEAVING, OURS, UNSERVED
@@ -216,9 +217,15 @@ def _slot_was_open(case: Case) -> bool:
 def _definitions_differed(case: Case) -> bool:
     if case.error.code == "SEARCH_TIMEOUT":
         return _shard_did_not_answer(case) and case.witness.lacked_shard_s >= case.since_s
-    if case.error.code == "SEARCH_INDEX_NOT_FOUND" and case.request.is_spread and case.has_changed("index_changes"):
-        return True  # it was dropped under the query
+    if case.error.code == "SEARCH_INDEX_NOT_FOUND" and case.request.is_spread and _index_was_dropped(case):
+        return True
     return case.asks_shards() and case.site.disagreed_since(case.since_s)
+
+
+def _index_was_dropped(case: Case) -> bool:
+    """The name in the query has stood for an index, and later for another one or for none."""
+    numbers = [dict(each.indexes).get(case.request.argv[1]) for each in reversed(case.conditions)]
+    return any(earlier not in (None, later) for earlier, later in pairwise(numbers))
 
 
 @proves(rb"^CLUSTERDOWN Hash slot not served")

@@ -21,6 +21,7 @@ from simulation.world import Cause
 MARKER = b"{a}marker"
 BUSY = "aof_rewrite_in_progress", "aof_rewrite_scheduled", "rdb_bgsave_in_progress", "aof_checkpoint_in_progress"
 OK, ERR = b"OK", Error(b"ERR")
+REWRITING = b"ERR Background append only file rewriting already in progress"
 
 
 def spare_machine(site):
@@ -136,12 +137,14 @@ class Spare:
         return await self.expect(*[(command, ANY) for command in commands])
 
     async def rewrite(self) -> None:
-        await self.site.insist(self.machine, "BGREWRITEAOF")
+        await self.settle()
+        while await self.machine.call_all(["BGREWRITEAOF"], (REWRITING,)) == [REWRITING]:  # a limit has begun one
+            await self.settle()
         await self.settle()
 
     async def save(self) -> None:
         await self.settle()
-        await self.site.insist(self.machine, "SAVE")
+        await self.order("SAVE")
 
     # -- its data
 

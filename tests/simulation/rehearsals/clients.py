@@ -143,7 +143,7 @@ async def use_large_values(spare) -> None:
 
 
 async def rename_commands(spare) -> None:
-    """Clients know only the new name, but the log keeps the one that any server knows."""
+    """Clients and scripts know only the new name, and a start can replay the log."""
     spare.machine.plan_lines = [*spare.site.plan.lines(), "rename-command APPEND EXTEND", "rename-command STRLEN ''"]
     await spare.start(appendonly="yes")
     steps = ("APPEND own:a x", ERR), ("STRLEN own:a", ERR), ("EXTEND own:a x", 1)
@@ -151,7 +151,6 @@ async def rename_commands(spare) -> None:
     names, count = await spare.order("COMMAND LIST", "COMMAND COUNT")
     spare.require(count == sum(b"|" not in name for name in names), f"it counts {count} of {len(names)} commands")
     spare.remember()
-    spare.machine.plan_lines = spare.site.plan.lines()
     await spare.restart()
 
 

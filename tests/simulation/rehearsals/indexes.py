@@ -115,16 +115,19 @@ async def expire_documents(spare) -> None:
 
 
 async def load_saved_index(spare) -> None:
-    """A saved index may be older than the keys, or damaged.  A start reads it in slices."""
+    """A saved index may be older than the keys, or damaged."""
     await (library := Library(spare)).start()
     await spare.save()
     await spare.order(*map(library.write, (1, 2, 3, 300)), ["DEL", *library.forget(4)], library.rename(5, 301))
     await spare.order(["HSET", *library.forget(6), "n", "word"], ["SET", *library.forget(7), "red"])
     await spare.world.sleep(1.1)
     spare.kill()
-    for path in Path(spare.disk.folder).rglob("*.terms") if spare.chance.random() < 0.3 else ():
+    saved, is_damaged = [*Path(spare.disk.folder).rglob("*.terms")], spare.chance.random() < 0.3
+    for path in saved * is_damaged:
         spare.flip(path, spare.chance.randrange(path.stat().st_size))
     await spare.start()
+    is_used = "Saved documents of the index 'own'" in spare.log()
+    spare.require(is_used == bool(saved) or is_damaged, f"it does not use a saved index: {spare.log()}")
     await library.end()
     if spare.site.plan.databases > 1:
         await spare.expect(("SWAPDB 0 1", OK), ("FT.SEARCH own red", [0]), ("SWAPDB 1 0", OK))
@@ -134,7 +137,7 @@ async def load_saved_index(spare) -> None:
 
 async def damage_document(spare) -> None:
     """An index says that it lacks a document which cannot be read, until that key is written again."""
-    await (library := Library(spare)).start(documents=10, hot_memory=1000, aof_checksum="yes")
+    await (library := Library(spare)).start(documents=10, hot_memory=1000, search_on_timeout="return")
     await spare.order(library.write(0, 100))
     await spare.rewrite()
     await spare.stop()
@@ -152,9 +155,22 @@ async def damage_document(spare) -> None:
     [info, _] = await spare.expect(("FT.INFO own", ANY), (library.write(1), ANY))
     spare.require(int(fields_of(info)[b"hash_indexing_failures"]) == 1, "FT.INFO counts no failure")
     spare.require(spare.has_problem("index_lacks_documents"), "another key ends the problem")
-    await spare.order(library.rename(1, 0) if spare.chance.random() < 0.5 else "DEL own:0")
+    await spare.order(spare.chance.choice(["DEL own:0", "SET own:0 word"]))
     spare.require(not spare.has_problem("index_lacks_documents"), "it goes on listing a lost document")
     await library.end()
 
 
+async def use_temporary_index(spare) -> None:
+    """Each query and each change of a document keeps it for its time again."""
+    await spare.start()
+    await spare.order("FT.CREATE own PREFIX 1 own: TEMPORARY 2 SCHEMA t TEXT", "HSET own:1 t red")
+    for command in spare.chance.sample(["FT.SEARCH own red", "HSET own:2 t red", "RENAME own:1 own:3"], 3):
+        await spare.world.sleep(1.4)
+        await spare.order(command)
+    await spare.world.sleep(1.4)
+    spare.require(spare.machine.has_index(b"own"), "a temporary index goes although it is used")
+    await spare.until(lambda: not spare.machine.has_index(b"own"), "a temporary index stays", 3)
+
+
 REHEARSALS = [work_in_slices, write_long_documents, expire_documents, load_saved_index, damage_document]
+REHEARSALS += [use_temporary_index]

@@ -51,7 +51,7 @@ async def damage_list(spare) -> None:
     items = [None if at in lost else each for at, each in enumerate(items)]
     await _read_list(spare, items)
     await spare.expect(("DUMP list", ERR), (f"LSET list {lost[0]} x", ERR), ("LREM list 0 x", ERR), ("SAVE", ERR))
-    spare.require(spare.has_problem("damaged"), "it does not list the damage")
+    await spare.until(lambda: spare.has_problem("damaged_value"), "it does not list the damage", 1)
     cut = spare.chance.choice(lost)
     await spare.expect((f"LTRIM list {cut} -1", OK), ("LPOP list", ERR), ("LPUSH list new", ITEMS - cut + 1))
     await _read_list(spare, items := [b"new", *items[cut:]])
@@ -82,12 +82,13 @@ async def fail_pages(spare) -> None:
     """A command that meets a failing disk changes nothing, and works when the disk does."""
     if (items := await _start_with_queues(spare)) is None:
         return
-    await spare.order("LINDEX list 0", "XLEN log")
+    await spare.order("CONFIG SET hot-memory 1mb", "LINDEX list 9", "XLEN log")
     middle = spare.chance.randrange(ITEMS // 3, ITEMS // 2)
     commands = [f"LTRIM list {middle} {middle}", f"LSET list {middle} x", "LREM list 0 x", f"LPOP list {middle}"]
     commands += ["LRANGE list 0 -1", "DUMP list", "DUMP log", f"XDEL log {middle}", "SORT list ALPHA"]
     spare.disk.failing = {"read": 1}
     replies = await spare.machine.call_all(commands[1:], (b"ERR",))
+    await spare.expect(("LINDEX list 9", items[9]), ("LLEN list", ITEMS), ("XLEN log", ITEMS))  # these need no read
     spare.disk.heal()
     spare.require(all(isinstance(each, Error) for each in replies), f"a failing disk gives {replies}")
     spare.compare()

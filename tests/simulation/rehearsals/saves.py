@@ -81,7 +81,7 @@ async def fail_saves(spare) -> None:
         spare.require(is_reported, f"a failed {command} is not reported")
         spare.require(spare.path("dbfilename").read_bytes() == dump, f"a failed {command} changes the RDB file")
         await spare.until(lambda: not any(spare.path("dir").rglob("temp-*")), f"a failed {command} leaves a file")
-        await spare.site.insist(spare.machine, command)
+        await spare.order(command)
         await spare.settle()
         spare.require(spare.figure(figure) == "ok", f"{figure} stays after a {command}")
         dump = spare.path("dbfilename").read_bytes()
@@ -138,7 +138,7 @@ async def spoil_backups(spare) -> None:
         await spare.expect(("BACKUP SEAL", ERR))
         spare.disk.heal()
         spare.require(await _backup_state(spare) == b"failed", f"a backup survives a {fault}")
-        await spare.site.insist(spare.machine, "BACKUP", "CLEANUP")
+        await spare.order("BACKUP CLEANUP")
         await spare.world.sleep(0.2)
         for path in folder.iterdir():  # a failing disk may have kept it
             spare.require(fault == "rename", f"a failed backup leaves {path.name}")
