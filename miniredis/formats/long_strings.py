@@ -20,6 +20,10 @@ STEP_BYTES: Final = 32 << 10 if IS_FLAT else 2 << 10
 CACHE_BYTES: Final = 256 << 10
 #: If so many pieces at the start of a string do not become shorter, it is not compressed.
 TRIED_PIECES: Final = 4
+#: After so many strings in a row did not become shorter, a probe of the next must, unless that has many pieces.
+FUTILE_STRINGS: Final = 4
+PROBE_BYTES: Final = STEP_BYTES // 8
+PROBED_PIECES: Final = 64
 LZF_STRING: Final = b"\xc3"
 
 
@@ -95,9 +99,17 @@ def write_pieces(pieces: list[bytes], sink: RdbSink) -> Iterator[None]:
     return _write_long((len(pieces) - 1) * STEP_BYTES + len(pieces[-1]), lambda at: pieces[at // STEP_BYTES], sink)
 
 
+def _is_worth_trying(size: int, piece_at: Callable[[int], bytes], sink: RdbSink) -> bool:
+    """A hash of encoded jobs has thousands of such strings, and its writers may wait while it is saved."""
+    history = sink.incompressible
+    if history is None or history.long_failures < FUTILE_STRINGS or size > PROBED_PIECES * STEP_BYTES:
+        return sink.compress
+    return sink.compress and lzf.compress(piece_at((size // STEP_BYTES - 1) // 2 * STEP_BYTES)[-PROBE_BYTES:]) is not None
+
+
 def _write_long(size: int, piece_at: Callable[[int], bytes], sink: RdbSink) -> Iterator[None]:
     cached: list[bytes] = []
-    packed_size = 0 if sink.compress else size
+    packed_size = 0 if _is_worth_trying(size, piece_at, sink) else size
     start = 0
     while start < size and packed_size < size:
         packed = _compress_piece(piece_at(start))
@@ -109,6 +121,8 @@ def _write_long(size: int, piece_at: Callable[[int], bytes], sink: RdbSink) -> I
             packed_size = size
         yield
     is_compressed = packed_size < size
+    if sink.incompressible is not None:
+        sink.incompressible.long_failures = 0 if is_compressed else sink.incompressible.long_failures + 1
     if is_compressed:
         sink.write_bytes(LZF_STRING)
         sink.write_length(packed_size)

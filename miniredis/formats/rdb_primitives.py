@@ -263,6 +263,8 @@ class Incompressible:
     def __init__(self) -> None:
         #: By length: the strings since the last that became shorter.
         self._failures: dict[int, int] = {}
+        #: The same for the strings of long_strings.py, whatever their lengths.
+        self.long_failures: int = 0
 
     def compress(self, text: bytes) -> bytes | None:
         """As `lzf.compress`, but mostly None for a length with many failures."""
