@@ -104,7 +104,9 @@ def _is_worth_trying(size: int, piece_at: Callable[[int], bytes], sink: RdbSink)
     history = sink.incompressible
     if history is None or history.long_failures < FUTILE_STRINGS or size > PROBED_PIECES * STEP_BYTES:
         return sink.compress
-    return sink.compress and lzf.compress(piece_at((size // STEP_BYTES - 1) // 2 * STEP_BYTES)[-PROBE_BYTES:]) is not None
+    return (
+        sink.compress and lzf.compress(piece_at((size // STEP_BYTES - 1) // 2 * STEP_BYTES)[-PROBE_BYTES:]) is not None
+    )
 
 
 def _write_long(size: int, piece_at: Callable[[int], bytes], sink: RdbSink) -> Iterator[None]:

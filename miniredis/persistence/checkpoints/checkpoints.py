@@ -506,7 +506,8 @@ class Checkpoints:
             store.drop(backing)
         store.pages.leave()
         store.keyspace.has_pages = False
-        self.segments.leave()
+        for file in self.segments.leave():
+            self._snapshots.writers.in_thread(file.delete, lambda problem: None)
         self.room.drop_reserve()
         self.damage.review()
         return ""

@@ -306,10 +306,10 @@ class SegmentFiles:
         for segment in self._store.segments.values():
             file_of(segment).close()
 
-    def leave(self) -> None:
-        """Forget all segments, and keep their files."""
+    def leave(self) -> list[DiskSegment]:
+        """Forget all segments.  Returns the files that no manifest lists, since no rewrite would delete them."""
         self.close()
-        self._forget(list(self._store.segments.values()))
+        return [file for file in self._forget(list(self._store.segments.values())) if file.name not in self._listed]
 
     def _forget(self, segments: list[Segment]) -> list[DiskSegment]:
         for segment in segments:

@@ -115,3 +115,14 @@ def test_the_regular_look_at_the_log_waits_for_the_disk_only_after_a_foreign_cha
     os.utime(base, (1, 1))
     server.poll(1)
     assert server.said("nother program")
+
+
+def test_turning_the_log_off_leaves_no_segment_that_no_manifest_lists(begin):
+    run(server := begin(), "SET a 1")
+    server.checkpoint()
+    listed = sorted(server.folder.glob("*/*.seg.aof*"))
+    run(server, "SET b 2")
+    server.persistence.checkpoints.spill(server.engine.keyspace)
+    assert sorted(server.folder.glob("*/*.seg.aof*")) != listed
+    assert run(server, "CONFIG SET appendonly no; MGET a b") == b"*2\r\n$1\r\n1\r\n$1\r\n2\r\n"
+    assert sorted(server.folder.glob("*/*.seg.aof*")) == listed
