@@ -18,8 +18,6 @@ from miniredis.modules.search.ft.catalog import Catalog
 
 #: Only work in progress sets these.
 PASSING_GATES = "GATE_PAUSED GATE_HELD_KEYS GATE_INDEXING GATE_LOADING GATE_WRITES_REFUSED".split()
-#: An index counts its memory at each change, so what queries have built in it since may be missing.
-QUERY_BYTES = 0
 
 
 def wrong_total(machine) -> str:
@@ -154,7 +152,7 @@ def _of_idle_index(engine, entry) -> str:
         return "keeps the postings of many deleted documents"
     if entry.changed_keys or entry.long_document is not None:
         return "never indexes some changes"
-    if abs(index.counted_bytes - index.memory()) > QUERY_BYTES:
+    if index.counted_bytes != index.memory():
         return f"counts {index.counted_bytes} bytes for an index of {index.memory()}"
     for key in [key for key in database.table.keys() if index.documents.find(key) is not None]:  # noqa: SIM118
         deadline = entry.deadlines._keys.score(key) or inf

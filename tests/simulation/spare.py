@@ -142,6 +142,14 @@ class Spare:
             await self.settle()
         await self.settle()
 
+    async def checkpoint(self) -> int:
+        """Returns the bytes that it has written.  Unlike BGREWRITEAOF, it merges nothing without need."""
+        await self.settle()
+        before, rewriter = self.disk.written, self.machine.service.persistence.persistence.rewriter
+        rewriter.schedule()
+        await self.until(lambda: not rewriter.is_scheduled and not rewriter.is_running(), "a checkpoint does not end")
+        return self.disk.written - before
+
     async def save(self) -> None:
         await self.settle()
         await self.order("SAVE")

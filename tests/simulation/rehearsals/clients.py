@@ -77,6 +77,17 @@ async def lose_right_while_blocked(spare) -> None:
     spare.require(is_right and served == [b"own:jobs", b"2" if keeps else b"1"], f"they get {refused} and {served}")
 
 
+async def claim_while_blocked(spare) -> None:
+    """No write wakes this client: it gets the entry when that has been idle for long enough."""
+    await spare.start()
+    await spare.order("DEL own:log", "XADD own:log 1 f v", "XGROUP CREATE own:log g 0")
+    began_s = spare.world.now
+    await spare.order("XREADGROUP GROUP g one STREAMS own:log >")
+    [reply] = await spare.order("XREADGROUP GROUP g two BLOCK 3000 CLAIM 500 STREAMS own:log >")
+    waited_s = spare.world.now - began_s
+    spare.require(reply is not None and 0.5 <= waited_s < 1.5, f"it gets {reply} after {waited_s} s")
+
+
 async def change_tracking(spare) -> None:
     """Further prefixes add to the earlier ones, and a client learns that its receiver has gone."""
     await spare.start(tracking_table_max_keys=1000)
@@ -155,4 +166,4 @@ async def rename_commands(spare) -> None:
 
 
 REHEARSALS = [load_users, lose_right_while_blocked, change_tracking, notify_of_fields, kill_by_age, use_large_values]
-REHEARSALS += [rename_commands]
+REHEARSALS += [rename_commands, claim_while_blocked]

@@ -1,17 +1,9 @@
 """What values on disk may cost: reads, writes and room (docs/disk.rst)."""
 
+from miniredis.persistence.checkpoints import checkpoints, small_keys
 from simulation.spare import OK
 
 ON_DISK = {"appendonly": "yes", "aof_history_seconds": 0, "auto_aof_rewrite_percentage": 100, "rdbcompression": "no"}
-
-
-async def _checkpoint(spare) -> int:
-    """Returns the bytes that it has written."""
-    await spare.settle()
-    before, rewriter = spare.disk.written, spare.machine.service.persistence.persistence.rewriter
-    rewriter.schedule()
-    await spare.until(lambda: not rewriter.is_scheduled and not rewriter.is_running(), "a checkpoint does not end")
-    return spare.disk.written - before
 
 
 def _segment_bytes(spare) -> int:
@@ -34,7 +26,7 @@ async def change_large_values(spare) -> None:
     ]
     for filling, change in chance.sample(kinds, 2):
         await spare.order(*filling)
-        await _checkpoint(spare)
+        await spare.checkpoint()
         await spare.order(change)
         await spare.rewrite()
         if chance.random() < 0.5:
@@ -42,7 +34,7 @@ async def change_large_values(spare) -> None:
             await spare.restart()
         for command in (change, "PEXPIRE k 9000000", change):
             await spare.order(command)
-            written = await _checkpoint(spare)
+            written = await spare.checkpoint()
             spare.require(written < size // 3, f"{command} costs {written} bytes")
         counted = int(spare.figure("disk_data_bytes"))
         spare.require(0.9 * size < counted < 1.3 * size, f"it counts {counted} bytes on disk for {size}")
@@ -80,4 +72,26 @@ async def keep_used_values(spare) -> None:
     spare.require(12 <= left <= 16 and kept == len(used), f"it keeps {left} keys, and {kept} of those in use")
 
 
-REHEARSALS = [change_large_values, keep_used_values]
+async def shrink_keys(spare) -> None:
+    """Without a limit, segments are used for large keys and given up for small ones, whose addresses cost too much."""
+    if max(small_keys.MANY_KEYS, checkpoints.MIN_DATA_BYTES // 100) > 100:  # only with tiny constants
+        return
+    await spare.start(**ON_DISK, hot_memory=0, aof_checkpoints="yes", aof_use_rdb_preamble="yes")
+    keys = [b"k%d" % number for number in range(200)]
+    await spare.order(
+        "FLUSHALL", *[["SET", key, "x"] for key in keys], ["SET", "large", spare.chance.randbytes(60_000)]
+    )
+    await spare.rewrite()
+    spare.require(_segment_bytes(spare) > 30_000, "it begins no segments")
+    spare.remember()
+    await spare.restart()
+    await spare.order("DEL large", ["MGET", *keys[:80]])
+    spare.remember()
+    await spare.until(lambda: not spare.store().is_used(), "it keeps segments for small keys")
+    await spare.mark()
+    await spare.rewrite()
+    spare.require(_segment_bytes(spare) == 0, "a rewrite leaves segments")
+    await spare.restart()
+
+
+REHEARSALS = [change_large_values, keep_used_values, shrink_keys]

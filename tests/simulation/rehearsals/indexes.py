@@ -7,7 +7,7 @@ from miniredis.keyspace.segments.segment import LOCATION, slot_of
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.indexing import indexer
 from simulation.books import leftover
-from simulation.spare import OK
+from simulation.spare import ERR, OK
 from simulation.visitor import ANY
 from simulation.wire import fields_of
 
@@ -160,6 +160,38 @@ async def damage_document(spare) -> None:
     await library.end()
 
 
+async def fail_reads_of_documents(spare) -> None:
+    """While the disk fails to deliver a document, queries get an error.  Afterwards they find it."""
+    await (library := Library(spare)).start(documents=20, hot_memory=1)
+    await spare.rewrite()
+    await spare.stop()
+    await spare.start()
+    await spare.order("FT.DROPINDEX own")
+    spare.disk.failing = {"read": 1}
+    await spare.order(CREATE)
+    await spare.until(lambda: not library.entry().is_scanning(), "an index is never filled")
+    await spare.expect(*[("FT.SEARCH own red NOCONTENT", ERR)] * 2)
+    spare.disk.heal()
+    await library.end()
+
+
+async def refuse_documents(spare) -> None:
+    """A document leaves the index when it no longer fits the schema or the filter, also across a restart."""
+    await spare.start(appendonly="yes")
+    schema = "SCHEMA $.t AS t TEXT $.n AS n NUMERIC"
+    await spare.order("FLUSHALL", ["FT.CREATE", "own", "ON", "JSON", "FILTER", "exists(@n)", *schema.split()])
+    texts = {'{"t":"red","n":1}': True, '{"t":"red"}': False, '{"t":{},"n":1}': False, '{"t":"red","n":"x"}': False}
+    for _ in range(2):
+        chosen = {b"own:%d" % number: spare.chance.choice(list(texts)) for number in range(16)}
+        await spare.save()
+        await spare.order(*[["JSON.SET", key, "$", text] for key, text in chosen.items()])
+        if spare.chance.random() < 0.5:
+            spare.kill()
+            await spare.start()
+        [(_, *keys)] = await spare.order("FT.SEARCH own * NOCONTENT LIMIT 0 99")
+        spare.require({*keys} == {key for key, text in chosen.items() if texts[text]}, f"{keys} of {chosen}")
+
+
 async def use_temporary_index(spare) -> None:
     """Each query and each change of a document keeps it for its time again."""
     await spare.start()
@@ -173,4 +205,4 @@ async def use_temporary_index(spare) -> None:
 
 
 REHEARSALS = [work_in_slices, write_long_documents, expire_documents, load_saved_index, damage_document]
-REHEARSALS += [use_temporary_index]
+REHEARSALS += [use_temporary_index, fail_reads_of_documents, refuse_documents]

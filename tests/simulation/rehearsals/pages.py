@@ -55,6 +55,11 @@ async def damage_list(spare) -> None:
     cut = spare.chance.choice(lost)
     await spare.expect((f"LTRIM list {cut} -1", OK), ("LPOP list", ERR), ("LPUSH list new", ITEMS - cut + 1))
     await _read_list(spare, items := [b"new", *items[cut:]])
+    if spare.chance.random() < 0.5:
+        await spare.checkpoint()
+        await spare.stop()
+        await spare.start()
+        await _read_list(spare, items)
     await spare.expect(("LPOP list", b"new"), (f"LTRIM list {lost.stop - cut} -1", OK))
     await _read_list(spare, items[lost.stop - cut + 1 :])
     await spare.rewrite()
@@ -95,4 +100,23 @@ async def fail_pages(spare) -> None:
     await spare.expect((commands[0], OK), ("LRANGE list 0 -1", [items[middle]]))
 
 
-REHEARSALS = [damage_list, repair_pages, fail_pages]
+async def keep_pending_entries(spare) -> None:
+    """A long pending list is a page of its own.  It survives a restart and a new name, and a failing disk."""
+    if await _start_with_queues(spare) is None:
+        return
+    await spare.order("XGROUP CREATE log g 0", "XREADGROUP GROUP g one COUNT 30 STREAMS log >", "RENAME list other")
+    await spare.order("XREADGROUP GROUP g two STREAMS log >", "COPY other list", "RENAME log moved")
+    await spare.rewrite()
+    spare.remember()
+    await spare.stop()
+    await spare.start()
+    spare.disk.failing = {"read": 1}
+    [reply] = await spare.machine.call_all(["LRANGE other 0 -1"], (b"ERR",))
+    spare.require(isinstance(reply, Error) and b"'other'" in reply, f"a failing disk gives {reply!r:.200}")
+    await spare.machine.call_all(["XPENDING moved g"], (b"ERR",))
+    spare.disk.heal()
+    await spare.expect(("XPENDING moved g", [ITEMS, b"1-0", b"120-0", [[b"one", b"30"], [b"two", b"90"]]]))
+    spare.compare()
+
+
+REHEARSALS = [damage_list, repair_pages, fail_pages, keep_pending_entries]
