@@ -18,6 +18,8 @@ from miniredis.modules.search.ft.catalog import Catalog
 
 #: Only work in progress sets these.
 PASSING_GATES = "GATE_PAUSED GATE_HELD_KEYS GATE_INDEXING GATE_LOADING GATE_WRITES_REFUSED".split()
+#: A start keeps other files if its manifest has no checksum, and says so.
+KEPT = "Not in the manifest, not loaded, and kept in"
 
 
 def wrong_total(machine) -> str:
@@ -192,7 +194,7 @@ def leftover(machine) -> str:
     is_deletable = machine.disk.refused_s < machine.process.began_s
     if left := [path for path in machine.process.system.temporary_paths if is_deletable and os.path.exists(path)]:
         return f"{machine} keeps {left[0]}"
-    if is_deletable and (stray := _stray_file(machine)):
+    if is_deletable and (stray := _stray_file(machine)) and not machine.has_logged(KEPT, machine.process.began_s):
         return f"{machine} keeps {stray}"
     connections = sum(each.owner is machine.process for each in machine.network.transports)
     sessions = sum(not each.is_own for each in engine.clients.sessions.values())

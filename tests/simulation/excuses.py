@@ -105,7 +105,7 @@ def _connection_was_ended(case: Case) -> bool:
         return case.in_shard(*OUTAGES)
     if machine.is_sentinel:
         return False
-    if case.witness.killed_clients_s >= connection.made_s:
+    if case.witness.killed_clients_s >= connection.requests[0].sent_s:  # the server has it before the client knows
         return True
     if _was_idle(case):
         return True

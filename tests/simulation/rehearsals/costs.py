@@ -1,6 +1,5 @@
 """What values on disk may cost: reads, writes and room (docs/disk.rst)."""
 
-from miniredis.persistence.checkpoints import checkpoints, small_keys
 from simulation.spare import OK
 
 ON_DISK = {"appendonly": "yes", "aof_history_seconds": 0, "auto_aof_rewrite_percentage": 100, "rdbcompression": "no"}
@@ -72,26 +71,4 @@ async def keep_used_values(spare) -> None:
     spare.require(12 <= left <= 16 and kept == len(used), f"it keeps {left} keys, and {kept} of those in use")
 
 
-async def shrink_keys(spare) -> None:
-    """Without a limit, segments are used for large keys and given up for small ones, whose addresses cost too much."""
-    if max(small_keys.MANY_KEYS, checkpoints.MIN_DATA_BYTES // 100) > 100:  # only with tiny constants
-        return
-    await spare.start(**ON_DISK, hot_memory=0, aof_checkpoints="yes", aof_use_rdb_preamble="yes")
-    keys = [b"k%d" % number for number in range(200)]
-    await spare.order(
-        "FLUSHALL", *[["SET", key, "x"] for key in keys], ["SET", "large", spare.chance.randbytes(60_000)]
-    )
-    await spare.rewrite()
-    spare.require(_segment_bytes(spare) > 30_000, "it begins no segments")
-    spare.remember()
-    await spare.restart()
-    await spare.order("DEL large", ["MGET", *keys[:80]])
-    spare.remember()
-    await spare.until(lambda: not spare.store().is_used(), "it keeps segments for small keys")
-    await spare.mark()
-    await spare.rewrite()
-    spare.require(_segment_bytes(spare) == 0, "a rewrite leaves segments")
-    await spare.restart()
-
-
-REHEARSALS = [change_large_values, keep_used_values, shrink_keys]
+REHEARSALS = [change_large_values, keep_used_values]

@@ -19,6 +19,7 @@ async def _start_anew(spare, settings: dict) -> None:
     await spare.start(**settings)
     spare.remember()
     await spare.rewrite()
+    await spare.restart()  # only a manifest with a checksum lets a start delete what that does not list
     await spare.mark()
 
 
