@@ -204,6 +204,7 @@ class Producers:
         members = _sorted_set_of(call) if len(call.argv) == 4 and len(call.argv[-1]) <= MAX_HEARTBEAT_BYTES else None
         if members is None or members.size() >= len(self._clients.sessions) + MAX_HEARTBEATS:
             return False
+        # rare: a script may begin with a heartbeat
         named = [commands.commands.get(word.lower()) for word in _QUOTED_WORD.findall(source)]
         return any(each is not None and each.group == "list" and _may_remove(each) for each in named)
 

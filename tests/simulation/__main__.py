@@ -33,6 +33,10 @@ Progress
     After the mishaps every client is answered, every slot is served, and every job and standing problem ends.  The
     operator only starts servers, finishes an interrupted move by keys, and directs replicas where no sentinel does.
 
+Rehearsals
+    A run ends with rare events on a spare server, which has a copy of its files and no other clients: damaged files,
+    failed saves, the reserve for consumers, long work of an index.  Each reply is predicted exactly (rehearsals).
+
 Five profiles run one protocol without the services around it.  That makes them fast enough to check their invariants
 after every event.  They share the runner and clock.py with the other profiles.  Their networks are their own, since
 they carry messages or call the protocol's objects without transports.  `make test` and `make extended` run their first

@@ -1,5 +1,7 @@
 """Queues whose pages cannot be read.  A reply is right or an error, and the other items stay within reach."""
 
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from miniredis.keyspace.segments.key_list import offset_at, size_at
@@ -25,16 +27,17 @@ async def _start_with_queues(spare) -> list[bytes] | None:
     return items if spare.store().backings[0].paged.recorded(b"list") else None
 
 
-def _damage(spare, key: bytes) -> range:
-    """Returns the indexes of the items in the damaged page."""
+def _damage(spare, key: bytes) -> tuple[range, Callable]:
+    """Returns the indexes of the items in the damaged page, and a function that undoes the damage."""
     store = spare.store()
     stubs = store.backings[0].paged.recorded(key).stubs
     place = spare.chance.randrange(1, len(stubs) - 1)
     address = store.cache.addresses[stubs[place].extent().page.number]
     offset = offset_at(address, LOCATION) + spare.chance.randrange(size_at(address, LOCATION))
-    spare.flip(Path(store.segments[slot_of(address)].file.path), offset)
+    flip = partial(spare.flip, Path(store.segments[slot_of(address)].file.path), offset)
+    flip()
     first = sum(each.item_count() for each in stubs[:place])
-    return range(first, first + stubs[place].item_count())
+    return range(first, first + stubs[place].item_count()), flip
 
 
 async def _read_list(spare, items: list) -> None:
@@ -47,7 +50,7 @@ async def damage_list(spare) -> None:
     """LTRIM also cuts within a damaged page, so that a consumer can pass it."""
     if (items := await _start_with_queues(spare)) is None:
         return
-    lost = _damage(spare, b"list")
+    (lost, undo), whole = _damage(spare, b"list"), items
     items = [None if at in lost else each for at, each in enumerate(items)]
     await _read_list(spare, items)
     await spare.expect(("DUMP list", ERR), (f"LSET list {lost[0]} x", ERR), ("LREM list 0 x", ERR), ("SAVE", ERR))
@@ -55,7 +58,11 @@ async def damage_list(spare) -> None:
     cut = spare.chance.choice(lost)
     await spare.expect((f"LTRIM list {cut} -1", OK), ("LPOP list", ERR), ("LPUSH list new", ITEMS - cut + 1))
     await _read_list(spare, items := [b"new", *items[cut:]])
-    if spare.chance.random() < 0.5:
+    if (luck := spare.chance.random()) < 0.3:  # a disk may give the right bytes again
+        undo()
+        [reply] = await spare.machine.call_all(["LRANGE list 1 -1"], (b"ERR",))
+        spare.require(isinstance(reply, Error) or reply == whole[cut:], "a part of a page has other items")
+    elif luck < 0.7:
         await spare.checkpoint()
         await spare.stop()
         await spare.start()
@@ -71,7 +78,7 @@ async def repair_pages(spare) -> None:
     """A repair loses only the items of the damaged pages, and a list keeps their places."""
     if (items := await _start_with_queues(spare)) is None:
         return
-    lost, lost_entries = _damage(spare, b"list"), _damage(spare, b"log")
+    (lost, _), (lost_entries, _) = _damage(spare, b"list"), _damage(spare, b"log")
     await spare.expect(("XRANGE log - +", ERR), ("XLEN log", ITEMS), (f"XDEL log {lost_entries[0] + 1}", ERR))
     spare.kill()
     lines: list[str] = []
@@ -87,13 +94,16 @@ async def fail_pages(spare) -> None:
     """A command that meets a failing disk changes nothing, and works when the disk does."""
     if (items := await _start_with_queues(spare)) is None:
         return
-    await spare.order("CONFIG SET hot-memory 1mb", "LINDEX list 9", "XLEN log")
+    await spare.stop()
+    await spare.start(hot_memory="1mb")
+    await spare.world.sleep(0.3)
+    await spare.order("LRANGE list 0 24", "XLEN log")
     middle = spare.chance.randrange(ITEMS // 3, ITEMS // 2)
     commands = [f"LTRIM list {middle} {middle}", f"LSET list {middle} x", "LREM list 0 x", f"LPOP list {middle}"]
     commands += ["LRANGE list 0 -1", "DUMP list", "DUMP log", f"XDEL log {middle}", "SORT list ALPHA"]
     spare.disk.failing = {"read": 1}
     replies = await spare.machine.call_all(commands[1:], (b"ERR",))
-    await spare.expect(("LINDEX list 9", items[9]), ("LLEN list", ITEMS), ("XLEN log", ITEMS))  # these need no read
+    await spare.expect(("LRANGE list 0 24", items[:25]), ("LLEN list", ITEMS), ("XLEN log", ITEMS))  # without a read
     spare.disk.heal()
     spare.require(all(isinstance(each, Error) for each in replies), f"a failing disk gives {replies}")
     spare.compare()

@@ -187,8 +187,12 @@ async def panic(spare) -> None:
     spare.compare()
 
 
+def _point_at(spare, moment_s: int):
+    return read_timeline(str(spare.manifest()), spare.machine.engine.keyspace.now_ms // 1000).point_at(moment_s)
+
+
 async def go_back(spare) -> None:
-    """The history has each second, also across a rewrite."""
+    """The history has each second of aof-history-seconds, also across a rewrite."""
     await _start(spare, appendonly="yes", aof_history_seconds=100)
     moments = []
     for _ in range(3):
@@ -199,7 +203,7 @@ async def go_back(spare) -> None:
             await spare.rewrite()
     await spare.world.sleep(1.1)
     moment_s, states = spare.chance.choice(moments)
-    point = read_timeline(str(spare.manifest()), spare.machine.engine.keyspace.now_ms // 1000).point_at(moment_s)
+    point = _point_at(spare, moment_s)
     spare.require(point is not None, "a recent moment is out of reach")
     restored = Spare(spare_machine(spare.site), spare.purpose)
     shutil.rmtree(restored.disk.folder)
@@ -208,6 +212,11 @@ async def go_back(spare) -> None:
     restored.states = states
     restored.compare()
     restored.discard()
+    await spare.rewrite()
+    await spare.order("CONFIG SET aof-history-seconds 1")
+    await spare.world.sleep(2.1)
+    await spare.rewrite()
+    await spare.until(lambda: _point_at(spare, moments[0][0]) is None, "it keeps an old history", 70)
 
 
 REHEARSALS = [schedule_saves, refuse_fork, fail_saves, refuse_settings, spoil_backups, panic, go_back]

@@ -71,6 +71,7 @@ class HeldWrites(Rule):
             self._writer = session.id
             self._long_writers.discard(session.id)
             return None
+        # rare: a write waits for an index
         self._keys[session.id] = keys
         self._waiting_keys.update(keys)
         self._job.start(self._make_room)
