@@ -19,9 +19,8 @@ from typing import Any, Final
 import redis
 from redis.crc import key_slot
 
-from miniredis.embedded.database import Database as OpenFolder
+from miniredis.data_folder.folder import Folder
 from miniredis.embedded.database import open as open_database
-from miniredis.embedded.errors import OpenError
 from miniredis.private_names import socket_of
 from miniredis.remote.addresses import may_be_host, server_url
 from miniredis.remote.blocking import BlockingClient, ServerClosed
@@ -218,14 +217,12 @@ class Database:
                 yield from keys
 
 
-def _open_folder(path: str, only_reads: bool) -> OpenFolder:
-    """Joining the folder's server needs no second copy of the data, but it needs the right and the room to write."""
+def _needs_no_copy(path: str) -> bool:
+    """Whether a reader may open a folder as usual.  A new server would rewrite its files, and end its history."""
     try:
-        return open_database(path)
-    except OpenError:
-        if not only_reads:
-            raise
-    return open_database(path, readonly=True)
+        return not os.listdir(path) or Folder(os.path.abspath(path)).has_server()
+    except OSError:
+        return False
 
 
 @contextmanager
@@ -235,7 +232,7 @@ def connect(database: str, only_reads: bool = False) -> Iterator[Database]:
         settings = dict(SETTINGS)
         url = url_of(database)
         if url is None:
-            url = stack.enter_context(_open_folder(database, only_reads)).url
+            url = stack.enter_context(open_database(database, readonly=only_reads and not _needs_no_copy(database))).url
         else:
             settings["password"] = os.environ.get("REDISCLI_AUTH")
         try:

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 import redis
 
+import miniredis
 from miniredis.testing import MiniRedis
 from miniredis.transfer import exporting, sorting
 from miniredis.transfer.database import ErrorReply, Node, url_of
@@ -104,6 +105,21 @@ def test_neither_a_dry_run_nor_a_refused_file_makes_a_folder(desk):
     assert desk.load('n\n"1,234"\n') == 2
     assert desk.run(exporting, "out.csv") == 2
     assert not (desk.folder / "new").exists()
+
+
+@pytest.mark.slow
+def test_an_export_leaves_a_closed_folder_as_it_is(desk):
+    folder = desk.folder / "kept"
+    with miniredis.open(folder, aof_history_seconds=3600, snapshot=False) as db:
+        db.client().hset("shop:1", "name", "ann")
+        desk.address = str(folder)
+        assert b"ann" in desk.export("open.csv")
+
+    def contents():
+        return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+    before = contents()
+    assert b"ann" in desk.export("closed.csv") and contents() == before
 
 
 def test_a_user_with_few_rights_can_export(desk, monkeypatch):
