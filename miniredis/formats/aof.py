@@ -51,6 +51,9 @@ EDITED: Final = 3  # a checksum is for another number of bytes: whole records we
 MAX_ANNOTATION: Final = 127
 MAX_ARGUMENTS: Final = 1 << 31
 MAX_LENGTH: Final = 1 << 48
+#: The bytes of the words after a long argument, such as REPLACE, with which `pass_over` still takes a command.
+MAX_OPTIONS: Final = 4096
+_OPTION: Final = re.compile(rb"\$([0-9]{1,4})\r\n([^\r]*)\r\n")
 _CHECKSUM: Final = re.compile(rb"#CRC64:([0-9a-f]{16}):([1-9][0-9]{0,18})\Z")
 _CHECKSUM_IN_TEXT: Final = re.compile(
     rb"(?:\*2\r\n\$4\r\nPING\r\n\$[0-9]{2}\r\n|(?<=\n))#CRC64:[0-9a-f]{16}:([1-9][0-9]{0,18})\r\n"
@@ -122,8 +125,9 @@ class AofReader:
         self._total_size: int = total_size
         self._verify: bool = verify
         self._needed: int = 0  # size of _data at which another attempt can succeed
-        #: The other arguments of a command, while only the rest of its last one is missing.
+        #: While the rest of an argument is missing: the arguments before it, and the number of those after it.
         self._leading: list[bytes] | None = None
+        self._following: int = 0
         self._after: i64 = 0  # start of the line after the number that _number has parsed
         #: The commands that the parser in C has read at once.  The first `_taken` lie before `_position`.
         self._parsed: list[list[bytes]] = []
@@ -198,15 +202,24 @@ class AofReader:
             self._refill()
 
     def pass_over(self, read: Callable[[int, int], bytes], piece_bytes: int) -> int:
-        """After NEED_INPUT: take a command whose last argument lacks more than a piece, and leave that argument empty.
+        """After NEED_INPUT: take a command with one argument that lacks more than a piece, and leave that one empty.
 
         `read(offset, size)` gives the rest, and the next chunk must follow it.  Otherwise returns NEED_INPUT.
         """
         end, leading = self._base + self._needed, self._leading
         if leading is None or self._torn or end - self._fed <= piece_bytes or end > self._total_size:
             return NEED_INPUT
-        if read(end - 2, 2) != b"\r\n":
+        rest, argv = read(end - 2, min(MAX_OPTIONS, self._total_size - end) + 2), [*leading, b""]
+        if not rest.startswith(b"\r\n"):
             raise self._damaged("Bad file format")
+        at = 2
+        for _ in range(self._following):
+            found = _OPTION.match(rest, at)
+            if found is None or int(found[1]) != len(found[2]):
+                return NEED_INPUT
+            argv.append(found[2])
+            at = found.end()
+        end += at - 2
         for piece in [self._data[self._summed :], *self._waiting]:
             self._crc = crc64(piece, self._crc)
         for offset in range(self._fed, end, piece_bytes):
@@ -214,7 +227,7 @@ class AofReader:
         self._data, self._waiting, self._leading = b"", [], None
         self._waiting_size = self._needed = self._summed = 0
         self._base = self._fed = end
-        return self._take_command([*leading, b""], 0)
+        return self._take_command(argv, 0)
 
     def fed(self) -> int:
         """The offset in the file of the next chunk."""
@@ -292,7 +305,7 @@ class AofReader:
             start: i64 = self._after
             if length > size - start - 2:
                 self._needed = start + length + 2
-                self._leading = argv if count == 1 and argv else None
+                self._leading, self._following = argv if argv else None, count - 1
                 raise IncompleteError
             end: i64 = start + length
             if data[end] != 13 or data[end + 1] != 10:

@@ -249,7 +249,9 @@ def test_check_rdb_holds_a_small_part_of_a_backlog(start: Start, tmp_path: Path,
 
 
 def log_with_long_value(tmp_path: Path) -> tuple[Path, bytes]:
-    text = encode_command([b"SET", b"a", b"1"]) + encode_command([b"HSET", b"k", b"page", bytes(range(256)) * 8000])
+    long = bytes(range(256)) * 8000
+    text = encode_command([b"SET", b"a", b"1"]) + encode_command([b"HSET", b"k", b"page", long])
+    text += encode_command([b"RESTORE", b"r", b"0", long, b"REPLACE", b"ABSTTL"])
     text += checksum_record(crc64(text), len(text)) + encode_command([b"SET", b"b", b"2"])
     (path := tmp_path / "long.aof").write_bytes(text)
     return path, text
@@ -260,13 +262,13 @@ def test_check_aof_holds_a_small_part_of_a_long_value(tmp_path: Path, monkeypatc
     path, text = log_with_long_value(tmp_path)
     tracemalloc.start()
     try:
-        assert log(str(path)) == (0, f"{path}: 3 commands, {len(text)} bytes, as they were written")
-        assert tracemalloc.get_traced_memory()[1] < len(text) // 5
+        assert log(str(path)) == (0, f"{path}: 4 commands, {len(text)} bytes, as they were written")
+        assert tracemalloc.get_traced_memory()[1] < len(text) // 10
     finally:
         tracemalloc.stop()
 
 
-@pytest.mark.parametrize("offset", [57, 99, 50_001, 1_000_000, 2_048_066, 2_048_067, 2_048_068, 2_048_069])
+@pytest.mark.parametrize("offset", [57, 99, 50_001, 1_000_000, 2_048_068, 2_048_069, *range(4_096_110, 4_096_140, 3)])
 @pytest.mark.parametrize("is_cut", [False, True])
 def test_check_aof_finds_the_same_damage_in_a_long_value(tmp_path: Path, monkeypatch, offset, is_cut) -> None:
     path, text = log_with_long_value(tmp_path)
