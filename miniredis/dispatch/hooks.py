@@ -88,6 +88,8 @@ class ScriptHooks:
         self.functions: FunctionLibraries | None = None
         #: Whether a command runs a script that is declared as read-only; None in a server without Lua.
         self.only_reads: Callable[[Command, list[bytes]], bool] | None = None
+        #: Caches the script of an EVAL that is refused; None in a server without Lua.
+        self.keep_script: Callable[[bytes], None] | None = None
         #: Ends the running script even if it has written data: the server stops without saving.
         self.end_script: Callable[[], None] | None = None
         #: Whether DEBUG SET-DISABLE-DENY-SCRIPTS lets scripts call commands that are not for scripts.

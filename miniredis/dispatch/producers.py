@@ -137,7 +137,7 @@ class Producers:
         for call in calls:
             takes = call.command.group in QUEUE_GROUPS and _may_remove(call.command)
             if takes or self._role_of(call) is Role.CONSUMER:
-                self.workers.note_take(client_id, not takes or _removes(call))
+                self.workers.note_take(client_id, not takes or _removes(call), by_script=not takes)
                 return
 
     def share_of(self, client_id: int, calls: list[Call], is_first_try: bool) -> int | None:

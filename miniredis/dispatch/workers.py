@@ -23,6 +23,8 @@ from miniredis.dispatch.retries import Origin
 VERDICT_MS: Final = 60_000
 #: The jobs that a connection may add beyond those that were taken.
 MAX_DEBT: Final = 2
+#: A producer becomes a worker by so many takes in a row.  Its script may tidy up now and then, which looks like one.
+TAKES_IN_A_ROW: Final = 3
 #: The eighths of the reserve for the jobs of a connection.  The last two are for the bookkeeping of workers alone.
 OF_NEW_WITHOUT_WORKERS: Final = 1
 OF_NEW: Final = 4
@@ -37,6 +39,8 @@ class _Habit:
         #: The jobs that it has added beyond those that were taken, as of this count of takes.
         self.debt: int = 0
         self.takes: int = takes
+        #: Its own takes since it last tried to add a job.
+        self.takes_in_a_row: int = 0
         #: Whether it has added a job to the reserve, or took one.
         self.is_known = False
         #: Of the last job that it has tried to add.
@@ -60,9 +64,12 @@ class Workers:
             habit = self._habits[client_id] = _Habit(self._takes)
         return habit
 
-    def note_take(self, client_id: int, finds_queue: bool) -> None:
+    def note_take(self, client_id: int, finds_queue: bool, by_script: bool = False) -> None:
         """A client asks for a job, or acknowledges one."""
         habit = self._habit_of(client_id)
+        habit.takes_in_a_row += 1
+        if by_script and habit.takes_in_a_row < TAKES_IN_A_ROW and self.is_producer(client_id):
+            return
         habit.worker_until_ms, habit.producer_until_ms = self._clients.keyspace.now_ms + VERDICT_MS, 0
         habit.is_known = True
         if finds_queue:
@@ -93,7 +100,7 @@ class Workers:
     def note_push(self, client_id: int, origin: Origin) -> None:
         """A client tries to add a job."""
         habit = self._habit_of(client_id)
-        habit.origin = origin
+        habit.origin, habit.takes_in_a_row = origin, 0
         if origin is Origin.WORKER:
             return
         habit.debt, habit.takes = max(habit.debt - (self._takes - habit.takes), 0) + 1, self._takes

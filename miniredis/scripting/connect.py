@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import DENYOOM, WRITE, Command
 from miniredis.dispatch.contexts import engine_of
@@ -52,6 +54,11 @@ def provide_scripting(engine: Engine) -> None:
         except ReplyError:
             return UNDECLARED
 
+    def keep_script(source: bytes) -> None:
+        with suppress(ReplyError):  # the client learns of that when there is room to run the script
+            runner.script_of(source)
+
+    engine.scripting.keep_script = keep_script
     engine.scripting.only_reads = lambda command, argv: flags_of(command, argv) & NO_WRITES != 0
     engine.admission.flags_of_script = lambda command, argv: _command_flags(flags_of(command, argv))
     engine.config.follow(["busy-reply-threshold"], apply_threshold)

@@ -162,8 +162,10 @@ class DiskGate(Rule):
                 if is_stopped:
                     # rare: a producer is refused
                     producers.unreported = shortage
+                    self._keep_scripts(calls)
                     raise ReplyError(shortage)
                 if self.refusal and _needs_room(calls):
+                    self._keep_scripts(calls)
                     raise ReplyError(self.refusal)
         if session.retried is None:
             size = _size_of(argv)
@@ -171,6 +173,13 @@ class DiskGate(Rule):
                 for queued in session.queued:
                     size += _size_of(queued.argv) if queued.command.flags & (DENYOOM | SCRIPT_RUNNER) else 0
             room.count_request(size)
+
+    def _keep_scripts(self, calls: list[Call]) -> None:
+        """ioredis sends the text of a script only once on a connection, whatever the reply is."""
+        keep = self._engine.scripting.keep_script
+        for call in calls:
+            if keep is not None and call.command.name in (b"eval", b"eval_ro"):
+                keep(call.argv[1])
 
     def _note_changes(self) -> None:
         store = self._store

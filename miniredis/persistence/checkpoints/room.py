@@ -33,6 +33,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_DISK, GATE_LOADING
 from miniredis.dispatch.memory_limit import DATA_LIMIT_ON_DISK, RoomPolicy
 from miniredis.dispatch.problems import ProblemKind
+from miniredis.dispatch.workers import OF_NEW, OF_WORKER
 from miniredis.formats import lzf
 from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.database import Database
@@ -341,8 +342,10 @@ class Room(RoomPolicy):
         if store.disk_limit > 0 and self.disk_bytes() > store.disk_limit - store.disk_limit // parts * left:
             return SHORT_MAXDISK
         if maxmemory > 0:
-            # Saving or loading a value makes a copy of it.
-            used = self._fixed_bytes + max(self._least_hot(maxmemory), 2 * store.largest.weight(even_if_cold=True))
+            # Saving or loading a value makes a copy of it.  That passes, whereas a refused job of a worker is lost.
+            largest = store.largest.weight(even_if_cold=True)
+            copy = largest if eighths < OF_NEW else largest // 2 if eighths < OF_WORKER else 0
+            used = self._fixed_bytes + max(self._least_hot(maxmemory), largest + copy)
             if used > maxmemory - maxmemory // parts * left:
                 return SHORT_MAXMEMORY
         return b""

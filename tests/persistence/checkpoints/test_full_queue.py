@@ -2,6 +2,7 @@
 
 import errno
 import tracemalloc
+from hashlib import sha1
 from itertools import count, takewhile
 
 import pytest
@@ -412,6 +413,39 @@ def test_a_function_that_begins_with_a_heartbeat_consumes_on_a_full_disk(begin):
     server.persistence.checkpoints.room.on_write_error(OSError(errno.ENOSPC, "No space left on device"))
     assert b"disk is full" in client.call(*put, b"late", VALUE)
     assert client.call(b"FCALL", b"broker", b"0", b"take") == b":1\r\n"
+
+
+def test_a_worker_passes_on_delayed_jobs_although_their_hash_grows_beyond_half_of_maxmemory(begin):
+    server = begin(maxmemory="6mb", **PLAIN)
+    producer, worker = server.client(), server.client()
+
+    def put(client, name):
+        return send(server, client, [[b"EVAL", BROKER, b"0", b"put", name, VALUE]])
+
+    assert 100 < len([*takewhile(lambda number: b"OOM" not in put(producer, b"j%d" % number), range(300))]) < 150
+    assert b"OOM" in [put(producer, b"more") for _ in range(4)][-1]
+    assert send(server, worker, [[b"LPOP", b"jobs"]]).startswith(b"$")
+    assert not any(b"OOM" in put(worker, b"d%d" % number) for number in range(90))
+    assert b"OOM" in put(producer, b"late")
+
+
+def test_a_producer_whose_script_tidies_up_now_and_then_stays_a_producer(begin):
+    client = (server := begin(maxdisk="1mb", **PLAIN)).client()
+    put, tidy = [b"RPUSH", b"jobs", VALUE], [b"EVAL", CALL, b"0", b"ZREM", b"alive", b"dead"]
+    run(server, "ZADD alive 1 dead 2 living")
+    while b"OOM" not in send(server, client, [put, put, put, put])[:9]:
+        pass
+    assert all(b"OOM" in send(server, client, [tidy, put]) for _ in range(5))
+    assert b"OOM" not in send(server, client, [tidy, tidy, tidy, put])
+
+
+def test_a_refused_transaction_leaves_its_scripts_in_the_cache(begin):
+    client = (server := begin(maxdisk="1mb", **PLAIN)).client()
+    while b"OOM" not in send(server, client, [[b"RPUSH", b"jobs", VALUE]]):
+        pass
+    requests = [[b"MULTI"], [b"EVAL", b"return 7", b"0"], [b"RPUSH", b"jobs", VALUE], [b"EVAL", b"(", b"0"], [b"EXEC"]]
+    assert b"EXECABORT" in send(server, client, requests)
+    assert client.call(b"EVALSHA", sha1(b"return 7").hexdigest().encode(), b"0") == b":7\r\n"
 
 
 def test_jobs_that_leave_a_large_hash_free_their_room_in_the_reserve(begin):
