@@ -423,10 +423,10 @@ def test_a_worker_passes_on_delayed_jobs_although_their_hash_grows_beyond_half_o
         return send(server, client, [[b"EVAL", BROKER, b"0", b"put", name, VALUE]])
 
     assert 100 < len([*takewhile(lambda number: b"OOM" not in put(producer, b"j%d" % number), range(300))]) < 150
-    assert b"OOM" in [put(producer, b"more") for _ in range(4)][-1]
+    assert b"OOM" in [put(producer, b"m1") for _ in range(4)][-1]
     assert send(server, worker, [[b"LPOP", b"jobs"]]).startswith(b"$")
     assert not any(b"OOM" in put(worker, b"d%d" % number) for number in range(90))
-    assert b"OOM" in put(producer, b"late")
+    assert b"OOM" in put(producer, b"m2")
 
 
 def test_a_producer_whose_script_tidies_up_now_and_then_stays_a_producer(begin):
