@@ -261,10 +261,12 @@ class ImportTasks:
         return None
 
     def awaiting(self, name: bytes, slots: set[int]) -> ImportTask | None:
-        """The task that requested these slots.
+        """The task that requested these slots.  Raises an error reply if it was cancelled since.
 
         A Valkey chooses its own name for the migration, and may connect before it replies to the request.
         """
+        if any(task.name == name and task.state == TaskState.CANCELED for task in self.tasks):
+            raise error(b"The import was cancelled")
         found = self.find(name)
         for task in self.tasks:
             if (

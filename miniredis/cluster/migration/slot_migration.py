@@ -122,6 +122,7 @@ class Migrations(Exports):
             raise error(b"The target keeps hidden keys of these slots: see its log")
         if mask & (record.owned | record.slots(Kind.IMPORTING)):
             raise error(b"An earlier migration of these slots has not ended")
+        task = self.find_request(name, slots)
         for slot in slots:
             while self.cluster.world.remove_keys(slot, DROP_SLICE):
                 pass
@@ -132,9 +133,9 @@ class Migrations(Exports):
         self.cluster.ownership.write(replace(record, copies=record.copies | mask, given=given))
         self.cluster.world.routes_changed()
         self.add(job)
-        job.task = self.find_request(name, slots)
-        if job.task is not None:
-            job.task.established()
+        job.task = task
+        if task is not None:
+            task.established()
         session.on_closed.append(lambda _: job.fail(b"The connection to the source broke"))
         return job
 

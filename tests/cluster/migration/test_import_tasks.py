@@ -91,6 +91,18 @@ def test_a_failed_import_is_retried_until_it_is_cancelled() -> None:
     assert status(fetching.target)[0][b"state"] == b"canceled"
 
 
+def test_a_cancelled_import_refuses_a_source_that_has_accepted_its_request() -> None:
+    fetching = Fetching()
+    task = fetching.begin()
+    fetching.requests.answer()
+    assert fetching.target.call("CLUSTER", "MIGRATION", "CANCEL", "ID", task) == b":1\r\n"
+    while fetching.transfers.asked:
+        fetching.transfers.answer()
+    [shown] = status(fetching.source)
+    assert (shown[b"state"], shown[b"last_error"]) == (b"failed", b"The target refused: ERR The import was cancelled")
+    assert fetching.source.call("GET", KEY % 0) == b"$1\r\nv\r\n"
+
+
 def test_an_import_without_an_answer_is_retried() -> None:
     fetching = Fetching()
     fetching.source.engine.parts.add(MemoryLinks(None))
