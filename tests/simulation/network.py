@@ -30,6 +30,8 @@ class Network:
         #: The directions in which no packet passes, and the hosts without power.
         self.cuts: set[tuple[str, str]] = set()
         self.dark: set[str] = set()
+        #: If set, it gets each transport with what is written to it, and returns the bytes that are sent.
+        self.tap = None
         self._local_ports = count(20000)
 
     def arrival(self) -> float:
@@ -123,6 +125,8 @@ class Transport:
         self.disconnecting = False
         #: Whether a mishap has reset this connection.
         self.was_broken = False
+        #: Its packets stay in the network until `release`.
+        self.is_held = False
         #: What does not fit into the window.  The server finds it by the name that Twisted has for it.
         self.dataBuffer = bytearray()
         self.window_bytes, self._in_window = network.window_bytes, 0
@@ -167,7 +171,7 @@ class Transport:
 
     def write(self, data: bytes) -> None:
         if self.connected:
-            self.dataBuffer += data
+            self.dataBuffer += data if self.network.tap is None else self.network.tap(self, data)
             self._fill_window()
             if len(self.dataBuffer) > BUFFER_BYTES and self.producer is not None:
                 self._has_paused_producer = True
@@ -186,7 +190,14 @@ class Transport:
         if len(self._packets) == 1:
             self.world.at(self._packets[0][0], self._arrive)
 
+    def release(self) -> None:
+        self.is_held = False
+        if self._packets:
+            self._arrive()
+
     def _arrive(self) -> None:
+        if self.is_held:
+            return
         if not self.network.passes(self.owner.host, self.other.owner.host):
             self.world.at(self.world.now + RESEND_S, self._arrive)
             return
