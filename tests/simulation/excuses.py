@@ -7,6 +7,7 @@ No error is excused by the name of its command.  refusals.py has the proofs for 
 
 import re
 
+from miniredis.commands.declaration import READONLY, WRITE
 from miniredis.dispatch.gates import GATE_LOADING, GATE_STALE, GATE_WRITES_REFUSED
 from miniredis.keyspace.slots import COMING, COPYING, LEAVING, OURS, UNSERVED
 from simulation.wire import Error
@@ -197,9 +198,17 @@ def _replicas_did_not_confirm(case: Case) -> bool:
 # -- slots
 
 
-@proves(rb"^MOVED|non local key")
+@proves(rb"^MOVED")
 def _slot_was_elsewhere(case: Case) -> bool:
     return case.had_slot(lambda state: state != OURS)
+
+
+@proves(rb"non local key")
+def _script_needed_other_slot(case: Case) -> bool:
+    """A command on all keys needs the slots that are being handed over too, and cannot wait within a script."""
+    commands = filter(None, (case.site.commands.commands.get(word.lower()) for word in case.words[3:]))
+    uses_all_keys = any(each.flags & (READONLY | WRITE) and not each.key_specs for each in commands)
+    return _slot_was_elsewhere(case) or (uses_all_keys and case.was(lambda each: each.undecided))
 
 
 @proves(rb"^ASK ")
