@@ -7,6 +7,7 @@ from miniredis.keyspace.slots import COMING, LEAVING, OURS, SLOTS, key_slot
 from simulation.ledger import Loss
 from simulation.machine import PORT
 from simulation.room import PROOF_S
+from simulation.slot_trials.cargo import ask
 from simulation.wire import Error
 from simulation.world import OUTAGES, Cause
 
@@ -159,6 +160,7 @@ def _open_ends(site, slot: int) -> list:
 
 async def close_open_slots(site) -> None:
     """Finish the moves by keys that have stopped, as `redis-cli --cluster fix` does."""
+    await _flush_old_cargo(site)
     for slot in site.areas:
         owners, ends = site.owners_of(slot), _open_ends(site, slot)
         if len(owners) == 1 and ends and all(machine.is_ready for machine in site.machines):
@@ -171,3 +173,11 @@ async def close_open_slots(site) -> None:
         for machine in site.primaries() if len(owners) == 1 and not ends else ():
             if b"[%d->-" % slot in machine.peek("CLUSTER NODES"):  # the source has missed the last step
                 await machine.call("CLUSTER", "SETSLOT", slot, "STABLE")
+
+
+async def _flush_old_cargo(site) -> None:
+    """Older files may bring back keys of a trial (slot_trials), which a node keeps if their slot has moved."""
+    for machine in site.primaries():
+        for slot in map(int, re.findall(rb"\[(\d+)-<-", machine.peek("CLUSTER NODES"))):
+            if slot not in site.areas:
+                await ask(machine, [f"CLUSTER FLUSHSLOT {slot}"])
