@@ -9,7 +9,7 @@ SUBJECTS = {
     "replication": ("replication/**/*.py", "deposed,promotions,anything,cold-replicas,deposed"),
     "migration": (
         "cluster/migration/*.py cluster/ownership/*.py **/slot_form.py **/slot_view.py",
-        "moves,moves,shards",
+        "slot-trials,slot-trials,moves,slot-trials,slot-trials,slot-trials,shards",
     ),
     "indexing": ("modules/search/ft/indexing/*.py", "indexes,indexes,shards"),
 }

@@ -218,6 +218,23 @@ AIMS = {
         operations=(5, 7),
         mishaps=0.3,
     ),
+    "slot-trials": Aim(
+        "cluster cluster cluster sync-cluster",
+        without=f"{LIMITS} flushes defects visits messages caching statistics",
+        kinds="string",
+        constants=f"{SMALL_PAGES}; MAX_CREDIT_BYTES=200|4194304; MIN_CREDIT_BYTES=200",
+        acts="""move_cargo move_large_values move_in_steps pause_writes slow_writers end_move_early spoil_move
+            doubt_offer doubt_taking decide_offer depose_source depose_target delay_commits time_out_move log_in
+            retry_import cancel_import refuse_import move_to_valkey move_to_redis move_to_old_release fail_foreign_move
+            lose_foreign_handover migrate_keys fail_migrate hold_keys migrate_queues depose_sender
+            refuse_orders usurp_slot remove_slot restore_source restore_target""",
+        other_acts=0,
+        rounds=1,
+        operations=(12,),
+        mishaps=0,
+        slowness=30,
+        conversions=0,
+    ),
     "shards": Aim(
         "cluster",
         without=f"{LIMITS} flushes hot-memory",
