@@ -117,6 +117,8 @@ class Cargo:
     def require_at(self, machine, slots: list[int]) -> None:
         with machine.process.inspected():
             found = self._states(machine.engine, slots)
+        if "renamed" in self.site.plan.features:  # without RESTORE a stream goes whole, and its pieces expire
+            found = {place: state for place, state in found.items() if not _is_expiring_piece(place[1], state)}
         self.site.ledger.require_equal(found, self._states(self._model.engine, slots), f"{machine} has wrong cargo")
 
     def _states(self, engine, slots: list[int]) -> dict:
@@ -127,6 +129,10 @@ class Cargo:
             place: frozenset((rounded(end), rounded(expiry), rest) for end, expiry, rest in state)
             for place, state in states_of(engine, _places_in(engine, slots)).items()
         }
+
+
+def _is_expiring_piece(key: bytes, state: frozenset) -> bool:
+    return b"jobs:migrating:" in key and all(expiry > 0 for _, expiry, _ in state)
 
 
 def _places_in(engine, slots: list[int]) -> list:

@@ -143,3 +143,18 @@ async def lose_foreign_handover(trial, chance) -> None:
     hold = await trial.stop_at("taken")
     hold.links[0].other.close(RESET)
     await trial.arrives()
+
+
+@trial_of(cargo=SMALL)
+async def time_out_valkey(trial, chance) -> None:
+    """Both nodes show each second that they are alive.  The source gives up after `repl-timeout` without that."""
+    source, target = trial.source, trial.target
+    _disguise(trial, "valkey")
+    trial.tap.changes[b"REQUEST-PAUSE"] = b"WAIT"
+    await trial.move()
+    await trial.world.sleep(2.2)
+    hold = trial.tap.hold(target, source, b"ACK")
+    trial.world.require(2 <= trial.tap.sent(source, target).count(b"\nACK\r") <= 4, "The source shows no life")
+    await trial.world.sleep(int(trial.site.settings["repl-timeout"]) - 1.2)
+    await trial.shows(source, b"snapshotting", seconds=0)
+    await _fails(trial, hold, b"failed", b"The target has not answered for too long")

@@ -16,6 +16,7 @@ STATES = {
 async def begin_import(trial) -> str:
     trial.began_s = trial.world.now
     [name] = await trial.expect(trial.target, (f"CLUSTER MIGRATION IMPORT {trial.bounds()}", ...))
+    trial.world.require(listed(trial.target, "MIGRATION STATUS ALL")[0][b"id"] == name, "The newest task is not first")
     return name.decode()
 
 

@@ -1,9 +1,11 @@
 """MIGRATE deletes a key only when the target has stored it, and no write falls between the two."""
 
+from miniredis.cluster.migration import long_queues
 from simulation.machine import PORT
 from simulation.network import RESET
 from simulation.slot_trials.cargo import BLESSED, SMALL
-from simulation.slot_trials.trial import OK, trial_of
+from simulation.slot_trials.foreign import DISGUISES
+from simulation.slot_trials.trial import OK, has_replica, trial_of
 from simulation.wire import Error
 
 LOGIN = "AUTH2 operator secret"
@@ -12,10 +14,12 @@ SPLIT = Error(b"TRYAGAIN Multiple keys")
 
 
 def migrate(trial, keys: str, options: str = "", database: int = 0, timeout_ms: int = 5000) -> list[bytes]:
-    """With the login of the operator, unless the options have one."""
+    """In either form, and with the login of the operator unless the options have one."""
     trial.cargo.is_shifted = True
-    rest = f"{database} {timeout_ms} {options} {LOGIN * ('AUTH' not in options)} KEYS {keys}"
-    return [b"MIGRATE", trial.target.host.encode(), b"%d" % PORT, b"", *trial.cargo.words(rest)]
+    words = trial.cargo.words(f"{database} {timeout_ms} {options} {LOGIN * ('AUTH' not in options)}")
+    names, start = trial.cargo.words(keys), [b"MIGRATE", trial.target.host.encode(), b"%d" % PORT]
+    is_short = len(names) == 1 and trial.chance.random() < 0.5
+    return [*start, *names, *words] if is_short else [*start, b"", *words, b"KEYS", *names]
 
 
 async def send_all(trial, slot: int, options: str = "") -> None:
@@ -26,7 +30,7 @@ async def send_all(trial, slot: int, options: str = "") -> None:
             await trial.expect(trial.source, (call, OK), database=database, seconds=trial.step_s)
 
 
-async def _open(trial) -> None:
+async def open_slots(trial) -> None:
     for machine, state, other in ((trial.target, "IMPORTING", trial.source), (trial.source, "MIGRATING", trial.target)):
         await trial.expect(
             machine, *[(f"CLUSTER SETSLOT {slot} {state} {trial.id_of(other)}", OK) for slot in trial.slots]
@@ -48,7 +52,7 @@ async def migrate_keys(trial, chance) -> None:
     source, target, slot = trial.source, trial.target, trial.cargo.slots[0]
     asked, moved = trial.redirection("ASK", target), trial.redirection("MOVED", source)
     await trial.cargo.write(source, ["XGROUP CREATE @empty g 0 MKSTREAM"])
-    await _open(trial)
+    await open_slots(trial)
     call = "XREADGROUP GROUP g c BLOCK 0 STREAMS @empty >"
     blocked = await trial.waits(trial.expect(source, (call, asked), seconds=20), "A blocked client")
     await trial.cargo.write(source, ["XGROUP DELCONSUMER @empty g c"])
@@ -82,22 +86,25 @@ async def migrate_keys(trial, chance) -> None:
     await _close(trial)
 
 
-@trial_of()
+@trial_of(cargo=f"{SMALL}; {BLESSED}; ARSET @array 0 a")
 async def fail_migrate(trial, chance) -> None:
     """After each error the key is still here.  A kept connection that has died, or has another's login, is none."""
     source, target = trial.source, trial.target
     await trial.expect(source, (migrate(trial, "@plain"), Error(REFUSED + b"MOVED")))
-    await _open(trial)
+    await open_slots(trial)
     unheard = migrate(trial, "@plain")
     unheard[2] = b"%d" % (PORT + 1)
+    trial.tap.changes = DISGUISES["valkey"]
     await trial.expect(
         source,
         (unheard, Error(b"IOERR error or timeout connecting")),
         (migrate(trial, "@plain", "AUTH2 operator wrong"), Error(REFUSED + b"WRONGPASS")),
+        (migrate(trial, "@plain @array"), Error(b"ERR Target instance cannot take a key")),
         (migrate(trial, "@plain", "REPLACE", database=99), Error(REFUSED + b"ERR")),
         (migrate(trial, "@plain", "AUTH2 guest secret"), Error(REFUSED + b"NOPERM")),
         (migrate(trial, "@other"), OK),
     )
+    trial.tap.changes = {}
     password = trial.site.settings.get("requirepass")
     anonymous = [word for word in migrate(trial, "@timed") if word not in LOGIN.encode().split()]
     await trial.expect(source, (anonymous, Error(REFUSED + b"NOAUTH") if password else OK))
@@ -123,7 +130,7 @@ async def fail_migrate(trial, chance) -> None:
 async def hold_keys(trial, chance) -> None:
     """A key that is being sent can be read.  Whatever may write it waits, and then finds it gone."""
     source, asked = trial.source, trial.redirection("ASK", trial.target)
-    await _open(trial)
+    await open_slots(trial)
     hold = trial.hold(b"RESTORE-ASKING")
     sending = trial.world.spawn(trial.expect(source, (migrate(trial, "@plain @series"), OK), seconds=20))
     await trial.caught(hold)
@@ -138,20 +145,29 @@ async def hold_keys(trial, chance) -> None:
     await _close(trial)
 
 
-QUEUES = f"""{"RPUSH @queue BULK N N;" * 3} PEXPIREAT @queue LATE; BLESS SET @queue NO-EVICT
-    {"XADD #jobs N-1 f BULK;" * 3} XGROUP CREATE #jobs g 0"""
+QUEUES = f"""{"RPUSH @queue BULK BULK BULK;" * 3} PEXPIREAT @queue LATE; BLESS SET @queue NO-EVICT
+    {"XADD #jobs N-1 f BULKBULKBULK;" * 3} XGROUP CREATE #jobs g 0"""
 
 
 @trial_of(cargo=f"{SMALL}; {BLESSED}; {QUEUES}")
 async def migrate_queues(trial, chance) -> None:
-    """A queue in pages goes in pieces.  It replaces no key unasked, and arrives with its expiry and its mark."""
-    source, target = trial.source, trial.target
-    await trial.world.sleep(0.3 * ("hot-memory" in trial.site.plan.features))
-    await _open(trial)
+    """A long queue goes in pieces to a key that expires.  It replaces no key unasked, and arrives whole."""
+    source, target, busy = trial.source, trial.target, Error(REFUSED + b"BUSYKEY")
+    trial.shrink(long_queues, LONG_BYTES=-1, REQUEST_COMMANDS=chance.choice([3, 256]))
+    await open_slots(trial)
+    hold = trial.hold(rb"\nNX\r")
+    sending = trial.world.spawn(trial.expect(source, (migrate(trial, "@queue"), busy), seconds=20))
+    await trial.caught(hold)
+    database = target.engine.keyspace.databases[0]
+    [staging] = database.table.keys_with_prefix(trial.cargo.words("@queue:migrating:")[0])
+    trial.world.require(database.expiry(staging) > 0, "The pieces of a queue would stay for ever")
     await trial.expect(target, ("ASKING", OK), ("SET @queue taken", OK))
+    hold.end()
+    await sending
+    await trial.expect(target, ("ASKING", OK), (["DEL", staging], 1))
     await trial.expect(
         source,
-        (migrate(trial, "@queue"), Error(REFUSED + b"BUSYKEY")),
+        (migrate(trial, "@queue"), busy),
         ("LLEN @queue", 9),
         (migrate(trial, "#jobs", "COPY"), OK),
         ("XLEN #jobs", 3),
@@ -161,10 +177,10 @@ async def migrate_queues(trial, chance) -> None:
     await _close(trial)
 
 
-@trial_of(source_replicas=True)
+@trial_of(has_replica)
 async def depose_sender(trial, chance) -> None:
     """A source that is replaced during MIGRATE deletes nothing.  Its successor knows the move, and can finish it."""
-    await _open(trial)
+    await open_slots(trial)
     hold = trial.hold(b"RESTORE-ASKING")
     error = Error(b"UNCONFIRMED" if trial.site.is_synchronous else b"ERR The primary has changed during MIGRATE")
     call = migrate(trial, "@plain", timeout_ms=20_000)

@@ -3,8 +3,21 @@
 from miniredis.cluster.migration import slot_stream
 from simulation.network import RESET
 from simulation.ordeals import LIBRARY
+from simulation.process import End
 from simulation.slot_trials.cargo import BLESSED, LARGE, SMALL, ask
-from simulation.slot_trials.trial import MOST_REQUESTS, OK, STEPS, TIMEOUT_S, cluster_of, listed, trial_of
+from simulation.slot_trials.trial import (
+    MOST_REQUESTS,
+    OK,
+    STEPS,
+    TIMEOUT_S,
+    can_restart,
+    cluster_of,
+    has_replica,
+    listed,
+    synchronous,
+    target_has_replica,
+    trial_of,
+)
 from simulation.wire import Error
 from simulation.world import Cause
 
@@ -87,25 +100,26 @@ async def pause_writes(trial, chance) -> None:
     await trial.ends_with(trial.target)
 
 
-@trial_of(cargo=f"{SMALL}; SET @brief word PX 900")
+@trial_of(cargo=f"{SMALL}; SET @brief word PX 600")
 async def slow_writers(trial, chance) -> None:
     """Writers wait for a target that is behind, but only those of its slots.  Only the source lets a key expire."""
-    hold, source = await trial.stop_at("copying"), trial.source
-    [is_saved] = await trial.cargo.write(source, ["PERSIST @brief"])
-    has_begun = trial.cargo.tags["#"].encode() + b"count" in trial.tap.sent(source, trial.target)
-    if has_begun and slot_stream.MAX_CREDIT_BYTES < 1000:
-        write = await trial.waits(
-            trial.cargo.write(source, ["SET #a BULK", "SET #b 1"], 0, ("MOVED",)), "A fast writer"
-        )
-        await trial.expect(source, ("SET %spare 1", OK), ("EXISTS #count", 1))
-    else:
-        write = trial.world.sleep(0)
-    await trial.world.sleep(0.9)
+    trial.shrink(slot_stream, MAX_CREDIT_BYTES=400, MIN_CREDIT_BYTES=400)
+    hold, source, cargo = await trial.stop_at("copying"), trial.source, trial.cargo
+    [is_saved] = await cargo.write(source, ["PERSIST @brief"])
+    stream = cluster_of(source).migrations.exports()[0].stream
+    sign = "@" if stream.begun[cargo.slots[0]] else "#"
+    await cargo.write(source, ["RPUSH @list fresh" if sign == "@" else "SADD #set fresh"])
+    sorting = "SORT @list ALPHA STORE @BULK"  # a key that is sent again counts too
+    await cargo.write(source, [sorting if stream.has_all_keys and chance.random() < 0.7 else f"SET {sign}bulk BULK"])
+    write = await trial.waits(cargo.write(source, [f"INCR {sign}n"], refusals=("MOVED",)), "A fast writer")
+    await trial.expect(source, ("SET %spare 1", OK), (f"EXISTS {sign}n", 0))
+    await trial.world.sleep(0.6)
     hold.end()
     await write
     await trial.shows(source, b"success")
+    trial.world.require(b"\nfresh\r" in trial.tap.sent(source, trial.target), "A small change is sent as a whole value")
     await trial.expect(trial.target, ("EXISTS @brief", is_saved))
-    await trial.cargo.write(trial.target, ["DEL @brief"])
+    await cargo.write(trial.target, ["DEL @brief"])
     await trial.arrives()
 
 
@@ -201,6 +215,7 @@ async def doubt_offer(trial, chance) -> None:
     trial.world.require(trial.world.now > began_s + 0.3, f"{call} does not wait for the owner of its slot")
     await trial.set(source, PAUSE_LIMIT, 10_000)
     read = await trial.waits(trial.expect(source, ("GET @plain", b"word")), "A read of an offered slot")
+    trial.world.require(len(questions.links) == 1, "The source asks again before it has an answer")
     questions.end()
     await read
     await trial.shows(trial.target, b"failed", b"The source has given up")
@@ -259,25 +274,25 @@ async def _depose_at(trial, step: str, is_source: bool) -> None:
     await trial.site.demand(trial.site.problem)
 
 
-@trial_of(source_replicas=True)
+@trial_of(has_replica)
 async def depose_source(trial, chance) -> None:
     """Its successor serves the slots, unless the target has taken them."""
     for step in ("copying", chance.choice(["offered", "taken"])):
         await _depose_at(trial, step, is_source=True)
 
 
-@trial_of(target_replicas=True)
+@trial_of(target_has_replica)
 async def depose_target(trial, chance) -> None:
     """Its successor deletes the copies, unless the slots were taken."""
     for step in ("copying", chance.choice(["offered", "taken"])):
         await _depose_at(trial, step, is_source=False)
 
 
-@trial_of(source_replicas=True, target_replicas=True)
+@trial_of(synchronous)
 async def delay_commits(trial, chance) -> None:
     """With min-sync-replicas neither node tells the other of a step that its replicas lack."""
     source, target = trial.source, trial.target
-    for machine, kind in [(source, b'"offer"'), (target, b'"receipt"')] * trial.site.is_synchronous:
+    for machine, kind in [(source, b'"offer"'), (target, b'"receipt"')]:
         holds = [trial.tap.hold(machine, replica, kind) for replica in trial.site.shard_of(machine)[1:]]
         await trial.move()
         await trial.caught(holds[0])
@@ -292,6 +307,40 @@ async def delay_commits(trial, chance) -> None:
         for hold in holds:
             hold.end()
         await trial.ends_with(machine)
+
+
+@trial_of(synchronous)
+async def lose_commits(trial, chance) -> None:
+    """An offer that no replica confirms is withdrawn.  Taken slots stay so, although the target cannot tell."""
+    source, target = trial.source, trial.target
+    for machine, kind in [(source, b'"offer"'), (target, b'"receipt"')]:
+        trial.site.strike(Cause.NETWORK, machine)
+        holds = [trial.tap.hold(machine, replica, kind) for replica in trial.site.shard_of(machine)[1:]]
+        await trial.move()
+        await trial.caught(holds[0])
+        await trial.shows(machine, b"failed", b"The replicas have not confirmed", 4.5)
+        for hold in holds:
+            hold.end()
+        await trial.site.demand(trial.site.problem)
+        await trial.ends_with(machine, TIMEOUT_S)
+
+
+@trial_of(can_restart)
+async def crash_in_handover(trial, chance) -> None:
+    """A source knows its offer after a crash.  A target that has taken the slots has their keys on its disk."""
+    machine, hold = trial.source, await trial.stop_at("offered")
+    machine.process.end(End.KILL)
+    await trial.shows(trial.target, b"failed", b"The source has given up")
+    hold.end()
+    await trial.ends_with(machine, TIMEOUT_S)
+    await trial.move()
+    await trial.arrives()
+    trial.turn_round()
+    hold = await trial.stop_at("taken")
+    machine.process.end(End.POWER)
+    hold.links[0].other.close(RESET)
+    hold.end()
+    await trial.ends_with(machine, TIMEOUT_S)
 
 
 @trial_of()

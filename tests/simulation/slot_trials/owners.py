@@ -1,11 +1,21 @@
-"""Who owns a slot after an order of the operator, or after a shard has forgotten a move."""
+"""Who owns a slot after an order of the operator."""
 
-from simulation.network import RESET
+from miniredis.cluster.protocol.ranges import ranges_of
 from simulation.operations import restart
-from simulation.restores import OldFolders
-from simulation.slot_trials.keys import send_all
-from simulation.slot_trials.trial import OK, TIMEOUT_S, cluster_of, trial_of
+from simulation.slot_trials.keys import open_slots, send_all
+from simulation.slot_trials.trial import (
+    OK,
+    STEP_ON_DISK_S,
+    TIMEOUT_S,
+    can_restart,
+    cluster_of,
+    has_replica,
+    leftover,
+    may_lag,
+    trial_of,
+)
 from simulation.wire import Error, parse
+from simulation.world import Cause
 
 HIDDEN = Error(b"ERR This node keeps hidden keys")
 #: Longer than two censuses take.
@@ -57,18 +67,13 @@ def _records(trial) -> list:
     return [cluster_of(each).world.record for each in (trial.source, trial.target)]
 
 
-def _can_restart(trial, machine) -> bool:
-    """Whether it comes back as a primary with all its keys."""
-    return trial.site.settings["appendonly"] == "yes" and trial.site.shard_of(machine) == [machine]
-
-
 async def _restart(trial, machine) -> None:
     trial.began_s = trial.world.now
     await restart(trial.site, trial.chance, machine)
     await trial.until(lambda: "" if machine.is_ready else f"{machine} does not start")
 
 
-async def _keeps_hidden(trial) -> None:
+async def keeps_hidden(trial) -> None:
     """The source has yielded its slots.  It hides their keys, keeps them, and lets nothing make them valid."""
     source, target, slot = trial.source, trial.target, trial.cargo.slots[0]
     marks = [f"[{each}-<-{trial.id_of(target)}]".encode() for each in trial.slots]
@@ -104,10 +109,10 @@ async def usurp_slot(trial, chance) -> None:
     orders.insert(chance.choice([0, 2]), ("CLUSTER BUMPEPOCH", ...))
     trial.began_s = trial.world.now
     await trial.expect(trial.target, *orders)
-    await _keeps_hidden(trial)
-    if _can_restart(trial, trial.source):
+    await keeps_hidden(trial)
+    if can_restart(trial.site, trial.source, trial.target):
         await _restart(trial, trial.source)
-        await _keeps_hidden(trial)
+        await keeps_hidden(trial)
     await send_all(trial, trial.slots[0])
     await trial.expect(trial.source, (f"CLUSTER FLUSHSLOT {trial.slots[1]}", OK))
     trial.cargo.forget(trial.slots[1:])
@@ -127,7 +132,7 @@ async def remove_slot(trial, chance) -> None:
         ("GET @plain", Error(b"CLUSTERDOWN Hash slot not served")),
         (f"CLUSTER MIGRATION IMPORT {slot} {slot}", Error(b"ERR slot has no owner")),
     )
-    if _can_restart(trial, source) and chance.random() < 0.5:
+    if can_restart(trial.site, source, trial.target) and chance.random() < 0.5:
         await _restart(trial, source)
         trial.require_logged(source, f"I have keys for unassigned slot {slot}")
     else:
@@ -135,42 +140,48 @@ async def remove_slot(trial, chance) -> None:
     await trial.ends_with(source, TIMEOUT_S)
 
 
-async def _forget_move(trial, machine, keeps_configuration: bool) -> None:
-    """Move the slots, and give the shard of this machine the files that it had before."""
-    shard = trial.site.shard_of(machine)
-    await trial.replicas_catch_up()
-    for each in shard if trial.site.settings["appendonly"] == "no" else ():
-        await trial.site.insist(each, "SAVE")
-    folders = OldFolders(trial.site, {})
-    await trial.move()
-    await trial.shows(trial.source, b"success")
-    await trial.until(lambda: trial.obstacle(trial.target))
-    await trial.world.sleep(0.2)  # all have saved nodes.conf
-    folders.restore(shard, keeps_configuration)
+async def _move_all(trial, slots: list[int]) -> None:
+    """Also those of the clients."""
+    for machine in trial.site.mates_of(trial.target):
+        machine.arrived_areas.update({*trial.site.areas} & {*slots})
+    ranges = " ".join(f"{first} {last}" for first, last in ranges_of(slots))
+    await trial.expect(trial.source, (f"CLUSTER MIGRATESLOTS SLOTSRANGE {ranges} NODE {trial.id_of(trial.target)}", OK))
+    await trial.shows(trial.source, b"success", seconds=STEP_ON_DISK_S)
 
 
-@trial_of()
-async def restore_source(trial, chance) -> None:
-    """The later owner keeps the slots, and the earlier one its old keys."""
-    await _forget_move(trial, trial.source, keeps_configuration=chance.random() < 0.5)
-    await _keeps_hidden(trial)
-    await trial.expect(trial.source, *[(f"CLUSTER FLUSHSLOT {slot}", OK) for slot in trial.slots])
-    await trial.ends_with(trial.target)
+@trial_of(may_lag)
+async def depose_empty_shard(trial, chance) -> None:
+    """A primary without slots follows the replica that has taken over, although no claim tells it to."""
+    if trial.site.settings["cluster-allow-replica-migration"] == "no":
+        slots = sorted(cluster_of(trial.source).view.myself.slots)
+        await _move_all(trial, slots)
+        await trial.ends_with(trial.target)
+        await trial.depose(trial.source)
+        await trial.site.demand(trial.site.problem)
+        trial.turn_round()
+        await _move_all(trial, slots)
+        await trial.ends_with(trial.target)
 
 
-@trial_of()
-async def restore_target(trial, chance) -> None:
-    """Slots that no shard has go to their last owner, but not while another shard does not say what it holds."""
-    target, keeps_configuration = trial.target, chance.random() < 0.25
-    census = trial.tap.hold(target, trial.source, b"slot-census")
-    await _forget_move(trial, target, keeps_configuration)
-    for _ in range(2 * (not keeps_configuration and chance.random() < 0.5)):
-        await trial.until(lambda: "" if census.links else "there is no census", TIMEOUT_S)
-        census.links.pop().close(RESET)
-        await trial.linger()
-        trial.world.require(not target.has_logged("belong to this shard", trial.began_s), "A census skips a shard")
-    census.end()
-    trial.cargo.forget(trial.slots)
-    await trial.ends_with(target, TIMEOUT_S)
-    if not keeps_configuration:
-        trial.require_logged(target, "their latest keys may be missing")
+@trial_of(lambda site, *pair: len(site.primaries()) > 2 and not has_replica(site, *pair))
+async def give_last_slot(trial, chance) -> None:
+    """A primary joins the shard that has got its last slot, in whatever way that has moved."""
+    site, source, target = trial.site, trial.source, trial.target
+    await trial.set(source, "cluster-allow-replica-migration", "yes")
+    await _move_all(trial, sorted({*cluster_of(source).view.myself.slots} - {*trial.slots}))
+    await trial.until(lambda: leftover(target))
+    site.strike(Cause.FAILOVER, source)
+    source.shard, source.is_behind = target.shard, True
+    if chance.random() < 0.5:
+        await trial.move()
+    else:
+        await open_slots(trial)
+        for slot in trial.slots:
+            await send_all(trial, slot)
+        for machine in (source, target):
+            await trial.expect(
+                machine, *[(f"CLUSTER SETSLOT {slot} NODE {trial.id_of(target)}", OK) for slot in trial.slots]
+            )
+    await trial.until(lambda: "" if site.followed_by(source) is target else f"{source} stays a primary")
+    await site.demand(site.problem)
+    await trial.ends_with(target)

@@ -2,10 +2,11 @@
 
 import re
 from functools import wraps
+from itertools import permutations
 
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.slot_stream import SlotStream
-from miniredis.dispatch.gates import GATE_HELD_KEYS, GATE_SLOT_EXPORT
+from miniredis.dispatch.gates import GATE_HELD_KEYS, GATE_SLOT_EXPORT, GATE_SNAPSHOT
 from simulation.machine import PORT
 from simulation.slot_trials.cargo import ANSWER_S, BLESSED, SMALL, Cargo, ask
 from simulation.slot_trials.wiretap import Hold, Wiretap
@@ -29,6 +30,8 @@ STEPS = {
 }
 #: The source stops sending changes without a pause after fewer requests than this.
 MOST_REQUESTS = 80
+#: It takes too long to find tags for a primary with so few slots.
+FEW_SLOTS = 99
 
 
 def cluster_of(machine) -> Cluster:
@@ -52,13 +55,18 @@ def leftover(machine) -> str:
         "its writers waiting": engine.pause.is_on() or engine.admission.gates & (GATE_SLOT_EXPORT | GATE_HELD_KEYS),
         "a stream": [each for each in owners if isinstance(each, SlotStream)]
         + [each for each in engine.delivery.write_listeners if type(each).__module__ == SlotStream.__module__],
+        "a snapshot": getattr(engine.admission.rules.get(GATE_SNAPSHOT), "running", None),
         "the rights of a move": [each for each in engine.clients.sessions.values() if each.takes_slots],
     }
     return next((f"{machine} keeps {name}" for name, part in parts.items() if part), "")
 
 
-def trial_of(source_replicas: bool = False, target_replicas: bool = False, cargo: str = f"{SMALL}; {BLESSED}"):
-    """Makes an act of a coroutine that gets a trial.  It does nothing if the installation is not fit for it."""
+def trial_of(fits=lambda site, source, target: True, cargo: str = f"{SMALL}; {BLESSED}"):
+    """Makes an act of a coroutine that gets a trial.  It needs a calm cluster with two primaries that fit."""
+
+    def pairs_of(site) -> list[tuple]:
+        primaries = [each for each in site.primaries() if len(cluster_of(each).view.myself.slots) > FEW_SLOTS]
+        return [pair for pair in permutations(primaries, 2) if fits(site, *pair)]
 
     def decorate(ordeal):
         @wraps(ordeal)
@@ -66,24 +74,43 @@ def trial_of(source_replicas: bool = False, target_replicas: bool = False, cargo
             if not await site.calms_down():
                 return
             await site.demand(lambda: next(filter(None, map(leftover, site.machines)), ""), 2 * TIMEOUT_S)
-            pairs = [
-                (source, target)
-                for source in site.primaries()
-                for target in site.primaries()
-                if source is not target
-                and all(len(cluster_of(each).view.myself.slots) > 99 for each in (source, target))
-                if len(site.shard_of(source)) > source_replicas and len(site.shard_of(target)) > target_replicas
-            ]
-            if pairs and not site.problem():
+            if not site.problem() and (pairs := pairs_of(site)):
                 trial = Trial(site, chance, *chance.choice(pairs))
                 await trial.cargo.fill(trial.source, cargo)
                 await ordeal(trial, chance)
                 await trial.end()
                 site.world.counts[f"trials: {ordeal.__name__}"] += 1
 
+        act.suits = pairs_of
         return act
 
     return decorate
+
+
+def has_replica(site, source, target) -> bool:
+    return len(site.shard_of(source)) > 1
+
+
+def target_has_replica(site, source, target) -> bool:
+    return has_replica(site, target, source)
+
+
+def synchronous(site, source, target) -> bool:
+    return site.is_synchronous
+
+
+def asynchronous(site, source, target) -> bool:
+    return not site.is_synchronous
+
+
+def may_lag(site, source, target) -> bool:
+    """Whether the source has a replica that it does not wait for."""
+    return has_replica(site, source, target) and not site.is_synchronous
+
+
+def can_restart(site, source, target) -> bool:
+    """Whether the source comes back as a primary with all its keys."""
+    return site.settings["appendonly"] == "yes" and not has_replica(site, source, target)
 
 
 class Trial:
@@ -96,6 +123,7 @@ class Trial:
         #: The step at which the move is stopped, and when that move has begun.
         self.step, self.began_s = "", 0.0
         self._settings: dict = {}
+        self._constants: dict = {}
         self._writing = None
         site.strike(Cause.RESHARD, source, target)
         self.world.tell("operator", f"tries the slots {self.slots} of {source} with {target}")
@@ -105,6 +133,8 @@ class Trial:
             hold.end()
         for (machine, name), value in self._settings.items():
             await self.expect(machine, (["CONFIG", "SET", name, value], OK))
+        for (module, name), value in self._constants.items():
+            setattr(module, name, value)
         for slot in [*self.slots, self.cargo.spare_slot]:
             await self.expect(self.site.primary_of(slot), (f"CLUSTER FLUSHSLOT {slot}", OK))
         await self.replicas_catch_up()
@@ -142,6 +172,12 @@ class Trial:
         """Change a directive until the end of the trial."""
         [(_, old), _] = await self.expect(machine, (["CONFIG", "GET", name], ...), (["CONFIG", "SET", name, value], OK))
         self._settings.setdefault((machine, name), old)
+
+    def shrink(self, module, **constants: int) -> None:
+        """Change constants of all servers until the end of the trial."""
+        for name, value in constants.items():
+            self._constants.setdefault((module, name), getattr(module, name))
+            setattr(module, name, value)
 
     def stir(self) -> None:
         """Begin some writes of the cargo, unless the last ones still wait."""
