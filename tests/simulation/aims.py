@@ -222,12 +222,15 @@ AIMS = {
         "cluster cluster cluster sync-cluster",
         without=f"{LIMITS} flushes defects visits messages caching statistics",
         kinds="string",
-        constants=f"{SMALL_PAGES}; MAX_CREDIT_BYTES=200|4194304; MIN_CREDIT_BYTES=200",
+        settings="hz=10",
+        constants=SMALL_PAGES,
         acts="""move_cargo move_large_values move_in_steps pause_writes slow_writers end_move_early spoil_move
             doubt_offer doubt_taking decide_offer depose_source depose_target delay_commits time_out_move log_in
             retry_import cancel_import refuse_import move_to_valkey move_to_redis move_to_old_release fail_foreign_move
             lose_foreign_handover migrate_keys fail_migrate hold_keys migrate_queues depose_sender
-            refuse_orders usurp_slot remove_slot restore_source restore_target""",
+            refuse_orders usurp_slot remove_slot restore_source restore_target restore_target time_out_valkey
+            delay_commits delay_commits lose_commits lose_commits crash_in_handover give_last_slot give_last_slot
+            promote_late_source promote_late_target promote_late_target restore_as_replica depose_empty_shard""",
         other_acts=0,
         rounds=1,
         operations=(12,),
