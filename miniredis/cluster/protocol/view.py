@@ -305,10 +305,11 @@ class ClusterView:
     def raise_own_epoch(self) -> bool:
         """Take a new config epoch without an election: after a slot was moved here, and for TAKEOVER.
 
-        Return False if ours is already the highest.
+        Return False if ours is already the highest.  A replica may have that of its primary, from nodes.conf.
         """
         highest = self.highest_epoch()
-        if self.myself.config_epoch == 0 or self.myself.config_epoch != highest:
+        is_shared = self.myself.primary is not None and self.myself.primary.config_epoch == highest
+        if self.myself.config_epoch == 0 or self.myself.config_epoch != highest or is_shared:
             self.current_epoch += 1
             self.myself.config_epoch = self.current_epoch
             self.save_later(sync=True)

@@ -203,6 +203,18 @@ def test_failover_takeover_needs_no_votes() -> None:
     assert first.view.myself.is_replica
 
 
+def test_a_replica_that_has_restarted_takes_over_with_a_higher_epoch_than_its_primary() -> None:
+    """nodes.conf gives a replica the epoch of its primary.  With an equal one, the old primary could win again."""
+    joined = formed(3, 1)
+    first, _, _, replica, *_ = nodes_of(joined)
+    assert first.call("CLUSTER", "BUMPEPOCH").startswith(b"+BUMPED")
+    joined.run(4)
+    replica.participant.save_now()
+    restarted = MemoryCluster().add(text=replica.saved[-1])
+    assert restarted.call("CLUSTER", "FAILOVER", "TAKEOVER") == b"+OK\r\n"
+    assert restarted.view.myself.config_epoch > first.view.myself.config_epoch
+
+
 def test_primaries_with_equal_epochs_choose_different_ones() -> None:
     joined = MemoryCluster()
     first, second = joined.add(), joined.add()
