@@ -3,7 +3,7 @@
 from miniredis.cluster.migration import long_queues
 from simulation.machine import PORT
 from simulation.network import RESET
-from simulation.slot_trials.cargo import BLESSED, SMALL
+from simulation.slot_trials.cargo import BLESSED, SMALL, ask
 from simulation.slot_trials.foreign import DISGUISES
 from simulation.slot_trials.trial import OK, has_replica, trial_of
 from simulation.wire import Error
@@ -182,13 +182,14 @@ async def depose_sender(trial, chance) -> None:
     """A source that is replaced during MIGRATE deletes nothing.  Its successor knows the move, and can finish it."""
     await open_slots(trial)
     hold = trial.hold(b"RESTORE-ASKING")
-    error = Error(b"UNCONFIRMED" if trial.site.is_synchronous else b"ERR The primary has changed during MIGRATE")
+    errors = (b"ERR The primary has changed during MIGRATE", *[b"UNCONFIRMED"] * trial.site.is_synchronous)
     call = migrate(trial, "@plain", timeout_ms=20_000)
-    sending = trial.world.spawn(trial.expect(trial.source, (call, error), seconds=20))
+    sending = trial.world.spawn(ask(trial.source, [call], seconds=20))
     await trial.caught(hold)
     await trial.depose(trial.source)
     hold.end()
-    await sending
+    [reply] = await sending
+    trial.world.require(reply.startswith(errors), f"A deposed primary answers MIGRATE with {reply}")
     await trial.replicas_catch_up()
     await trial.expect(trial.source, ("GET @plain", b"word"), ("GET @none", trial.redirection("ASK", trial.target)))
     await _close(trial)

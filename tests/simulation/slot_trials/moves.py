@@ -337,7 +337,8 @@ async def crash_in_handover(trial, chance) -> None:
     await trial.arrives()
     trial.turn_round()
     hold = await trial.stop_at("taken")
-    machine.process.end(End.POWER)
+    is_synced = trial.site.settings["appendfsync"] != "no" and "no-appendfsync-on-rewrite" not in trial.site.settings
+    machine.process.end(End.POWER if is_synced else End.KILL)
     hold.links[0].other.close(RESET)
     hold.end()
     await trial.ends_with(machine, TIMEOUT_S)
