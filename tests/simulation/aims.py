@@ -224,13 +224,14 @@ AIMS = {
         kinds="string",
         settings="hz=10",
         constants=SMALL_PAGES,
+        # Those that fit only some installations are named more often.
         acts="""move_cargo move_large_values move_in_steps pause_writes slow_writers end_move_early spoil_move
-            doubt_offer doubt_taking decide_offer depose_source depose_target delay_commits time_out_move log_in
-            retry_import cancel_import refuse_import move_to_valkey move_to_redis move_to_old_release fail_foreign_move
-            lose_foreign_handover migrate_keys fail_migrate hold_keys migrate_queues depose_sender
-            refuse_orders usurp_slot remove_slot restore_source restore_target restore_target time_out_valkey
-            delay_commits delay_commits lose_commits lose_commits crash_in_handover give_last_slot give_last_slot
-            promote_late_source promote_late_target promote_late_target restore_as_replica depose_empty_shard""",
+            doubt_offer doubt_taking decide_offer time_out_move log_in retry_import cancel_import refuse_import
+            move_to_valkey move_to_redis move_to_old_release fail_foreign_move lose_foreign_handover time_out_valkey
+            migrate_keys fail_migrate hold_keys migrate_queues depose_sender refuse_orders usurp_slot remove_slot
+            restore_source restore_target delay_commits """
+        + "depose_source depose_target depose_empty_shard promote_late_source promote_late_target " * 2
+        + "restore_as_replica delay_commits lose_commits crash_in_handover give_last_slot " * 2,
         other_acts=0,
         rounds=1,
         operations=(12,),
