@@ -361,7 +361,7 @@ async def time_out_move(trial, chance) -> None:
     await trial.ends_with(trial.target)
 
 
-@trial_of()
+@trial_of(lambda site, source, target: not {"doc", "json", "ts"} & {*site.plan.kinds})  # queries need more rights
 async def log_in(trial, chance) -> None:
     """The user of replication needs only three commands.  A connection gets no more rights without a node's token."""
     source, target = trial.source, trial.target

@@ -60,5 +60,6 @@ class Wiretap:
         return [link for link, data in self.heard.items() if re.search(pattern, data)]
 
     def sent(self, sender, receiver) -> bytes:
-        hosts = sender.host, receiver.host
-        return b"".join(data for link, data in self.heard.items() if (link.owner.host, link.other.owner.host) == hosts)
+        """What the connections of moves have carried in this direction."""
+        hosts, links = (sender.host, receiver.host), self.links_with(b"SYNCSLOTS")
+        return b"".join(self.heard[link] for link in links if (link.owner.host, link.other.owner.host) == hosts)
