@@ -8,8 +8,13 @@ from simulation.slot_trials.trial import OK, TIMEOUT_S, asynchronous, cluster_of
 from simulation.world import Cause
 
 
+def _has_unwritten(machine) -> bool:
+    return machine.info("persistence").get("aof_buffer_length", "0") != "0"
+
+
 async def _copy_folders(trial, shard: list) -> OldFolders:
     await trial.replicas_catch_up()
+    await trial.until(lambda: "a log is behind" * any(map(_has_unwritten, shard)))
     for each in shard if trial.site.settings["appendonly"] == "no" else ():
         await trial.site.insist(each, "SAVE")
     return OldFolders(trial.site, {})
