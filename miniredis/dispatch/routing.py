@@ -203,7 +203,8 @@ def refusal_in_script(refusal: ReplyError) -> ReplyError:
         return error(b"Script attempted to execute a write command while the cluster is down and readonly")
     if refusal.code() == b"CLUSTERDOWN" and refusal.message != NOT_SERVED:
         return error(b"Script attempted to execute a command while the cluster is down")
-    return error(b"Script attempted to access a non local key in a cluster node")
+    cause = b": slots are being handed over" if refusal.message.startswith(b"TRYAGAIN Slots") else b""
+    return error(b"Script attempted to access a non local key in a cluster node" + cause)
 
 
 def try_again() -> ReplyError:

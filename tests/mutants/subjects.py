@@ -15,10 +15,10 @@ SUBJECTS = {
 }
 #: The profiles of one protocol that look for its bugs too.
 PROFILES = {"replication": ["takeovers", "histories"], "migration": ["handovers"]}
-#: These files are outside of the simulation: programs, reports, and the protocols of other servers and releases.
+#: These files are outside of the simulation: programs, reports, `fork`, and parts for other servers and releases.
 LEFT_OUT = [
     *("checks/*", "history/*", "stats/*", "info.py", "diagnosis.py", "remedies.py", "upgrades.py", "other_readers.py"),
-    *("redis_fetch.py", "valkey_import.py", "target_format.py"),
+    *("redis_fetch.py", "valkey_import.py", "target_format.py", "child.py", "folder_backup.py"),
 ]
 #: For each reason: plants as the run prints them.  The next ones of the same seed take their places.
 HARMLESS = {

@@ -209,7 +209,8 @@ def _script_needed_other_slot(case: Case) -> bool:
     """A command on all keys needs the slots that are being handed over too, and cannot wait within a script."""
     commands = filter(None, (case.site.commands.commands.get(word.lower()) for word in case.words[3:]))
     uses_all_keys = any(each.flags & (READONLY | WRITE) and not each.key_specs for each in commands)
-    return _slot_was_elsewhere(case) or (uses_all_keys and case.was(lambda each: each.undecided))
+    is_named = b"slots are being handed over" in case.error
+    return _slot_was_elsewhere(case) or (is_named and uses_all_keys and case.was(lambda each: each.undecided))
 
 
 @proves(rb"^ASK ")
