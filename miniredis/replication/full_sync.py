@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.dispatch.clients.client_limits import REPLICA
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.roles import ReplicaState
 from miniredis.formats.registry import FIELD_EXPIRY_RDB_VERSION, VALKEY_RDB_VERSION
@@ -27,6 +28,7 @@ from miniredis.resp.errors import ReplyError
 
 #: Maximum number of snapshot bytes sent to a replica at once.
 PIECE_BYTES: Final = 1 << 20
+MIN_PIECE_BYTES: Final = 4096
 RETRY_MS: Final = 1000
 #: How long a replica that could not load new data is refused.
 REFUSE_MS: Final = 60_000
@@ -247,6 +249,7 @@ class FullSyncs:
         replica.sent = 0
         replica.got_new_version = (
             job.kind.has_keys
+            and not replica.wants_snapshot_only  # a tool never acknowledges
             and job.kind.version == 0
             and snapshot_version(self.engine.keyspace) >= FIELD_EXPIRY_RDB_VERSION
         )
@@ -272,12 +275,22 @@ class FullSyncs:
                 self._pump_file(job)
         return len(self.jobs) > 0 or len(self.waiting) > 0
 
+    def _piece_bytes(self) -> int:
+        """A piece counts as output of its replica, so it must leave room below the limits for the stream."""
+        hard, soft, _ = self.engine.client_limits.output[REPLICA]
+        size = PIECE_BYTES
+        if hard > 0:
+            size = min(size, max(hard, self.engine.config.int("repl-backlog-size")) // 4)
+        if soft > 0:
+            size = min(size, soft // 4)
+        return max(size, MIN_PIECE_BYTES)
+
     def _pump_stream(self, job: Job) -> None:
         for replica in job.replicas:
             if replica.session.out or replica.session.connection.unsent_bytes() > 0:
                 return  # the slowest replica sets the speed, since only one copy exists
         now_ms = self.host.now_ms()
-        piece = job.snapshot.read(0, PIECE_BYTES)
+        piece = job.snapshot.read(0, self._piece_bytes())
         if piece:
             for replica in job.replicas:
                 replica.progress_ms = now_ms
@@ -314,7 +327,7 @@ class FullSyncs:
                 continue
             replica.progress_ms = now_ms
             try:
-                piece = job.snapshot.read(replica.sent, PIECE_BYTES)
+                piece = job.snapshot.read(replica.sent, self._piece_bytes())
             except OSError as problem:
                 self._fail(job, problem.strerror or str(problem))
                 return

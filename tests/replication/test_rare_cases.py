@@ -68,6 +68,17 @@ def test_rdb_only_sends_a_snapshot_without_the_stream(world: World, capability: 
     assert received(world, client, 0.1) == b""
 
 
+def test_a_tool_can_download_fields_with_an_expiry_twice(world: World):
+    primary = world.add(7001).start()
+    primary.call("HSETEX", "h", "EX", 9000, "FIELDS", 1, "f", "v")
+    for _ in range(2):
+        client = primary.connect()
+        client.call(b"REPLCONF", b"rdb-only", b"1")
+        assert b"REDIS0012" in client.call(b"SYNC") + received(world, client)
+        client.disconnect()
+    assert primary.engine.problems.listed() == []
+
+
 @pytest.mark.parametrize(("wanted", "libraries"), [(b"functions", [b"library"]), (b"", [])])
 def test_rdb_filter_only_sends_functions_or_nothing(world: World, wanted: bytes, libraries: list[bytes]):
     primary = world.add(7001).start()

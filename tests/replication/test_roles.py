@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from random import Random
+
 import pytest
 
 from miniredis.dispatch.gates import GATE_LOADING
@@ -448,6 +450,24 @@ def test_a_replica_that_does_not_read_is_disconnected_at_its_output_limit(world:
     world.run_until(replica.is_in_step)
     world.run(0.1)
     assert replica.digest() == primary.digest()
+
+
+@pytest.mark.parametrize("diskless", ["yes", "no"])
+@pytest.mark.parametrize("limit", ["replica 20kb 0 0", "replica 0 20kb 0"])
+def test_a_snapshot_does_not_pass_the_output_limit(world: World, monkeypatch, diskless: str, limit: str):
+    monkeypatch.setattr("replication.world.MemorySnapshot.piece_bytes", 1 << 20)
+    options = {"repl_diskless_sync": diskless, "repl_diskless_sync_delay": "0"}
+    primary = world.add(7001, repl_backlog_size="16kb", client_output_buffer_limit=limit, **options).start()
+    primary.call("SET", "k", Random(1).randbytes(50_000).hex())
+    primary.source.takes = 5
+    replica = world.add(7002).start()
+    replica.follow(primary)
+    world.run_until(lambda: primary.info("connected_slaves") == "1")
+    replica.is_paused = True
+    world.run(1)
+    replica.is_paused = False
+    world.run_until(replica.is_in_step)
+    assert primary.info("sync_full", "stats") == "1"
 
 
 def test_an_output_limit_below_the_backlog_size_is_raised_to_it(world: World):

@@ -406,6 +406,8 @@ class MemorySource(SnapshotSource):
 
 
 class MemorySnapshot(Snapshot):
+    piece_bytes = WINDOW
+
     def __init__(self, data: bytes, is_streamed: bool, takes: int, fails: str) -> None:
         self.data = data
         self.is_streamed = is_streamed
@@ -430,10 +432,10 @@ class MemorySnapshot(Snapshot):
         if self.fails == "unreadable":
             raise OSError(5, "Input/output error")
         if not self.is_streamed:
-            return self.data[offset : offset + min(most, WINDOW)]
+            return self.data[offset : offset + min(most, self.piece_bytes)]
         if self.takes > 0:
             return b""
-        piece = self.data[self.position : self.position + min(most, WINDOW)]
+        piece = self.data[self.position : self.position + min(most, self.piece_bytes)]
         self.position += len(piece)
         return piece
 
