@@ -18,6 +18,7 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE, is_first_release_file
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.replication.catch_up import CatchUp
+from miniredis.replication.connection import LinkState
 from miniredis.replication.failover import Failover
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import Network, SnapshotSource, Storage
@@ -263,7 +264,7 @@ class ServerReplication(Replication):
             return
         if group is None:
             self._new_group().start(*self._former_group)
-            if self.primary_link.is_up():
+            if self.primary_link.state in (LinkState.HANDSHAKE, LinkState.TRANSFER, LinkState.CONNECTED):
                 self.primary_link.retry("")  # the handshake tells the primary
             return
         self._former_group = group.ledger.group, group.ledger.promised

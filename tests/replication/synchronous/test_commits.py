@@ -304,6 +304,17 @@ def test_it_can_be_turned_on_and_off_while_the_servers_run(world: World):
     assert replica.info("sync_state") == "none"
 
 
+def test_a_replica_that_gets_the_directive_during_its_first_sync_becomes_a_member(world: World):
+    primary = Server(world, 7001, Files(), {"min_sync_replicas": "1", "repl_diskless_sync_delay": "2"})
+    replica = Server(world, 7002, Files(primary=7001), {"min_sync_replicas": "0"})
+    world.run_until(lambda: primary.info("connected_slaves") == "1")
+    assert replica.info("master_link_status") == "down"
+    replica.call("CONFIG", "SET", "min-sync-replicas", 1)
+    world.run(10)
+    assert replica.info("sync_state") == "replica"
+    assert f"id={replica.info('sync_id')}," in primary.info("sync_member1")
+
+
 def test_replicas_join_and_leave_the_roster(world: World):
     servers = formed(world, 2, repl_timeout="3", repl_ping_replica_period="1")
     servers.append(Server(world, 7003, Files(primary=7001), servers[0].options))
