@@ -14,6 +14,7 @@ from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, weight
 from miniredis.keyspace.segments.pages.page_cache import BLOCK_BYTES
 from miniredis.keyspace.segments.segment import LOCATION, record_of, slot_of
 from miniredis.modules.search.ft.catalog import Catalog
+from simulation.replica_books import totals_of_replication
 
 #: Only work in progress sets these.
 PASSING_GATES = "GATE_PAUSED GATE_HELD_KEYS GATE_INDEXING GATE_LOADING GATE_WRITES_REFUSED".split()
@@ -23,7 +24,7 @@ def wrong_total(machine) -> str:
     """The first total that differs from its parts; empty if there is none.  It reads no file."""
     persistence = machine.service.persistence.persistence
     store, totals = persistence.checkpoints.store, [*_of_engine(machine.engine)]
-    totals += _of_pages(store)
+    totals += [*_of_pages(store), *totals_of_replication(machine)]
     if (barrier := machine.engine.replying.reply_barrier) is not None and machine.is_primary:
         totals.append(("the confirmed part of its stream", barrier.committed, min(barrier.committed, machine.offset())))
     if (log := persistence.log) is not None and log.held:
