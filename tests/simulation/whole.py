@@ -37,7 +37,7 @@ from simulation.world import Cause
 
 ORDEALS = ordeals, file_ordeals, replica_ordeals, slot_ordeals
 #: The modules of the operations and mishaps.
-ACTS = backups, mishaps, operations, *ORDEALS
+ACTS = backups, mishaps, operations, *ORDEALS, *replica_ordeals.IN_ANNEX
 #: The problems of a failed command, which nothing but the operator tries again.
 REMEDIES = [(NOT_REWRITTEN, "CONFIG REWRITE"), (SNAPSHOT, "BGSAVE"), (REWRITE, "BGREWRITEAOF"), (INDEX_FILE, "SAVE")]
 
