@@ -13,6 +13,7 @@ from simulation.world import EPOCH_S, Cause
 
 NAME, MARK = "a" * 40, b"0123456789" + b"m" * 30
 FULL = f"+FULLRESYNC {NAME} 7\r\n".encode()
+MODES = ["disabled", "on-empty-db", "swapdb", "flush-before-load"]
 #: The request at which a handshake fails, and the answer; none is silence.
 BAD_ANSWERS = [
     *[(b"PING", answer) for answer in (b"-BUSY a script runs\r\n", b"-MASTERDOWN no link\r\n", b"x" * 5000, b"")],
@@ -24,7 +25,7 @@ BAD_ANSWERS = [
 FAILING = [
     "NOSUCH n",
     "LPUSH n x",
-    *[f"MULTI; {each}; EXEC" for each in ("INCR n; NOSUCH", "INCR n; GET", "LPOP n; INCR n")],
+    *[f"MULTI; {each}; EXEC" for each in ("INCR n; NOSUCH", "INCR n; GET", "INCR n; XGROUP NOSUCH", "LPOP n; INCR n")],
 ]
 TEARING = "MULTI; INCR n; LPUSH n x; INCR n; EXEC"
 
@@ -71,6 +72,8 @@ class Primary(Impostor):
 
         def obstacle() -> str:
             last = [[], *commands_in(self.peer.data.replace(b"\n\n", b"\n"))][-1]
+            if len(last) > 3 and self.replica.settings["appendonly"] == "no":
+                return "a replica without a log reports what it has on disk"
             return f"the replica says {last} at {self.offset}" * (last[at : at + 1] != [b"%d" % self.offset])
 
         await self.site.demand(obstacle, within_s)
@@ -208,8 +211,7 @@ async def send_bad_snapshot(annex, chance) -> None:
     good, peer = primary.snapshot, await primary.greet()
     bad = {"version": b"REDIS0099" + good[9:], "checksum": good[:-1] + bytes([good[-1] ^ 1]), "short": good[:-20]}
     bad |= {"library": good[:-8].replace(b"register_", b"registor_") + bytes(8), "lost": good}
-    modes = ["disabled", "on-empty-db", "swapdb", "flush-before-load", "flush-before-load"]
-    for damage, mode in zip(bad, chance.sample(modes, len(modes)), strict=True):
+    for damage, mode in zip(bad, chance.sample([*MODES, MODES[-1]], len(bad)), strict=True):
         annex.world.tell("operator", f"sends a bad snapshot: {damage}")
         await replica.configure(repl_diskless_load=mode)
         data, request, sent = replica.data(), peer.requests[-1], primary.framed(bad[damage])
@@ -335,7 +337,9 @@ async def write_on_replica(annex, chance) -> None:
     await replica.configure(replica_read_only=chance.choice(["yes", "no"]))
     await annex.world.sleep(0.7)
     annex.world.require((3, b"own:0") in replica.data(), f"{replica} expires keys although that is turned off")
-    await replica.answers("DEBUG SET-ACTIVE-EXPIRE 1")
+    await replica.answers("CLIENT PAUSE 400 WRITE; DEBUG SET-ACTIVE-EXPIRE 1")
+    await annex.world.sleep(0.25)
+    annex.world.require((3, b"own:0") in replica.data(), f"{replica} expires keys in a pause")
     await primary.apply("LPUSH clash x")
     await annex.world.sleep(1)
     data = replica.data()
@@ -351,3 +355,24 @@ async def write_on_replica(annex, chance) -> None:
         await replica.follow(primary)
         await primary.synchronise()
         await replica.shows(0, problems="")
+
+
+@in_annex(appendonly="no", key_load_delay=10_000)
+async def load_slowly(annex, chance) -> None:
+    """While it loads, a replica answers from its old data, or LOADING if it has none.  The stream waits meanwhile."""
+    primary, replica = await Primary.of_new_replica(annex)
+    for mode, is_empty in chance.sample([(mode, is_empty) for mode in MODES for is_empty in (True, False)], 4):
+        await replica.configure(repl_diskless_load=mode)
+        await replica.promote()
+        await replica.answers("FLUSHALL" if is_empty else "SET own key")
+        primary.peers.clear()
+        await replica.follow(primary)
+        primary.peer, primary.offset = await primary.greet(), 7
+        primary.peer.send(FULL + primary.framed(primary.snapshot))
+        await annex.world.sleep(0.2)
+        primary.send("SET key:1 1; REPLCONF GETACK *")
+        is_beside = mode == "swapdb" or not (is_empty or mode == "flush-before-load")
+        await replica.answers("EXISTS own", int(not is_empty) if is_beside else b"LOADING")
+        await replica.shows(0, async_loading=int(is_beside))
+        await primary.is_acknowledged(3)
+        replica.require_data(primary.data)

@@ -132,6 +132,11 @@ async def raise_number(annex, chance) -> None:
         await near.answers("CLIENT KILL TYPE master; GET k", b"old", 0.1)
     await annex.agree(*servers)
     with annex.cut(far, primary):
+        await near.answers("CLIENT KILL TYPE master", 1)
+        await near.shows(1.4, master_link_status="up")
+        await near.answers("GET k", b"old", 0.1)
+    await annex.is_whole(*servers)
+    with annex.cut(far, primary):
         writing = primary.will_answer("SET k new", b"UNCONFIRMED")
         await annex.world.sleep(0.1)
         await near.answers("GET k", b"UNCONFIRMED")
@@ -252,7 +257,7 @@ async def spoil_state_file(annex, chance) -> None:
 @in_annex(min_sync_replicas=1, appendonly="yes")
 async def copy_members(annex, chance) -> None:
     """A copy of the primary's folder leaves the group alone, and one of a replica's becomes a new member."""
-    servers = primary, replica, _ = await annex.start_shard(3)
+    servers = primary, replica, last = await annex.start_shard(3)
     term, name, twins = primary.figure("sync_term"), replica.figure("sync_id"), [annex.add(), annex.add()]
     for twin, original in zip(twins, (primary, replica), strict=True):
         twin.disk.replace_with(original.disk.folder)
@@ -260,6 +265,13 @@ async def copy_members(annex, chance) -> None:
     await twins[1].boot(primary)
     await twins[0].shows(2, sync_state="founding")
     await twins[0].answers("LLEN serials", b"NOREPLICAS")
+    await twins[0].stop(End.STOP)
+    await twins[0].boot()
+    with annex.cut(last, primary):
+        await last.answers("CLIENT KILL TYPE master", 1)
+        await last.follow(twins[0])
+        await last.shows(1, sync_problem=".*it has left the replica's group.*")
+    await last.follow(primary)
     await twins[0].answers("CONFIG SET min-sync-replicas 0; LLEN serials", 1)
     await annex.is_whole(*servers, twins[1], within_s=8)
     await replica.shows(0, sync_term=term, sync_id=name, master_total_sync_attempts=1)
@@ -296,6 +308,7 @@ async def attach_newcomer(annex, chance) -> None:
     await primary.configure(repl_diskless_sync_delay=30)
     newcomer = await annex.start(primary)
     await primary.shows(connected_slaves=3)
+    await primary.answers(f"SYNCGROUP FORGET {newcomer.address}", b"ERR No member")
     await newcomer.answers("REPLICAOF NO ONE", b"ERR This replica has never had")
     await newcomer.answers("SYNCGROUP FORCE", b"ERR This replica belongs to no group")
     await newcomer.follow(first)
@@ -307,6 +320,10 @@ async def attach_newcomer(annex, chance) -> None:
     await annex.is_whole(*servers, within_s=6.5)
     await newcomer.follow(primary)
     await annex.is_whole(*servers, newcomer)
+    await second.stop(End.POWER)
+    second.settings["appendonly"] = "no"
+    await second.boot()
+    await shows_member(primary, second, "synchronising")
 
 
 @in_annex(min_sync_replicas=1, requirepass="word", appendonly="yes", appendfsync="always", repl_timeout=30)

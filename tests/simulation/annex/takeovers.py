@@ -254,3 +254,85 @@ async def hear_nonsense(annex, chance) -> None:
             while impostor.peers and b"fence" in impostor.peers[0].data:
                 impostor.peers.pop(0).send(b"+OK\r\n" + answer)
     await candidate.shows(0, role="slave", sync_term=term)
+    impostor.peers.clear()
+    peer = await impostor.accept(3.5)
+    await peer.take(b".*fence")
+    peer.send(b"+OK\r\n$9000000\r\n" + bytes(1_100_000))
+    await peer.ends(0.7)
+
+
+@in_annex(min_sync_replicas=1, repl_backlog_size=16384, repl_diskless_sync="yes", repl_diskless_load="swapdb")
+async def interrupt_takeover(annex, chance) -> None:
+    """A candidate that cannot finish its fetch stays the replica that it was, and says why.  Later it succeeds."""
+    primary, source, late = await annex.start_shard(3)
+    group = re.search(r"group (\w+)", late.state_file.read_text())[1]
+    await source.configure(repl_diskless_sync_delay=60)
+    with annex.cut(late, primary):
+        await annex.write(primary, 70_000)
+        await primary.stop()
+        for way in chance.sample(["silence", "term", "order"], 3):
+            reason = {"term": b"another server", "order": b"told to follow another"}.get(way, b"")
+            asking = late.will_answer("REPLICAOF NO ONE", b"NOQUORUM .*" + reason)
+            await source.shows(3, slave0=".*state=wait_bgsave.*")
+            await late.answers("LLEN serials", b"MASTERDOWN")
+            if way == "silence":
+                with annex.cut(late, source):
+                    await late.releases(asking, within_s=4.5)
+            elif way == "term":
+                await late.ask(f"REPLCONF fence {group}:{int(late.figure('sync_term')) + 1}")
+            else:
+                await late.answers(f"REPLICAOF {primary.host} 1; REPLICAOF {primary.host} {PORT}")
+            await late.releases(asking)
+            await late.shows(0, role="slave", master_host=primary.host, sync_state="replica")
+            await source.shows(1, connected_slaves=0)
+        await source.configure(repl_diskless_sync_delay=0)
+        await late.promote()
+    await primary.boot(late)
+    await annex.is_whole(late, source, primary, within_s=6)
+
+
+@in_annex(min_sync_replicas=1, appendonly="yes", repl_timeout=20)
+async def give_up_group(annex, chance) -> None:
+    """A primary that forgets all its replicas begins a new group.  Without the directive a candidate stops trying."""
+    primary, first, second = await annex.start_shard(3)
+    for server in (first, second):
+        await server.stop()
+    await primary.shows(sync_problem=".*SYNCGROUP FORCE.*")
+    for server in (first, second):
+        await primary.keeps(0.5, sync_state="primary")
+        await primary.answers(f"SYNCGROUP FORGET {server.address}")
+    await primary.shows(1.5, sync_state="founding")
+    for server in (first, second):
+        await server.boot()
+    await annex.is_whole(primary, first, second)
+    for server in (primary, first):
+        await server.stop()
+    asking = second.will_answer("REPLICAOF NO ONE", b"NOQUORUM .*has left its group")
+    await second.holds_back(asking)
+    await second.configure(min_sync_replicas=0)
+    await second.releases(asking)
+    await second.promote()
+    await annex.write(second)
+
+
+@in_annex(min_sync_replicas=1, appendonly="yes", repl_timeout=20)
+async def promote_foreigner(annex, chance) -> None:
+    """A primary without the directive is not displaced, and replicates asynchronously also to former members."""
+    primary = await annex.start()
+    foreigner, member = await annex.start(primary, min_sync_replicas=0), await annex.start(primary)
+    await annex.is_whole(primary, foreigner, member)
+    await annex.write(primary)
+    await annex.agree(primary, foreigner, member)
+    await primary.stop(End.STOP)
+    await foreigner.promote()
+    await member.follow(foreigner)
+    await annex.write(foreigner)
+    await annex.agree(foreigner, member)
+    await member.shows(0, sync_state="none")
+    await member.answers("LLEN serials", 2, 0.1)
+    await primary.boot()
+    await primary.shows(2, sync_problem=f".*{foreigner.address} is the primary.*")
+    await foreigner.keeps(1, role="master")
+    await annex.agree(foreigner, await annex.start(member), member)
+    await member.promote()
+    await member.shows(sync_state="founding|primary")

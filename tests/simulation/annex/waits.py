@@ -132,6 +132,7 @@ async def fail_to_hand_over(annex, chance) -> None:
         offset, writing = primary.offset(), primary.will_answer("SET k v")
         tap.send(f"REPLCONF ACK {offset - 2 * len(GETACK) - 1}")
         await primary.keeps(1.2, master_failover_state="waiting-for-sync", master_repl_offset=offset)
+        annex.world.require(tap.data.endswith(2 * GETACK), "Redis needs two requests to acknowledge the first")
         await primary.answers("FAILOVER", b"ERR FAILOVER already in progress")
         await primary.answers("REPLICAOF host 1", b"ERR REPLICAOF not allowed while failing over")
         await primary.answers("PSYNC ? -1", b"NOMASTERLINK")
