@@ -6,7 +6,7 @@ SUBJECTS = {
     "persistence": ("persistence/**/*.py", "disks,patches,disks,anything,full-queues"),
     "segments": ("keyspace/segments/**/*.py", "patches,pages,full-queues,cold-replicas,anything"),
     "paging": ("datatypes/paging/*.py **/paged_list.py **/page_*.py **/sealing.py", "pages"),
-    "replication": ("replication/**/*.py", "deposed,promotions,anything,cold-replicas,deposed"),
+    "replication": ("replication/**/*.py", "annex,annex,promotions,annex,deposed,annex,cold-replicas,annex,anything"),
     "migration": (
         "cluster/migration/*.py cluster/ownership/*.py **/slot_form.py **/slot_view.py",
         "moves,moves,shards",

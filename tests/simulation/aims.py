@@ -204,6 +204,29 @@ AIMS = {
         mishaps=0.3,
         slowness=2,
     ),
+    "annex": Aim(
+        "single",
+        without=f"{LIMITS} log save-points visits messages caching defects",
+        kinds="string",
+        settings="hz=5",
+        clients="Drill",
+        calls="PING",
+        acts="""copy_as_tools search_backlog outlive_backlog fall_behind fall_silent stall_snapshot
+            share_snapshot fail_snapshot serve_old_replica restart_chain promote_in_chain follow_late_replica
+            refuse_handshake follow_old_primary break_stream trust_primary send_bad_snapshot
+            promote_emptied_replica lack_room_for_snapshot send_failing_command write_on_replica mistype_in_pair
+            wait_for_offsets hand_over_in_turn fail_to_hand_over stop_before_acknowledgement lose_member
+            change_members lose_confirmations raise_number switch_group restart_members crash_members
+            spoil_state_file copy_members meet_strangers attach_newcomer spoil_trials promote_late_member
+            promote_beside_foreigner force_takeover break_pair return_with_less fail_state_file compete
+            hand_over_in_group fence_by_hand hear_nonsense
+            interrupt_takeover give_up_group promote_foreigner load_slowly""",
+        other_acts=0,
+        rounds=1,
+        operations=(20,),
+        mishaps=0,
+        slowness=10,
+    ),
     "moves": Aim(
         "cluster cluster sync-cluster",
         features="tiny",
