@@ -100,7 +100,7 @@ async def search_backlog(annex, chance) -> None:
             int(primary.figure("repl_backlog_first_byte_offset")),
             primary.offset(),
         )
-        for start in (first, chance.randint(first, end), end + 1):
+        for start in (first, end - chance.randrange(size), end + 1):  # older bytes may go at any time
             await _ask_to_continue(primary, name, start, tap.data[start - 1 - tap.offset :])
     for asked in ((name, first - 1), (name, end + 2), ("1" * 40, end + 1), ("0" * 40, 0)):
         await _ask_to_continue(primary, *asked, None)
