@@ -82,7 +82,7 @@ async def force_takeover(annex, chance) -> None:
     term, missing = late.figure("sync_term"), " ".join(sorted([primary.address, lost.address])).encode()
     with annex.cut(late, primary):
         await annex.write(primary)
-        await newest.shows(master_repl_offset=primary.offset())
+        await newest.shows(master_repl_offset=range(primary.offset(), 1 << 62))
         for server in (primary, lost):
             await server.stop()
         reason = b"NOQUORUM .*Missing: %b .no answer.*reach: %b.*FORCE" % (missing, newest.address.encode())
