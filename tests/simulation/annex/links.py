@@ -209,7 +209,7 @@ async def send_bad_snapshot(annex, chance) -> None:
     """A replica keeps its data until it has loaded the new, unless it must flush them.  It pauses ever longer."""
     primary, replica = await Primary.of_new_replica(annex)
     good, peer = primary.snapshot, await primary.greet()
-    bad = {"version": b"REDIS0099" + good[9:], "checksum": good[:-1] + bytes([good[-1] ^ 1]), "short": good[:-20]}
+    bad = {"version": b"REDIS0099" + good[9:], "checksum": good[:-1] + bytes([good[-1] ^ 1]), "short": good[:-3]}
     bad |= {"library": good[:-8].replace(b"register_", b"registor_") + bytes(8), "lost": good}
     for damage, mode in zip(bad, chance.sample([*MODES, MODES[-1]], len(bad)), strict=True):
         annex.world.tell("operator", f"sends a bad snapshot: {damage}")

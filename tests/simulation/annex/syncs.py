@@ -172,6 +172,7 @@ async def fall_silent(annex, chance) -> None:
 async def stall_snapshot(annex, chance) -> None:
     """A client that does not read its snapshot is cut after repl-timeout.  With a file it holds up no other."""
     primary = await annex.start()
+    primary.disk.delay_s, primary.step_s = 0.0002, 2e-6  # so that a snapshot takes little of the time
     await primary.answers([["SETRANGE", f"long:{number}", 800_000, "x"] for number in range(3)], 800_001)
     for is_streamed in chance.sample([True, False], 2):
         await primary.configure(repl_diskless_sync="yes" if is_streamed else "no")
