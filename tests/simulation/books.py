@@ -15,6 +15,7 @@ from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, size_a
 from miniredis.keyspace.segments.pages.page_cache import BLOCK_BYTES, MIN_PAGES
 from miniredis.keyspace.segments.segment import LOCATION, record_of, slot_of
 from miniredis.modules.search.ft.catalog import Catalog
+from simulation.replica_books import totals_of_replication
 
 #: Only work in progress sets these.
 PASSING_GATES = "GATE_PAUSED GATE_HELD_KEYS GATE_INDEXING GATE_LOADING GATE_WRITES_REFUSED".split()
@@ -27,6 +28,7 @@ def wrong_total(machine) -> str:
     persistence = machine.service.persistence.persistence
     store, totals = persistence.checkpoints.store, [*_of_engine(machine.engine)]
     totals += [*_of_pages(store), *_of_clients(machine.engine), *_of_indexes(machine.engine)]
+    totals += totals_of_replication(machine)
     if (barrier := machine.engine.replying.reply_barrier) is not None and machine.is_primary:
         totals.append(("the confirmed part of its stream", barrier.committed, min(barrier.committed, machine.offset())))
     if (log := persistence.log) is not None and log.held:
