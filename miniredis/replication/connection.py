@@ -266,7 +266,8 @@ class PrimaryConnection(ConnectionUser):
         pause_s = self.retry_delay.begin(problem, first_pause_ms, now_ms, was_up_ms)
         when = f"The next full sync is in {pause_s} seconds, or at once by REPLICAOF"
         self.engine.problems.enter(REPLICATION_STOPPED, self.address(), f"Replication has stopped: {problem}", remedy)
-        self.last_problem = f"Not following MASTER {self.address()}: {problem}. Our own data is kept. {when}"
+        kept = "Our own data is kept. " if self.engine.keyspace.total_keys() > 0 else ""
+        self.last_problem = f"Not following MASTER {self.address()}: {problem}. {kept}{when}"
         self.engine.log("warning", self.last_problem)
         self.retry("")
 
