@@ -118,7 +118,7 @@ AIMS = {
         acts="pause pause configure change_password kill_clients break_connections",
         mishaps=0.2,
         load_s=0.6,
-        rehearsals="clients",
+        rehearsals="clients leftovers",
     ),
     "eviction": Aim(
         "single single replicas",
@@ -171,7 +171,7 @@ AIMS = {
             FT.SEARCH trees <query> LIMIT 0 999; {SEARCHES}""",
         acts="restart restart save create_anew create_anew kill fail_late_in_start set_clock stall_at_work",
         load_s=0.4,
-        rehearsals="indexes",
+        rehearsals="indexes leftovers",
     ),
     "promotions": Aim(
         "replicas",

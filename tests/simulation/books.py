@@ -175,6 +175,7 @@ def _stray_file(machine) -> str:
     lines = [line.split() for path in folder.glob("*.manifest") for line in path.read_text().splitlines()]
     listed = {words[1] for words in lines if words[0] == "file" and words[5] != "h"}
     names = [path.name for path in folder.iterdir() if path.suffix in (".aof", ".rdb", ".keys")]
+    names += [words[1] for words in lines if words[0] == "file"]
     return next((name for name in sorted(names) if name.removesuffix(".keys") not in listed), "")
 
 

@@ -72,6 +72,8 @@ class Machine:
         #: If set, these take the place of the lines of the plan in its configuration.
         self.plan_lines: list[str] | None = None
         self.refuses_forks = False
+        #: The warnings in the log of its last process.
+        self.warnings: list[str] = []
         #: Called after each turn.
         self.on_turn: list = []
         self.is_ready = False
@@ -109,7 +111,7 @@ class Machine:
         if not self.is_sentinel:
             self._write_configuration()
         self.service = self.engine = self.witness = None
-        self.process = Process(self)
+        self.process, self.warnings = Process(self), []
         self.process.post(self._boot)
 
     def _write_configuration(self) -> None:
@@ -160,6 +162,7 @@ class Machine:
     def _log(self, level: str, text: str, client_id: int = 0, defect: BaseException | None = None) -> None:
         if self.is_up and level != "debug":
             self.world.tell(f"{self} log", text)
+            self.warnings += [text] * (level == "warning")
             self.world.require("CRITICAL == A stored" not in text, f"{self} cannot repeat a patch: {text}")
             is_false_alarm = "cannot be read from" in text and not self.disk.failures
             self.world.require(not is_false_alarm, f"{self} cannot read from a healthy disk: {text}")

@@ -3,13 +3,13 @@
 Each is a coroutine of a `Spare` that has not started yet.  They end a run, on a copy of the files of a machine.
 """
 
-from simulation.rehearsals import clients, costs, indexes, limits, pages, saves, starts
+from simulation.rehearsals import clients, costs, indexes, leftovers, limits, pages, saves, starts
 from simulation.spare import Spare
 
 #: For each name that an aim can give, its rehearsals.
 GROUPS = {
     each.__name__.rpartition(".")[2]: each.REHEARSALS
-    for each in (clients, costs, indexes, limits, pages, saves, starts)
+    for each in (clients, costs, indexes, leftovers, limits, pages, saves, starts)
 }
 BY_NAME = {each.__name__: each for group in GROUPS.values() for each in group}
 #: No limit of a client, and no snapshot of its own accord, may disturb a rehearsal.

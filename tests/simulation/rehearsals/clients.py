@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from miniredis.datatypes.discarded import DISCARDED
+from simulation.connection import Connection
 from simulation.plan import USERS
 from simulation.rights import COMMANDS, NAMES, Selector
 from simulation.spare import ERR, OK
@@ -10,6 +11,19 @@ from simulation.visitor import ANY
 from simulation.wire import LOST, Error
 
 NOPERM = Error(b"NOPERM")
+MODULE = """
+from miniredis.commands.key_specs import CHANGE_KEY
+from miniredis.modules.api import CommandGroup, Module, call_commands
+
+group = CommandGroup("module")
+
+@group.command("OWN.DRAW", flags="write denyoom", arity=2, keys=CHANGE_KEY, summary="Adds two random numbers.")
+def draw(ctx, argv):
+    numbers = [b"%d" % ctx.keyspace.random.randrange(999) for _ in range(2)]
+    return call_commands(ctx, [[b"RPUSH", argv[1], number] for number in numbers])
+
+module = Module("own", version=1, groups=[group])
+"""
 
 
 async def _blocked(spare, connection, command: str):
@@ -86,6 +100,69 @@ async def claim_while_blocked(spare) -> None:
     [reply] = await spare.order("XREADGROUP GROUP g two BLOCK 3000 CLAIM 500 STREAMS own:log >")
     waited_s = spare.world.now - began_s
     spare.require(reply is not None and 0.5 <= waited_s < 1.5, f"it gets {reply} after {waited_s} s")
+
+
+async def watch_expiry(spare) -> None:
+    """An expiry ends a transaction, although nobody has deleted the key.  An earlier one does not."""
+    await spare.start()
+    await spare.order("DEBUG SET-ACTIVE-EXPIRE 0")
+    client = await spare.connect()
+    for expiry_ms, runs in [(300, False), (1, True), (9000, True)]:
+        await spare.order(f"SET own:a x PX {expiry_ms}")
+        await spare.world.sleep(0.05)
+        await spare.expect(("WATCH own:a", OK), on=client)
+        await spare.world.sleep(0.4)
+        await spare.expect(("MULTI", OK), ("ECHO x", ANY), ("EXEC", [b"x"] if runs else None), on=client)
+
+
+async def limit_strangers(spare) -> None:
+    """Before its login a client may send only short requests."""
+    await spare.start(requirepass="word")
+    for login in ([], ["AUTH wrong"], ["AUTH word", "RESET"], ["AUTH word"]):
+        stranger = Connection(spare.site, spare.machine, "stranger")
+        await stranger.ask([*login, "PING"], (b"",))
+        [reply] = await stranger.ask([["EXISTS", *range(20)]], (b"",))
+        is_cut_off = isinstance(reply, Error) and reply.startswith(b"ERR Protocol error")
+        spare.require(is_cut_off == (login != ["AUTH word"]), f"after {login} a long request gets {reply}")
+    await spare.order("ACL SETUSER ann on nopass +ping")
+    [lines] = await spare.order("ACL LIST")
+    [rules] = [line.split()[2:] for line in lines if line.startswith(b"user ann ")]
+    await spare.expect((["ACL", "SETUSER", "bob", *rules], OK), ("AUTH bob any", OK))
+
+
+async def keep_channels(spare) -> None:
+    """A subscriber stays as long as a rule covers its channel, or is its pattern."""
+    await spare.start()
+    for verb, name in [("SUBSCRIBE", "news"), ("SSUBSCRIBE", "news"), ("PSUBSCRIBE", "ne*")]:
+        await spare.order("ACL SETUSER ann reset on nopass +@all allchannels")
+        ann = await spare.connect("HELLO 3", "AUTH ann x", f"{verb} {name}")
+        for rule, stays in [("&ne*", True), ("&n*", verb != "PSUBSCRIBE"), ("&other", False)]:
+            if not ann.is_lost:
+                await spare.order(f"ACL SETUSER ann resetchannels {rule}")
+                await spare.expect(("PING", ANY if stays else LOST), on=ann)
+
+
+async def limit_tracking(spare) -> None:
+    """The server forgets the keys beyond its limit, and tells their readers."""
+    most = spare.chance.choice([1, 2, 5])
+    await spare.start(tracking_table_max_keys=most)
+    reader = await spare.connect("HELLO 3", "CLIENT TRACKING on", *[f"GET own:{number}" for number in range(8)])
+    await spare.world.sleep(0.5)
+    await spare.expect(("PING", ANY), on=reader)
+    told, kept = {key for _, keys in reader.pushes for key in keys}, int(spare.figure("tracking_total_keys", "stats"))
+    spare.require((len(told), kept) == (8 - most, most), f"with a limit of {most} it keeps {kept}, and tells of {told}")
+
+
+async def load_module(spare) -> None:
+    """The commands that a module calls reach the log, whatever it has drawn.  Its names go with it."""
+    (path := Path(spare.disk.folder, "own.py")).write_text(MODULE)
+    await spare.start(appendonly="yes", enable_module_command="yes")
+    [before] = await spare.order("COMMAND COUNT")
+    steps = ("OWN.DRAW own:l", ERR), (["MODULE", "LOAD", path], OK), (["MODULE", "LOAD", path], ERR)
+    await spare.expect(*steps, ("COMMAND COUNT", before + 1), ("OWN.DRAW own:l", ANY), ("LLEN own:l", 2))
+    await spare.expect(("MODULE UNLOAD own", OK), ("OWN.DRAW own:l", ERR), ("COMMAND COUNT", before))
+    spare.remember()
+    await spare.restart()
 
 
 async def change_tracking(spare) -> None:
@@ -166,4 +243,5 @@ async def rename_commands(spare) -> None:
 
 
 REHEARSALS = [load_users, lose_right_while_blocked, change_tracking, notify_of_fields, kill_by_age, use_large_values]
-REHEARSALS += [rename_commands, claim_while_blocked]
+REHEARSALS += [rename_commands, claim_while_blocked, watch_expiry, limit_strangers, keep_channels, limit_tracking]
+REHEARSALS += [load_module]

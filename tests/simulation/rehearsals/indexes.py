@@ -28,9 +28,11 @@ class Library:
         await self.spare.start(**{"appendonly": "yes", "hot_memory": 0} | settings)
         await self.spare.order("FLUSHALL", *[self.write(number) for number in range(documents)])
         scans = self.turns(lambda entry: entry.is_scanning())
+        wrong = self.turns(lambda entry: entry.is_scanning() != (entry.share_indexed() < 1))
         await self.spare.order(CREATE)
         await self.spare.until(lambda: not self.entry().is_scanning(), "an index is never filled")
         self.spare.require(len(scans) >= TURNS or documents < DOCUMENTS, "an index is filled at once")
+        self.spare.require(not wrong, "percent_indexed does not tell whether an index is complete")
         await self.compare()
 
     def entry(self):
@@ -70,11 +72,12 @@ class Library:
 async def work_in_slices(spare) -> None:
     """Many keys of one command, and the cleaning after them, leave turns to other clients."""
     await (library := Library(spare)).start()
-    waits, cleanings = library.turns(lambda entry: entry.changed_keys), library.turns(lambda entry: entry.cleaning)
+    waits, cleanings = library.turns(lambda entry: entry.changed_keys), set()
+    library.turns(lambda entry: entry.cleaning and entry.last_cleaning_ns and cleanings.add(entry.cleaning_ns))
     await spare.order(["DEL", *library.forget(*range(20, DOCUMENTS))], library.rename(1, 2), library.write(30))
     await library.end()
     spare.require(len(waits) >= TURNS, f"the keys of one command are indexed in {len(waits)} turns")
-    spare.require(len(cleanings) != 1, "an index is cleaned at once")
+    spare.require(cleanings or not library.entry().cleanings, "an index is cleaned at once")
 
 
 async def write_long_documents(spare) -> None:
@@ -83,13 +86,17 @@ async def write_long_documents(spare) -> None:
     length = max(indexer.MAX_INDEXING_BACKLOG // 12, 7000)
     size = len(library.write(0, length)[3])
     steps = library.turns(lambda entry: entry.long_document)
-    excess = library.turns(lambda entry: sum(entry.long_sizes.values()) > indexer.MAX_INDEXING_BACKLOG + 2 * size)
     writers = [await spare.connect() for _ in range(3)]
+    most = indexer.MAX_INDEXING_BACKLOG // size + 2
+    excess = library.turns(lambda entry: sum(len(key) == len("own:100") for key in entry.changed_keys) > most)
+    for at, writer in enumerate(writers):
+        spare.world.spawn(writer.ask([library.write(100 + 10 * at + each, length) for each in range(most)]))
+    await spare.until(lambda: not any(each.unanswered() for each in writers), "a writer waits for ever", 99)
     for at, writer in enumerate(writers):
         commands = [library.write(3 * at + each, length) for each in range(3)]
         commands += [library.rename(3 * at, 20 + at), library.write(3 * at + 1), ["DEL", *library.forget(3 * at + 2)]]
         spare.world.spawn(writer.ask(commands))
-    await spare.until(lambda: not any(each.unanswered() for each in writers), "a writer waits for ever")
+    await spare.until(lambda: not any(each.unanswered() for each in writers), "a writer waits for ever", 99)
     await library.end()
     spare.require(len(steps) >= TURNS and not excess, f"{len(steps)} steps, {len(excess)} with too long a queue")
 
@@ -97,7 +104,9 @@ async def write_long_documents(spare) -> None:
 async def expire_documents(spare) -> None:
     """A query finds nothing that has expired, although the server has not deleted it yet."""
     await (library := Library(spare)).start(documents=20)
+    before = library.entry().current_index.counted_bytes
     await spare.order(*[f"PEXPIRE own:{number} 4000" for number in range(8)], "HPEXPIRE own:8 4000 FIELDS 1 t")
+    spare.require(library.entry().current_index.counted_bytes > before, "an index does not count its deadlines")
     await spare.order("PERSIST own:0", "PEXPIRE own:1 900000", library.rename(2, 30), library.rename(9, 3))
     await spare.order(library.write(4), "HPEXPIRE own:10 4000 FIELDS 1 n", "PEXPIRE own:11 900000 NX")
     await spare.order("PEXPIRE own:11 4000", "HPEXPIRE own:12 4000 FIELDS 1 t", "HPERSIST own:12 FIELDS 1 t")

@@ -95,6 +95,25 @@ async def refuse_unfit(spare) -> None:
     limit = int(spare.figure("used_memory", "memory")) + 200_000
     await spare.order(f"CONFIG SET maxdisk 0 maxmemory {limit}")
     await spare.expect((["SET", "large", bytes(limit + 1)], OOM), ("EXISTS a b c d", 4))
+    await spare.expect((["SET", "large", bytes(limit // 2)], OK), (["APPEND", "large", bytes(limit * 2 // 3)], OOM))
+
+
+async def run_out_of_disk(spare) -> None:
+    """A full disk refuses writes and keeps their clients.  It is one problem, which ends when keys are deleted."""
+    await _start_empty(spare, hot_memory=50_000, aof_history_seconds=0)
+    await spare.rewrite()
+    spare.disk.capacity, client, stored = spare.disk.used_bytes() + 4_000_000, await spare.connect(), []
+    for number in range(200):
+        [reply] = await client.ask([["SET", number, spare.chance.randbytes(40_000)]], (OOM,))
+        if reply != OK:
+            break
+        stored.append(number)
+    await spare.until(lambda: spare.has_problem("data_limit"), "it lists no full disk")
+    await spare.expect((["EXISTS", len(stored)], 0), (["DEL", *stored[1:]], len(stored) - 1), on=client)
+    await spare.until(lambda: b"kind=" not in spare.machine.peek("INFO problems"), "it goes on listing a full disk")
+    await spare.expect(("SET late x", OK), on=client)
+    spare.remember()
+    await spare.restart()
 
 
 async def bound_events(spare) -> None:
@@ -116,4 +135,4 @@ async def bound_events(spare) -> None:
     spare.require(not spare.has_problem("keyspace_events_dropped"), "it goes on listing dropped events")
 
 
-REHEARSALS = [share_reserve, judge_scripts, refuse_unfit, bound_events]
+REHEARSALS = [share_reserve, judge_scripts, refuse_unfit, run_out_of_disk, bound_events]

@@ -88,6 +88,24 @@ async def fail_saves(spare) -> None:
     await spare.restart()
 
 
+async def retry_saves(spare) -> None:
+    """A snapshot or a rewrite that is due is tried again after a failure, but only after a pause."""
+    await _start(spare, **WITHOUT_SEGMENTS, auto_aof_rewrite_percentage=0, stop_writes_on_bgsave_error="no")
+    await spare.rewrite()
+    size = int(spare.figure("aof_current_size"))
+    await spare.order(["SET", "large", spare.chance.randbytes(min(size, 400_000) + 5000)])
+    await spare.world.sleep(1.2)
+    due = {"rdb_saves": ["save", "1 1"], "aof_rewrites": ["auto-aof-rewrite-percentage", 1]}
+    figure = spare.chance.choice(list(due))
+    spare.disk.failing, spare.disk.fails_while = {"write": 1}, lambda: any(spare.path("dir").rglob("temp-*"))
+    await spare.order("CONFIG SET auto-aof-rewrite-min-size 1", ["CONFIG", "SET", *due[figure]])
+    await spare.world.sleep(3)
+    spare.disk.heal()
+    failures, before = _figures(spare, f"{figure}_consecutive_failures {figure}")
+    spare.require(failures == "1", f"it has {failures} failures of {figure} within three seconds")
+    await spare.until(lambda: spare.figure(f"{figure}_consecutive_failures") == "0", f"{figure} stays at {before}", 9)
+
+
 async def refuse_settings(spare) -> None:
     """A setting that cannot be applied stays as it was, and so does the data."""
     await _start(spare, appendonly="yes", hot_memory=1000)
@@ -219,4 +237,4 @@ async def go_back(spare) -> None:
     await spare.until(lambda: _point_at(spare, moments[0][0]) is None, "it keeps an old history", 70)
 
 
-REHEARSALS = [schedule_saves, refuse_fork, fail_saves, refuse_settings, spoil_backups, panic, go_back]
+REHEARSALS = [schedule_saves, refuse_fork, fail_saves, retry_saves, refuse_settings, spoil_backups, panic, go_back]

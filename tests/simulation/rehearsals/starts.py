@@ -7,7 +7,7 @@ from pathlib import Path
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.persistence.checks import check_aof
 from simulation.contents import ABSENT, agree, state_at
-from simulation.spare import MARKER, OK
+from simulation.spare import MARKER, OK, Spare, spare_machine
 from simulation.wire import encode, words_of
 
 CHECKED = {"appendonly": "yes", "aof_checksum": "yes", "rdbchecksum": "yes", "aof_history_seconds": 0}
@@ -191,6 +191,25 @@ async def start_beside_log(spare) -> None:
     await spare.restart(appendonly="yes")
 
 
+async def share_folder(spare) -> None:
+    """A first start says nothing alarming, and a second server cannot use the same log."""
+    spare.disk.replace_with(None)
+    await spare.start(**CHECKED)
+    spare.require(not spare.machine.warnings, f"a first start warns: {spare.machine.warnings}")
+    await spare.mark()
+    second = Spare(spare_machine(spare.site), spare.purpose)
+    spare.require(not await second.try_start(**CHECKED, dir=spare.disk.folder), "two servers write one log")
+    spare.require("its own dir" in second.log(), f"a second server says {second.log()[-300:]}")
+    await spare.order(["SET", "empty", ""], "SET number 7", "RPUSH list a")
+    spare.remember()
+    await spare.rewrite()
+    await spare.restart(hot_memory=1, aof_checkpoints="yes")
+    await spare.rewrite()
+    await spare.restart()
+    await spare.expect(("MGET empty number", [b"", b"7"]))
+    spare.require(not spare.machine.warnings, f"an orderly restart warns: {spare.machine.warnings}")
+
+
 async def take_single_file(spare) -> None:
     """The one append-only file of an old Redis becomes the base."""
     await _start_anew(spare, WITHOUT_SEGMENTS)
@@ -228,4 +247,4 @@ async def damage_snapshot(spare) -> None:
 
 
 REHEARSALS = [damage_files, extend_log, leave_strays, put_backup_beside_log, start_beside_log, take_single_file]
-REHEARSALS += [damage_snapshot]
+REHEARSALS += [damage_snapshot, share_folder]
