@@ -263,6 +263,7 @@ class Backlog(LogSink):
                 self._spare = self._blocks[old - 1]
                 del self._blocks[:old]
                 self._base += old * BLOCK_BYTES
+                self.start = max(self.start, self._base)  # the blocks of a continued history begin between two grains
         except Exception as defect:
             self._panic(defect)
             raise

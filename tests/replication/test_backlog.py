@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from random import Random
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -9,7 +11,7 @@ from hypothesis import strategies as st
 from miniredis.dispatch.clients.session import Session
 from miniredis.formats.aof import encode_command
 from miniredis.keyspace.write_record import FOR_FILE, FOR_REPLICAS, Replay
-from miniredis.replication.backlog import Backlog, Reader
+from miniredis.replication.backlog import BLOCK_BYTES, Backlog, Reader
 from miniredis.testing.memory import MemoryServer
 from replication.world import SilentPort
 
@@ -224,3 +226,12 @@ def test_every_reader_receives_the_whole_stream_in_order(steps: list[tuple[int, 
 def test_the_backlog_refuses_commands_for_the_file_only():
     backlog = Backlog(1000, 0)
     assert backlog.concerns(FOR_REPLICAS) and not backlog.concerns(FOR_FILE)
+
+
+def test_a_backlog_that_continues_a_history_holds_only_what_it_can_read():
+    first, text = 80_805, Random(1).randbytes(2 * BLOCK_BYTES)
+    backlog = Backlog(20_000, first)
+    for at in range(0, len(text), 1000):
+        backlog.write(text[at : at + 1000])
+        backlog.trim()
+        assert everything(backlog) == text[backlog.start - first : backlog.end - first]
