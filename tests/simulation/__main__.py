@@ -37,6 +37,9 @@ Rehearsals
     A run ends with rare events on a spare server, which has a copy of its files and no other clients: damaged files,
     failed saves, the reserve for consumers, long work of an index.  Each reply is predicted exactly (rehearsals).
 
+Two aims have servers or slots of their own for the same reason: `annex` for replication, and `slot-trials` for moves.
+They stop or rewrite single messages, and so also stand in for Redis, Valkey and older releases.
+
 Five profiles run one protocol without the services around it.  That makes them fast enough to check their invariants
 after every event.  They share the runner and clock.py with the other profiles.  Their networks are their own, since
 they carry messages or call the protocol's objects without transports.  `make test` and `make extended` run their first
@@ -49,7 +52,7 @@ seeds.
     handovers  a slot moves with a fault at each step
 
     aims.py        an *aim*, which couples what a rare path needs: disks, pages, patches, eviction, full queues,
-                   indexes, promotions, cold replicas, deposed primaries, moves, shards; or anything
+                   indexes, promotions, cold replicas, deposed primaries, moves, shards, these two; or anything
     plan.py        the installation, some of the features, and some of the kinds of data
     directives.py  values of directives, with tiny limits, slices and segments
     calls.py       commands, from their declared syntax or from templates.py

@@ -221,7 +221,7 @@ AIMS = {
         calls="PING",
         acts="""copy_as_tools search_backlog outlive_backlog fall_behind fall_silent stall_snapshot
             share_snapshot fail_snapshot serve_old_replica restart_chain promote_in_chain follow_late_replica
-            refuse_handshake follow_old_primary break_stream trust_primary send_bad_snapshot
+            refuse_handshake follow_old_primary burst_stream break_stream trust_primary send_bad_snapshot
             promote_emptied_replica lack_room_for_snapshot send_failing_command write_on_replica mistype_in_pair
             wait_for_offsets hand_over_in_turn fail_to_hand_over stop_before_acknowledgement lose_member
             change_members lose_confirmations raise_number switch_group restart_members crash_members

@@ -75,6 +75,10 @@ masterauth masteruser min-sync-replicas min-replicas-to-write save appendonly ap
 hot-memory maxdisk maxmemory-policy stream-keyspace-events stream-keyspace-events-maxlen preload-file
 rename-command rdb-format client-output-buffer-limit client-query-buffer-limit""".split()
 
+#: Only rehearsals and the annex set these, on servers of their own.
+PLANNED += """aclfile enable-module-command replica-read-only replica-ignore-command-errors aof-load-truncated
+aof-load-corrupt-tail-max-size backup-sealed-ttl""".split()
+
 #: For each reason, patterns of names.
 EXCUSED = {
     "The network has only plain TCP, between fixed addresses.": """tls-* unixsocket* listen-endpoint fast-endpoint tcp-*
@@ -82,8 +86,7 @@ EXCUSED = {
         cluster-bus-port-protected-mode""",
     "They concern the real process, its allocator, its log file or its start.": """port-file include daemonize
         supervised
-        pidfile log* syslog-* *defrag* cluster-local shutdown-on-sigint loadmodule
-        enable-module-command aclfile role""",
+        pidfile log* syslog-* *defrag* cluster-local shutdown-on-sigint loadmodule role""",
     "They only give another directive its value at the start, from a real file.": """requirepass-file masterauth-file
         cluster-secret-file""",
     "They change only what a command reports about the server.": """availability-zone key-memory-histograms
@@ -91,10 +94,9 @@ EXCUSED = {
         commandlog-large-* latency-tracking-info-percentiles search-_*""",
     "They disconnect any client or peer, which would excuse every lost connection.": """maxclients
         cluster-link-sendbuf-limit""",
-    "They let a replica differ from its primary, or keep expired keys.": """replica-read-only replica-ignore-maxmemory
-        replica-ignore-command-errors import-mode""",
-    "They are for the files of other servers, or for damaged or unattended ones.": """rdb-version-check
-        aof-load-* aof-disable-auto-gc aof-history-dir backup-sealed-ttl""",
+    "They let a replica differ from its primary, or keep expired keys.": "replica-ignore-maxmemory import-mode",
+    "They are for the files of other servers, or for unattended ones.": """rdb-version-check aof-disable-auto-gc
+        aof-history-dir""",
     "They choose or time a failover; the profiles of the protocols have many more of those.": """replica-priority
         cluster-replica-no-failover cluster-migration-barrier cluster-manual-failover-timeout min-replicas-max-lag
         cluster-slot-migration-write-pause-timeout""",

@@ -14,6 +14,8 @@ def totals_of_replication(machine):
     if group is not None:
         yield "confirmed replies that wait", sum(each.ticket <= barrier.committed for each in barrier.held), 0
         yield "a term as a replica or candidate", bool(group.commits and (group.takeover or engine.role.is_replica)), 0
+        members = group.ledger.roster.members if group.ledger.roster else set()
+        yield "forgotten members that have left", sorted(group.ledger.forgotten - members), []
         yield "a fetch without a takeover", bool(group.member_link.fetches_for and not group.takeover), 0
 
 

@@ -137,16 +137,16 @@ def examples_of(kind: str) -> list[str]:
 EXCUSED = {
     "Servers send them to each other in every run that has several.": """psync replconf restore-asking _ft.shard
         _ft.change _ts.shard cluster|syncslots""",
-    "They are older names of commands that are sent.": "sync slaveof cluster|slaves _ft.config|* ft.synadd",
+    "They are other forms of commands that are sent.": """cluster|slaves cluster|delslotsrange module|loadex
+        _ft.config|* ft.synadd""",
     "They neither use data nor wait.": """*|help command command|* lolwut pfselftest acl|cat acl|digest config|info
         latency|graph cluster|replicas cluster|count-failure-reports client|capa""",
-    "They concern the real process, its allocator or its modules.": "memory|malloc-stats memory|purge module|*load*",
+    "They concern the real process or its allocator.": "memory|malloc-stats memory|purge",
     "A busy script polls real sockets.": "script|kill function|kill script|debug",
-    "No server has a file of users, and no client asks about roles.": "acl|load acl|save acl|[gd]*role acl|roles",
+    "No client asks about roles.": "acl|[gd]*role acl|roles",
     "The witness expects at most one reply to each request, and needs the counters.": """monitor
         config|resetstat readwrite hotkeys|* ft.config|set""",
-    "They give up data or slots by design, or keep expired keys.": """syncgroup|force syncgroup|leave cluster|del*
-        cluster|flushslot* trimslots client|import-source cluster|addslots cluster|bumpepoch""",
+    "They give up data by design, or keep expired keys.": "trimslots client|import-source cluster|flushslots",
     "They need the reply of an earlier command, or a certain policy.": """function|restore ft.cursor|read ft.cursor|del
         object|freq object|idletime""",
 }

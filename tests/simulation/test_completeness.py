@@ -19,6 +19,7 @@ from tools.compiler.selection import compiled_modules
 
 #: These send commands that they name in their own code.
 SENDERS = ("backups", "clients", "connection", "installations", "operations", "resharding", "visits")
+FOLDERS = ("annex", "rehearsals", "slot_trials")
 
 
 @pytest.fixture(scope="module")
@@ -34,8 +35,9 @@ def sent_names() -> set[str]:
     calls = [call if isinstance(call, str) else b" ".join(call[0]).decode() for call in calls]
     calls += [call for text in templates.FREQUENT.values() for call in templates.calls_in(text)]
     calls += templates.DEFINING + templates.FLUSHES + templates.OF_SCRIPTS + templates.STATISTICS + templates.OF_CLUSTER
-    for name in SENDERS:
-        source = Path(__file__).with_name(f"{name}.py").read_text()
+    paths = [Path(__file__).with_name(f"{name}.py") for name in SENDERS]
+    for path in paths + [path for name in FOLDERS for path in Path(__file__).with_name(name).glob("*.py")]:
+        source = path.read_text()
         calls += [" ".join(words) for words in re.findall(r'"([A-Z_]+)\b(?=(?:(?: |", ")([A-Z-]+))?)', source)]
     calls += ["ACL SETUSER", "ACL SETROLE", "ACL DELUSER"]  # rights.py joins these words
     names = set()

@@ -1,8 +1,9 @@
 """The replica's side, with a primary that misbehaves."""
 
-from itertools import accumulate
+from itertools import accumulate, pairwise
 from pathlib import Path
 
+from miniredis.replication import primary_link
 from simulation.annex.servers import LIBRARY, SOON_S, in_annex
 from simulation.annex.stand_ins import Impostor, Tap, stream_of
 from simulation.contents import DEFINITIONS
@@ -376,3 +377,20 @@ async def load_slowly(annex, chance) -> None:
         await replica.shows(0, async_loading=int(is_beside))
         await primary.is_acknowledged(3)
         replica.require_data(primary.data)
+
+
+@in_annex()
+async def burst_stream(annex, chance) -> None:
+    """A replica that is far behind leaves turns to its other clients."""
+    if "replication.primary_link.COMMANDS_AT_ONCE" not in annex.plan.constants:  # so slow a replica would time out
+        return
+    primary, replica = await Primary.of_new_replica(annex)
+    await primary.synchronise()
+    session, most = replica.replication.primary_link.stream.session, primary_link.COMMANDS_AT_ONCE
+    counts, replica.step_s = [session.commands_run], 0.02
+    replica.on_turn.append(lambda: counts.append(session.commands_run))
+    primary.send("; ".join(["INCR n"] * 5 * most))
+    await annex.demand(lambda: f"{replica} stays behind" * (counts[-1] < counts[0] + 5 * most))
+    longest = max(later - earlier for earlier, later in pairwise(counts))
+    annex.world.require(longest <= 2 * most, f"{replica} applies {longest} commands in one turn")
+    replica.step_s = 2e-5

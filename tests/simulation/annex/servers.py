@@ -69,6 +69,8 @@ class Server(Machine):
 
     def after_turn(self) -> None:
         self._turns += 1
+        for observe in self.on_turn:
+            observe()
         if self.is_ready and self.is_up and self._turns % CHECKED_TURNS == 0:
             for name, kept, due in totals_of_replication(self):
                 self.world.require(kept == due, f"{self} counts {kept} for {name}, not {due}")

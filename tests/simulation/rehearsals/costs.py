@@ -1,6 +1,7 @@
 """What values on disk may cost: reads, writes and room (docs/disk.rst)."""
 
 from simulation.spare import OK
+from simulation.wire import fields_of
 
 ON_DISK = {"appendonly": "yes", "aof_history_seconds": 0, "auto_aof_rewrite_percentage": 100, "rdbcompression": "no"}
 
@@ -71,4 +72,19 @@ async def keep_used_values(spare) -> None:
     spare.require(12 <= left <= 16 and kept == len(used), f"it keeps {left} keys, and {kept} of those in use")
 
 
-REHEARSALS = [change_large_values, keep_used_values]
+async def poll_stream(spare) -> None:
+    """A poll that finds nothing writes nothing, but its consumer is not idle when the stream returns from the disk."""
+    await spare.start(**ON_DISK, hot_memory=1)
+    await spare.order("FLUSHALL", "XADD k 1 f v", "XGROUP CREATE k g 0", "XREADGROUP GROUP g one STREAMS k >")
+    await spare.rewrite()
+    await spare.world.sleep(3)
+    await spare.expect(("XREADGROUP GROUP g one STREAMS k >", None))
+    await spare.world.sleep(0.5)
+    [[consumer]] = await spare.order("XINFO CONSUMERS k g")
+    idle_ms, changed = fields_of(consumer)[b"idle"], spare.store().backings[0].changed.size()
+    spare.require(
+        idle_ms < 2000 and not changed, f"a consumer is idle for {idle_ms} ms, and {changed} keys are unsaved"
+    )
+
+
+REHEARSALS = [change_large_values, keep_used_values, poll_stream]

@@ -97,6 +97,8 @@ async def write_long_documents(spare) -> None:
         commands += [library.rename(3 * at, 20 + at), library.write(3 * at + 1), ["DEL", *library.forget(3 * at + 2)]]
         spare.world.spawn(writer.ask(commands))
     await spare.until(lambda: not any(each.unanswered() for each in writers), "a writer waits for ever", 99)
+    await library.compare()
+    await spare.order(library.write(50, length))
     await library.end()
     spare.require(len(steps) >= TURNS and not excess, f"{len(steps)} steps, {len(excess)} with too long a queue")
 

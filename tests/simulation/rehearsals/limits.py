@@ -16,6 +16,7 @@ redis.call('HDEL', 'texts', redis.call('LPOP', 'jobs')) return redis.call('SADD'
 #: Gives a job that is due a later time, and passes it to the workers.
 PROMOTER = "redis.call('ZADD', 'due', ARGV[1], ARGV[2]) return redis.call('RPUSH', 'jobs', ARGV[2])"
 SCHEDULER = "redis.call('SET', 'job:' .. ARGV[1], 'text') return redis.call('ZADD', 'due', 1, ARGV[1])"
+HOARDER = "redis.call('LPOP', 'jobs') return redis.call('SET', ARGV[1], ARGV[2])"
 #: Begins with a write that needs no room.
 SNEAK = "redis.call('DEL', 'none') return redis.call('SET', ARGV[1], 'text')"
 
@@ -68,7 +69,7 @@ async def share_reserve(spare) -> None:
 
 async def judge_scripts(spare) -> None:
     """A script is judged by its earlier call.  Beyond the limit only one that consumes may add anything."""
-    await _start_with_queues(spare, [f"j{number}" for number in range(20)])
+    await _start_with_queues(spare, [f"j{number}" for number in range(40)])
     await _fill_to(spare, 0.98)
     for script, words in [(BROKER, ["put"]), (SCHEDULER, [])]:
         await spare.expect((["EVAL", script, 0, *words, "n91"], ANY), (["EVAL", script, 0, *words, "n92"], OOM))
@@ -79,6 +80,11 @@ async def judge_scripts(spare) -> None:
     await spare.expect(("SET done x", OOM), *[(["EVAL", BROKER, 0, "take", f"n{each}"], 1) for each in range(10, 14)])
     await spare.expect((["EVAL", SNEAK, 0, "k1"], OK), (["EVAL", SNEAK, 0, "k2"], OOM), ("EXISTS k2", 0))
     await spare.expect((["EVAL", BROKER, 0, "take", "9" * 5000], OOM), ("LMOVE jobs active LEFT RIGHT", ANY))
+    for number in range(20):  # it takes a job, but stores more than that has freed
+        [reply] = await spare.machine.call_all([["EVAL", HOARDER, 0, f"k{number}", "9" * 3000]], (OOM,))
+        if reply != OK:
+            break
+    spare.require(2 < number < 12, f"a script that only seems to consume runs {number} times beyond the limit")
 
 
 async def refuse_unfit(spare) -> None:
@@ -110,7 +116,7 @@ async def run_out_of_disk(spare) -> None:
         stored.append(number)
     await spare.until(lambda: spare.has_problem("data_limit"), "it lists no full disk")
     await spare.expect((["EXISTS", len(stored)], 0), (["DEL", *stored[1:]], len(stored) - 1), on=client)
-    await spare.until(lambda: b"kind=" not in spare.machine.peek("INFO problems"), "it goes on listing a full disk")
+    await spare.until(lambda: not spare.has_problem("data_limit"), "it goes on listing a full disk")
     await spare.expect(("SET late x", OK), on=client)
     spare.remember()
     await spare.restart()

@@ -1,6 +1,7 @@
 """Snapshots, rewrites, backups and changes of settings that fail or must wait.  None may lose data or hide that."""
 
 import shutil
+from pathlib import Path
 
 from miniredis.dispatch.sinks import EventSink, LogSink, WriteListener
 from miniredis.persistence.history.restore import write_folder
@@ -9,13 +10,16 @@ from simulation.process import End
 from simulation.rehearsals.starts import WITHOUT_SEGMENTS
 from simulation.spare import ERR, MARKER, OK, Spare, spare_machine
 from simulation.visitor import ANY
-from simulation.wire import LOST, fields_of
+from simulation.wire import LOST, Error, fields_of
 from simulation.witness import InjectedError
 
 QUEUED = b"QUEUED"
 
 
 async def _start(spare, **settings) -> None:
+    """Afterwards each temporary file is one of the rehearsal."""
+    for path in [*Path(spare.disk.folder).rglob("temp-*")]:
+        path.unlink()
     await spare.start(**settings)
     spare.remember()
     await spare.settle()
@@ -104,6 +108,18 @@ async def retry_saves(spare) -> None:
     failures, before = _figures(spare, f"{figure}_consecutive_failures {figure}")
     spare.require(failures == "1", f"it has {failures} failures of {figure} within three seconds")
     await spare.until(lambda: spare.figure(f"{figure}_consecutive_failures") == "0", f"{figure} stays at {before}", 9)
+
+
+async def resume_writes(spare) -> None:
+    """A failed snapshot stops all writes, and so all save points.  The server tries again of its own accord."""
+    await _start(spare, **WITHOUT_SEGMENTS, save="9000 9000", stop_writes_on_bgsave_error="yes")
+    spare.disk.failing, spare.disk.fails_while = {"write": 1}, lambda: any(spare.path("dir").glob("temp-*"))
+    await spare.order("BGSAVE")
+    await spare.settle()
+    spare.disk.heal()
+    await spare.expect(("SET late x", Error(b"MISCONF")), (["GET", MARKER], ANY))
+    await spare.until(lambda: spare.figure("rdb_last_bgsave_status") == "ok", "it refuses writes for good", 9)
+    await spare.expect(("SET late x", OK))
 
 
 async def refuse_settings(spare) -> None:
@@ -237,4 +253,5 @@ async def go_back(spare) -> None:
     await spare.until(lambda: _point_at(spare, moments[0][0]) is None, "it keeps an old history", 70)
 
 
-REHEARSALS = [schedule_saves, refuse_fork, fail_saves, retry_saves, refuse_settings, spoil_backups, panic, go_back]
+REHEARSALS = [schedule_saves, refuse_fork, fail_saves, retry_saves, resume_writes, refuse_settings]
+REHEARSALS += [spoil_backups, panic, go_back]
