@@ -423,6 +423,14 @@ def test_a_dead_rule_ends_in_one_transaction_with_the_command_that_finds_it(comm
     assert log.blocks == [[[b"TS.ALTER", b"t"], command.encode().split()]]
 
 
+def test_a_time_weighted_rule_that_begins_with_its_bucket_is_restored_as_it_was(client: MemoryClient):
+    for words in ("TS.ADD from 5 1", "TS.CREATE to", "TS.CREATERULE from to AGGREGATION twa 10", "TS.ADD from 10 2"):
+        assert not call(client, words).startswith(b"-")
+    dumped = call(client, "DUMP from")
+    assert client.call(b"RESTORE", b"from", b"0", dumped.split(b"\r\n", 1)[1][:-2], b"REPLACE") == b"+OK\r\n"
+    assert call(client, "DUMP from") == dumped
+
+
 def test_series_are_saved_and_damaged_ones_are_refused():
     value = Series()
     value.labels = {b"a": b"b"}

@@ -217,7 +217,7 @@ def _follows_from_samples(series: SeriesData, rule: Rule, saved: Running) -> boo
     if rule.aggregate in (b"countnan", b"countall") and saved.count != found.count:
         # Releases until 0.4.0 saved the number of samples that are not NaN.
         found = _running_of_samples(series, Rule(b"", b"count", rule.bucket_ms, rule.align_ms, rule.open_ms))
-    is_same_span = rule.aggregate != TWA or saved.from_ms == found.from_ms
+    is_same_span = rule.aggregate != TWA or (saved.from_ms, saved.has_before) == (found.from_ms, found.has_before)
     return is_same_span and all(map(partial(isclose, rel_tol=1e-12), saved.fields(), found.fields()))
 
 
