@@ -335,7 +335,9 @@ async def send_too_much(visitor, chance) -> None:
     replies = await connection.ask([piece] * 11, foreseen=(LOST,))
     if any(isinstance(each, Error) and each != LOST for each in replies):
         raise DisturbedError
-    visitor.require(replies[-1] == LOST, "a client queues 1.2 MB")
+    if replies[-1] != LOST:  # all came in one read, so the periodic check finds it; that is before the timeout
+        await visitor.world.sleep(1.5)
+        visitor.require(connection.is_lost, "a client queues 1.2 MB", needs_calm=True)
 
 
 def visits_of(site) -> list:
