@@ -30,6 +30,15 @@ HARMLESS = {
         "return extent.end + extent.first == 1 and extent.size > MAX_OPEN_BYTES",
         "snapshots.py: self.index_files.request()  =>  pass",
     ],
+    "It only takes away a short cut.": [
+        "acl_users.py: if not self.roles:  =>  if False:",
+        "text.py: if size <= 4 * BLOCK_BYTES: # a large value is not copied  =>  "
+        "if False: # a large value is not copied",
+        "indexer.py: entry.is_long_from_scan = False  =>  entry.is_long_from_scan = True",
+    ],
+    "An export that is over cannot fail again.": [
+        "slot_senders.py: if export.is_over:  =>  if False:"
+    ],
     "It changes only a statistic, or a line of the log.": [
         "page_cache.py: self.misses += 1  =>  pass",
         "start_files.py: if not wants_log:  =>  if False:",
