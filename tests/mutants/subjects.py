@@ -36,9 +36,7 @@ HARMLESS = {
         "if False: # a large value is not copied",
         "indexer.py: entry.is_long_from_scan = False  =>  entry.is_long_from_scan = True",
     ],
-    "An export that is over cannot fail again.": [
-        "slot_senders.py: if export.is_over:  =>  if False:"
-    ],
+    "An export that is over cannot fail again.": ["slot_senders.py: if export.is_over:  =>  if False:"],
     "It changes only a statistic, or a line of the log.": [
         "page_cache.py: self.misses += 1  =>  pass",
         "start_files.py: if not wants_log:  =>  if False:",
