@@ -150,6 +150,9 @@ def _check_costs(site, machine) -> None:
     manifests = site.changed_bytes / BYTES_A_MANIFEST + 3 * copies + 10
     world.require(machine.disk.manifests <= manifests, f"{machine} has written {machine.disk.manifests} manifests")
     allowed = AMPLIFICATION * site.changed_bytes + copies * site.peak_bytes + BYTES_A_SECOND * (world.now + 10)
+    if "tiny" in site.plan.features:  # four changes make the file of an index due then, and it may come each second
+        files = [path for path in Path(machine.disk.folder).iterdir() if path.suffix in (".terms", ".graphs")]
+        allowed += world.now * sum(path.stat().st_size for path in files)
     world.require(
         machine.disk.written <= allowed, f"{machine} has written {machine.disk.written}, over {allowed:.0f} bytes"
     )

@@ -34,6 +34,8 @@ class Room:
         self.machine, self.world, self.engine, self.plain = machine, machine.world, machine.engine, plain
         #: When it last refused a request without room for producers, and without room for anybody.
         self.short_s = self._full_s = -1.0
+        #: When it last evicted each key.
+        self.evicted_s: dict[bytes, float] = {}
         #: The values that have grown although each was above maxmemory alone.
         self._oversized: Counter = Counter()
         self._is_adding = False
@@ -102,6 +104,7 @@ class Room:
         """The plain engine still has these keys."""
         policy, largest = self.engine.config.string("maxmemory-policy"), 0
         for index, key in places:
+            self.evicted_s[key] = self.machine.world.now
             database = self.plain.engine.keyspace.databases[index]
             is_spared = policy.startswith("volatile") and database.expiry(key) < 0
             if policy == "noeviction" or is_spared or database.kept.contains(key):

@@ -43,8 +43,9 @@ async def schedule_saves(spare) -> None:
     await spare.until(lambda: _figures(spare, names) == due, f"{names} do not become {due}")
     await spare.settle()
     sizes = [path.stat().st_size for path in spare.listed_files()]
-    found = _figures(spare, "aof_base_size aof_current_size")
-    spare.require(found == [str(sizes[0]), str(sum(sizes))], f"its files have {sizes} bytes, not {found}")
+    base, current = found = [*map(int, _figures(spare, "aof_base_size aof_current_size"))]
+    # As in Redis, the base size includes what was logged during the rewrite, such as an expiry.
+    spare.require(sizes[0] <= base <= current == sum(sizes), f"its files have {sizes} bytes, not {found}")
     await spare.expect(("BGSAVE CANCEL", ERR), ("BGSAVE NOW", ERR), ("DEBUG RELOAD NOW", ERR))
     with spare.disk.slowed():
         await spare.expect(("BGSAVE", ANY), ("BGSAVE", ERR), ("SAVE", ERR), ("BGSAVE CANCEL", ANY))
