@@ -50,7 +50,8 @@ def test_check_rdb_describes_a_file_and_finds_damage(start: Start, tmp_path: Pat
     assert "1 function libraries" in rdb(str(path))[1]
 
 
-def test_check_aof_fix_cuts_an_incomplete_last_record(start: Start, tmp_path: Path) -> None:
+@pytest.mark.parametrize("zeros", [0, 1, 5000])
+def test_check_aof_fix_cuts_an_incomplete_last_record(start: Start, tmp_path: Path, zeros: int) -> None:
     server = start(appendonly="yes")
     fill(server)
     folder = tmp_path / "appendonlydir"
@@ -59,7 +60,7 @@ def test_check_aof_fix_cuts_an_incomplete_last_record(start: Start, tmp_path: Pa
     assert status == 0 and "base.rdb" in text and "as they were written" in text
     increment = folder / "appendonly.aof.1.incr.aof"
     good = increment.read_bytes()
-    increment.write_bytes(good + encode_command([b"SET", b"torn", b"1"])[:-5])
+    increment.write_bytes(good + encode_command([b"SET", b"torn", b"1"])[:-5] + bytes(zeros))
     assert log(manifest)[0] == 1
     status, text = log("--fix", manifest)
     assert status == 0 and "cut at offset" in text

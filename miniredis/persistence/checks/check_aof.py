@@ -135,10 +135,11 @@ def _events(reader: AofReader, path: str, disk: Disk) -> Iterator[tuple[int, int
             event = reader.pass_over(read, CHUNK)
         if event != aof.NEED_INPUT:
             yield event, start
-        elif chunk := read(reader.fed(), CHUNK):
-            reader.feed(chunk)
         else:
-            reader.finish()
+            fed = reader.fed()
+            reader.feed(read(fed, CHUNK))
+            if reader.fed() == fed:  # the end of the file, or the zeros before it, which the reader ignores
+                reader.finish()
 
 
 def _may_set_expiry(argv: list[bytes]) -> bool:
