@@ -120,9 +120,10 @@ def _target_did_not_answer(case: Case) -> bool:
 def _target_has_refused(case: Case) -> bool:
     """The error of the target needs its own proof there."""
     error = Error(case.error.split(b": ", 1)[1])
-    if error == b"ERR no such key":  # it has evicted the key before its mark of BLESS came, so the source keeps it
-        evictions = _target_of(case).witness.room.evicted_s
-        return any(evictions.get(word, -1) >= case.since_s for word in case.words)
+    evictions = _target_of(case).witness.room.evicted_s
+    removed_s = max(case.site.flushed_s, *[evictions.get(word, -1) for word in case.words])
+    if error == b"ERR no such key" and removed_s >= case.since_s:
+        return True  # the key has gone there before its mark of BLESS came, so the source keeps it
     return bool(excuse_for(error, case.request, case.connection, _target_of(case)))
 
 
