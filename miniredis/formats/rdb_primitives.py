@@ -263,7 +263,7 @@ class Incompressible:
     def __init__(self) -> None:
         #: By length: the strings since the last that became shorter.
         self._failures: dict[int, int] = {}
-        #: The same for the strings of long_strings.py, whatever their lengths.
+        #: The long strings (long_strings.py) of any length since the last that became shorter.
         self.long_failures: int = 0
 
     def compress(self, text: bytes) -> bytes | None:

@@ -164,7 +164,7 @@ class Server(Machine):
         return [int(each) for each in parse(self.peek("LRANGE serials 0 -1"))[0]]
 
     def leftover(self) -> str:
-        """What it still holds of finished synchronisations, waits and takeovers."""
+        """The leftovers of finished synchronisations, waits and takeovers."""
         if any(os.fstat(each).st_nlink == 0 for each in self.process.open_files()):
             return f"{self} keeps a deleted file open"
         if left := [path for path in self.process.system.temporary_paths if os.path.exists(path)]:

@@ -21,7 +21,7 @@ class Peer(Protocol):
 
     def __init__(self, site) -> None:
         self.site, self.world = site, site.world
-        #: What it has received, and not taken yet.
+        #: The received bytes that are not read yet.
         self.data = b""
         self.made_s = self.lost_s = None
 

@@ -1,4 +1,4 @@
-"""Who owns a slot after a shard has forgotten a move or a failover: by older files, or by a late replica."""
+"""Trials of ownership after older files or a late replica have made a shard forget a move or a failover."""
 
 from simulation.network import RESET
 from simulation.process import End

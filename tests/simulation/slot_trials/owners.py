@@ -1,4 +1,4 @@
-"""Who owns a slot after an order of the operator."""
+"""Trials of the ownership of slots after an order of the operator."""
 
 from miniredis.cluster.protocol.ranges import ranges_of
 from simulation.operations import restart

@@ -264,7 +264,10 @@ class Trial:
 
     async def replicas_catch_up(self) -> None:
         offsets = {each: each.offset() for each in self.site.primaries()}
-        late = lambda: [str(each) for each in self.site.machines if not each.has_all_of(offsets)]  # noqa: E731
+
+        def late() -> list[str]:
+            return [str(each) for each in self.site.machines if not each.has_all_of(offsets)]
+
         await self.until(lambda: f"{late()} stay behind" if late() else "", 2 * TIMEOUT_S)
 
     def report(self, machine) -> dict:

@@ -38,7 +38,7 @@ class Wiretap:
         self.holds: list[Hold] = []
         #: Patterns, each with a text that replaces it; zeros fill that up to the same length.
         self.changes: dict[bytes, bytes] = {}
-        #: What was written to each transport.
+        #: The bytes written to each transport.
         self.heard: dict[object, bytearray] = {}
 
     def __call__(self, link, data: bytes) -> bytes:
