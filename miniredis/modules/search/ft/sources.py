@@ -37,7 +37,7 @@ class Source:
 
     def text(self, name: bytes) -> bytes | None:
         """The text of a field that holds the document's score, language or payload."""
-        return self._hash.get(name)
+        return None if self._now_ms and self._is_due(name) else self._hash.get(name)
 
     def is_null(self, name: bytes) -> bool:
         """Whether a field is null, as only those of JSON can be."""

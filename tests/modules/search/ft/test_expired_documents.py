@@ -40,6 +40,24 @@ def test_fields_are_left_out_one_after_the_other(served: Served) -> None:
 
 
 @pytest.mark.parametrize(
+    ("option", "value"),
+    [("FILTER exists(@x)", "1"), ("SCORE_FIELD x", "0.5"), ("PAYLOAD_FIELD x", "load"), ("LANGUAGE_FIELD x", "german")],
+)
+def test_a_field_outside_the_schema_expires_after_another_one(served: Served, option: str, value: str) -> None:
+    server, client = served
+    query = "FT.SEARCH j run NOCONTENT WITHSCORES WITHPAYLOADS SCORER DOCSCORE"
+    call(client, f"FT.CREATE j {option} SCHEMA t TEXT")
+    call(client, "HSET a t running")
+    without = call(client, query)
+    call(client, f"HSETEX a EX 3 FIELDS 1 x {value}")
+    call(client, "HEXPIRE a 1 FIELDS 1 n")
+    server.advance(2)
+    assert call(client, query) != without
+    server.advance(2)
+    assert call(client, query) == without
+
+
+@pytest.mark.parametrize(
     ("commands", "expected"),
     [
         (["EXPIRE a 1"], [b"b"]),

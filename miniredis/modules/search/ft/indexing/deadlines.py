@@ -16,16 +16,21 @@ from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 from miniredis.keyspace.database import Database
 from miniredis.modules.json.value import JsonValue
 from miniredis.modules.search.base.schema import Definition
+from miniredis.modules.search.expr.document_filter import DocumentFilter
 
 
 class Deadlines:
     """The keys of an index by the time of their next expiry, in Unix milliseconds.
 
     An expired key stays, with an infinite time, until it is deleted: the primary may yet give it a later expiry.
+    `condition` is the filter of the index.
     """
 
-    def __init__(self, definition: Definition) -> None:
+    def __init__(self, definition: Definition, condition: DocumentFilter | None = None) -> None:
         self._definition = definition
+        #: The fields of a hash that the index reads beside those of its schema.
+        self._other_fields = [definition.score_field, definition.language_field, definition.payload_field]
+        self._other_fields += [] if condition is None else condition.names
         self._keys = SortedSet(EncodingLimits())
         self._keys.become_skiplist()
         #: Whether a key has expired before the last query began, and is not indexed again yet.
@@ -114,6 +119,7 @@ class Deadlines:
         if times[0] <= now_ms:
             # Not all fields: a hash may have very many.
             times = [value.expiry_of(field.path) for field in self._definition.fields]
+            times += [value.expiry_of(name) for name in self._other_fields if name]
         for each in times:
             if each > now_ms and (at_ms < 0 or each < at_ms):
                 at_ms = each

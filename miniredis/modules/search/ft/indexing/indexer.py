@@ -80,9 +80,9 @@ class Entry:
         self.bulk_keys: int = 0
         #: Whether a query has done so.  Until one begins, no further keys count as such, or it could wait for ever.
         self.has_awaited_bulk = False
-        self.deadlines = Deadlines(definition)
         self.definition = definition
         self.filter = DocumentFilter(definition.filter) if definition.filter else None
+        self.deadlines = Deadlines(definition, self.filter)
         self.aliases: list[bytes] = []
         #: How often commands have named the index, and when a TEMPORARY one was used last.
         self.uses: int = 0
@@ -166,7 +166,7 @@ class Entry:
         self.long_sizes.clear()
         self.backlog = 0
         self.bulk_keys = 0
-        self.deadlines = Deadlines(self.definition)
+        self.deadlines = Deadlines(self.definition, self.filter)
 
     def share_indexed(self) -> float:
         """The share of the existing keys that was scanned."""
