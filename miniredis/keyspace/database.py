@@ -156,7 +156,7 @@ class Database:
         return value
 
     def exists_for_write(self, key: bytes) -> bool:
-        """As `lookup_write`, for a command that changes only the expiry: a value on disk is not read."""
+        """As `lookup_write`, for a command that deletes the key or changes its expiry: a value on disk is not read."""
         if self.table.backing is None:
             return self.lookup_write(key) is not None
         if not self.exists(key):
@@ -165,6 +165,12 @@ class Database:
         if self.access is not None:
             self.access.used(key)
         return True
+
+    def glance_for_write(self, key: bytes) -> object:
+        """As `lookup_write`, for a command that replaces the value: a value on disk has a stand-in of its type."""
+        if self.table.backing is None:
+            return self.lookup_write(key)
+        return self._typed(key) if self.exists_for_write(key) else None
 
     def fetch(self, requests: list[list[bytes]]) -> None:
         """Prefetch what these requests will read: keys, or the contents of the key that they seem to share."""

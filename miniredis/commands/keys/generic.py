@@ -138,7 +138,7 @@ def _rename(ctx: Context, argv: list[bytes], only_new: bool) -> bool:
         raise no_such_key()
     if key == new_key:
         return not only_new
-    old = db.lookup_write(new_key)
+    old = db.glance_for_write(new_key)
     if old is not None and only_new:
         return False
     # Reading a value from the disk can fail, so all are read before the first change.
@@ -224,7 +224,7 @@ def move(ctx: Context, argv: list[bytes]) -> object:
     value = db.lookup_write(key)
     if value is None:
         return 0
-    if target.lookup_write(key) is not None:
+    if target.exists_for_write(key):
         if not replaces:
             return 0
         if target.notifies_overwriting:
@@ -291,7 +291,7 @@ def copy(ctx: Context, argv: list[bytes]) -> object:
     value = ctx.db.lookup(key)
     if value is None:
         return 0
-    old = target.lookup_write(new_key)
+    old = target.glance_for_write(new_key)
     if old is not None:
         if not replace:
             return 0

@@ -140,7 +140,7 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
     options = _Options(argv)
     key = argv[1]
     db = ctx.db
-    old = db.lookup_write(key)
+    old = db.glance_for_write(key)
     if old is not None and not options.replace:
         raise ReplyError(b"BUSYKEY Target key name already exists.")
     ttl_ms = _number(argv[2])

@@ -203,7 +203,7 @@ def _sort(ctx: Context, argv: list[bytes], may_store: bool) -> object:
             replay_mark(ctx, target)
         ctx.changed(NOTIFY_LIST, b"sortstore", target)
         ctx.dirty(len(found) - 1)
-    elif ctx.db.lookup_write(target) is not None:
+    elif ctx.db.exists_for_write(target):
         ctx.db.remove(target)
         ctx.deleted(target)
     return len(found)

@@ -102,7 +102,7 @@ def _store(
         for when_ms, expiring in times.items():
             value = set_expiries(ctx, destination, value, expiring, when_ms)
         ctx.changed(NOTIFY_SET, event, destination)
-    elif ctx.db.lookup_write(destination) is not None:
+    elif ctx.db.exists_for_write(destination):
         ctx.db.remove(destination)
         ctx.deleted(destination)
     return len(members)

@@ -266,7 +266,7 @@ def bitop(ctx: Context, argv: list[bytes]) -> object:
     if result:
         ctx.db.set_key(target, result if isinstance(result, bytearray) else bytearray(result))
         ctx.changed(NOTIFY_STRING, b"set", target)
-    elif ctx.db.lookup_write(target) is not None:
+    elif ctx.db.exists_for_write(target):
         ctx.db.remove(target)
         ctx.deleted(target)
     return len(result)

@@ -38,6 +38,24 @@ def test_damaged_value_is_listed_until_it_is_replaced(cold, read, mend):
     assert listed(cold) == []
 
 
+@pytest.mark.parametrize(
+    "mend",
+    [
+        *("RENAME new a", "COPY new a REPLACE", "MOVE new 1; SELECT 1; RENAME new a; MOVE a 0 REPLACE"),
+        "EVAL redis.call('RESTORE','a',0,redis.call('DUMP','new'),'REPLACE') 0",
+        *("SUNIONSTORE a none", "ZUNIONSTORE a 1 none", "SORT none STORE a", "BITOP OR a none"),
+    ],
+)
+def test_a_command_that_replaces_a_damaged_value_does_not_need_it(begin, mend):
+    run(server := begin(**LIMIT), "SET a item-a")
+    server.checkpoint()
+    cold = begin(disk=BadDisk(), **LIMIT)
+    cold.disk.is_damaged = True
+    assert b"checksum is wrong" in run(cold, "SET new x; GET a")
+    run(cold, mend)
+    assert run(cold, "GET a") == (b"$1\r\nx\r\n" if "new" in mend else b"$-1\r\n")
+
+
 @pytest.mark.medium
 def test_passing_errors_and_many_damaged_values_are_listed_together(cold, monkeypatch):
     with cold.disk.failing():
