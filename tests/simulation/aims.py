@@ -58,6 +58,17 @@ QUEUES = """RPUSH <queue> <many>; RPUSH <queue> <many>; LPUSH <queue> <many>; RP
     XGROUP CREATE <stream> g 0 MKSTREAM & XREADGROUP GROUP g <consumer> COUNT 5 STREAMS <stream> >
     XDEL <stream> <id> <id>; XACK <stream> g <id> <id> <id>; XAUTOCLAIM <stream> g <consumer> 0 0 COUNT 3"""
 
+
+def _trials(rehearsals: str, constants: str) -> Aim:
+    """An aim without rounds of load: its rehearsals make their own data."""
+    without = f"{LIMITS} log save-points visits messages caching defects events mounts statistics"
+    return Aim("single", "tiny", without, "string", "hz=1", constants=constants, rounds=0, rehearsals=rehearsals)
+
+
+#: Pages have many blocks, and segments many records.
+SMALL_FILES = """PAGED_BYTES=4000; MIN_SEGMENT_BYTES=40000; MIN_WASTE_BYTES=4000; MIN_UNSAVED_BYTES=4096; MANY_KEYS=20
+    MIN_DATA_BYTES=2000; LARGE_BYTES=8192; READ_BYTES=0|200; BLOCK_RECORDS=16|256; SLICE_STEPS=2; STEP_ELEMENTS=32"""
+
 AIMS = {
     "anything": Aim("single replicas cluster sentinels single group cluster sync-cluster", rounds=3),
     "disks": Aim(
@@ -108,6 +119,11 @@ AIMS = {
         load_s=0.5,
         conversions=0.8,
         rehearsals="costs",
+    ),
+    "page-trials": _trials("queues", SMALL_FILES),
+    "segment-trials": _trials("segments cold_values", SMALL_FILES),
+    "index-trials": _trials(
+        "documents", f"{SLICED_SEARCHES}; MIN_GARBAGE=8; MIN_DOCUMENTS=4; MAX_INDEXING_BACKLOG=1; SLICE_NS=100000"
     ),
     "clients": Aim(
         "single replicas",

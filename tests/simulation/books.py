@@ -5,7 +5,6 @@ A wrong total moves a limit only a little in a short run, but without bound in a
 
 import os
 from collections import Counter
-from math import inf
 from pathlib import Path
 
 from miniredis.datatypes.paging.queues import Queue
@@ -14,7 +13,7 @@ from miniredis.dispatch import gates
 from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, size_at, weight_at
 from miniredis.keyspace.segments.pages.page_cache import BLOCK_BYTES, MIN_PAGES
 from miniredis.keyspace.segments.segment import LOCATION, record_of, slot_of
-from miniredis.modules.search.ft.catalog import Catalog
+from simulation.index_books import leftover_of_indexes, totals_of_indexes
 from simulation.replica_books import totals_of_replication
 
 #: Only work in progress sets these.
@@ -27,7 +26,7 @@ def wrong_total(machine) -> str:
     """The first total that differs from its parts; empty if there is none.  It reads no file."""
     persistence = machine.service.persistence.persistence
     store, totals = persistence.checkpoints.store, [*_of_engine(machine.engine)]
-    totals += [*_of_pages(store), *_of_clients(machine.engine), *_of_indexes(machine.engine)]
+    totals += [*_of_pages(store), *_of_clients(machine.engine), *totals_of_indexes(machine.engine)]
     totals += totals_of_replication(machine)
     if (barrier := machine.engine.replying.reply_barrier) is not None and machine.is_primary:
         totals.append(("the confirmed part of its stream", barrier.committed, min(barrier.committed, machine.offset())))
@@ -55,23 +54,13 @@ def _of_engine(engine):
                 extents = [each for each in (part.extent() for part in value.parts()) if each is not None]
                 due = len(extents), sum(each.end - each.first for each in extents), sum(each.size for each in extents)
                 yield f"the stubs of {key}", (paging.stubs, paging.blocks, paging.size), due
+                yield f"the name in the errors of {key}", paging.key, key
 
 
 def _of_clients(engine):
     sessions = engine.clients.sessions.values()
     yield "the memory of clients", engine.clients.memory.total, sum(each.counted_bytes for each in sessions)
     yield "transactions that have ended", sum(each.queued_bytes for each in sessions if not each.queued), 0
-
-
-def _of_indexes(engine):
-    catalog = engine.parts.find(Catalog)
-    entries = list(catalog.entries.values()) if catalog else []
-    for entry in entries:
-        waiting = sum(size for key, size in entry.long_sizes.items() if key in entry.changed_keys)
-        yield "long documents that wait", entry.backlog, waiting
-        yield "the keys that a query awaits", entry.bulk_keys, min(entry.bulk_keys, len(entry.changed_keys))
-    if entries:
-        yield "indexes", catalog.memory.indexes, sum(entry.current_index.counted_bytes for entry in entries)
 
 
 def _pages_bytes(cache, head) -> int:
@@ -91,10 +80,20 @@ def _of_pages(store):
     cached = [block.listpack_bytes() + BLOCK_BYTES for blocks in cache._cached.values() for block in blocks]
     yield "the cache of pages", cache.cached_bytes, sum(cached)
     yield "unwritten pages", cache.unwritten_bytes, sum(each.memory for each in cache.unwritten.values())
+    yield "dropped pages in memory", sorted({*cache._cached, *cache._reads} - {*cache.addresses, *cache.unwritten}), []
+    slots = sorted([*store.segments, *store._free_slots])
+    yield "the slots of segments", slots, list(range(len(slots)))
     for _, backing in store.current():
         paged, keys = backing.paged, backing.paged.by_key.values()
         heads = [each.recorded for each in keys if each.recorded is not None]
         extents = [stub.extent() for head in heads for stub in head.stubs]
+        yield "keys without pages to measure", sorted(paged._unmeasured.keys() - paged.by_key.keys()), []
+        yield (
+            "patches beyond their bound",
+            sum(len(each.commands) > each.allowance for each in keys if each.commands),
+            0,
+        )
+        yield "changed keys with notes", [*filter(backing.recent.contains, backing._seen)], []
         yield "patches", paged.command_bytes, sum(len(each.commands or b"") for each in keys)
         yield "pages in use", paged.stored_bytes, sum(each.stored_bytes for each in keys)
         yield "the clean parts of changed keys", paged.clean_bytes, sum(each.clean_bytes for each in keys)
@@ -150,21 +149,6 @@ def check_values(machine) -> None:
                 value._check()
 
 
-def _of_idle_index(engine, entry) -> str:
-    index, database = entry.current_index, engine.keyspace.databases[0]
-    if index.needs_cleaning() or entry.cleaning is not None:
-        return "keeps the postings of many deleted documents"
-    if entry.changed_keys or entry.long_document is not None:
-        return "never indexes some changes"
-    if index.counted_bytes != index.memory():
-        return f"counts {index.counted_bytes} bytes for an index of {index.memory()}"
-    for key in [key for key in database.table.keys() if index.documents.find(key) is not None]:  # noqa: SIM118
-        deadline = entry.deadlines._keys.score(key) or inf
-        if engine.keyspace.now_ms < database.expiry(key) < deadline:
-            return f"has an index that does not know when {key} expires"
-    return ""
-
-
 def _stray_file(machine) -> str:
     """A base, increment or segment that the manifest does not list, or lists as replaced."""
     persistence = machine.service.persistence.persistence
@@ -188,9 +172,7 @@ def leftover(machine) -> str:
         return f"{machine} keeps segments for a snapshot that has ended"
     if any(backing._lent for backing in store.backings):
         return f"{machine} keeps values lent"
-    catalog = engine.parts.find(Catalog)
-    entries = catalog.entries.values() if catalog else ()
-    if left := next(filter(None, (_of_idle_index(engine, each) for each in entries)), ""):
+    if left := leftover_of_indexes(engine):
         return f"{machine} {left}"
     if store.cache.cached_bytes > store.cache.capacity and len(store.cache._cached) > MIN_PAGES:
         return f"{machine} keeps too many pages in its cache"

@@ -32,6 +32,10 @@ class Disk:
         self.usual_delay_s = self.delay_s = self.chance.choice([0.0002, 0.002, 0.01])
         #: The share of the reads that find their bytes in the page cache.
         self.cached_share = self.chance.choice([0, 0.5, 1])
+        #: Whether the system can tell what it has cached.  If not, each read of the server's thread takes `delay_s`.
+        self.shows_cache = True
+        #: The bytes that were read from segments, and the number of such reads that may have stopped the reactor.
+        self.read_bytes = self.blocking_reads = 0
         #: For a kind of call, the share that fails.
         self.failing: dict[str, float] = {}
         #: The number of calls that succeed before the failures begin.

@@ -57,6 +57,9 @@ class Spare:
     def require(self, holds: object, text: str) -> None:
         self.world.require(holds, f"{self.purpose} fails on {self}: {text}")
 
+    def bound(self, what: str, found: float, least: float, most: float) -> None:
+        self.require(least <= found <= most, f"{what}: {found:g}, not from {least:g} to {most:g}")
+
     # -- its process
 
     async def try_start(self, **settings) -> bool:

@@ -90,6 +90,7 @@ class SystemCalls:
         self._process, self._disk = process, process.machine.disk
         #: The files that are open for appending.  As on Linux, only a sync of that descriptor must report a failure.
         self._paths: dict[int, str] = {}
+        self._is_segment: dict[int, bool] = {}
         #: The files that it has created under a temporary name.
         self.temporary_paths: dict[str, None] = {}
 
@@ -132,6 +133,7 @@ class SystemCalls:
         is_new = flags & os.O_CREAT and not os.path.exists(path)
         descriptor = self._process.own(posix.open(path, flags, mode))
         self._paths[descriptor] = os.path.abspath(path) if flags & os.O_APPEND else ""
+        self._is_segment[descriptor] = ".seg.aof" in os.fsdecode(path)
         if is_new and re.search(r"^temp-|\.tmp$", os.path.basename(path)):
             self.temporary_paths[os.path.abspath(path)] = None
         if is_new:
@@ -184,13 +186,22 @@ class SystemCalls:
 
     def pread(self, descriptor: int, size: int, offset: int) -> bytes:
         self._begin("read")
-        return posix.pread(descriptor, size, offset)
+        process, data = self._process, posix.pread(descriptor, size, offset)
+        if self._is_segment.get(descriptor) and not process.world.is_observing:
+            self._disk.read_bytes += len(data)
+            self._disk.blocking_reads += not process.is_in_thread
+            process.spend(0 if process.is_in_thread or self._disk.shows_cache else self._disk.delay_s)
+        return data
 
     def preadv(self, descriptor: int, buffers, offset: int, flags: int = 0) -> int:
+        if flags and not self._disk.shows_cache:
+            raise os_error(errno.EOPNOTSUPP)
         if flags and self._disk.chance.random() >= self._disk.cached_share:
             raise os_error(errno.EAGAIN)
         self._begin("read")
-        return posix.preadv(descriptor, buffers, offset)
+        size = posix.preadv(descriptor, buffers, offset)
+        self._disk.read_bytes += size
+        return size
 
     def fsync(self, descriptor: int) -> None:
         with self._reported("sync", descriptor):

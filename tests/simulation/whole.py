@@ -94,7 +94,7 @@ async def _story(site, acts) -> None:
     world, chance = site.world, site.world.chance("story")
     await site.set_up()
     await _recover(site)
-    site.clients = clients_of(site)
+    site.clients = clients_of(site) if site.plan.aim.rounds else []
     for coroutine in [_supervise(site), *[client.run() for client in site.clients]]:
         world.spawn(coroutine)
     possible = operations_of(site) + [each for module in ORDEALS for each in module.ordeals_of(site)]
