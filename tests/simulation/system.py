@@ -200,7 +200,7 @@ class SystemCalls:
             raise os_error(errno.EAGAIN)
         self._begin("read")
         size = posix.preadv(descriptor, buffers, offset)
-        self._disk.read_bytes += size
+        self._disk.read_bytes += size if self._is_segment.get(descriptor) else 0
         return size
 
     def fsync(self, descriptor: int) -> None:

@@ -7,7 +7,7 @@ from miniredis.modules.search.ft.catalog import Catalog
 from simulation.books import leftover
 from simulation.index_books import totals_of_indexes
 from simulation.plan import USERS
-from simulation.rehearsals.folders import damage, start_cold, start_empty, table_of
+from simulation.rehearsals.folders import damage, start_empty, table_of
 from simulation.rehearsals.indexes import CREATE, Library
 from simulation.wire import Error, fields_of
 
@@ -107,7 +107,8 @@ async def change_documents(spare) -> None:
         name, burst = chance.choice(list(INDEXES)), [_change(chance) for _ in range(12)]
         burst[:0] = ["DEBUG SET-ACTIVE-EXPIRE 0", *[_whole(chance, key) for key in chance.sample(KEYS, 3)]]
         at = chance.randrange(4, 12)
-        burst[at:at] = {
+        essays = [["HSET", key, "t", f"{ESSAY} red"] for key in chance.sample(KEYS[:15], chance.choice([0, 0, 2]))]
+        burst[at:at] = essays + {
             "alter": [f"FT.ALTER {name} SCHEMA ADD g TAG"],
             "create": [f"FT.DROPINDEX {name}", f"FT.CREATE {name} {INDEXES[name][0]}"],
             "swap": ["SWAPDB 0 1", _whole(chance, "a:0"), "SWAPDB 1 0", "SELECT 1", "FLUSHDB", "SELECT 0"],
@@ -263,11 +264,36 @@ async def share_slices(spare) -> None:
     await library.end()
 
 
+async def expire_on_time(spare) -> None:
+    """A query and EXISTS agree in each millisecond."""
+    await _start_library(spare, 2)
+    spare.machine.step_s, client = 2e-6, await spare.connect("DEBUG SET-ACTIVE-EXPIRE 0")
+    for command in ("PEXPIRE own:0 6", "HPEXPIRE own:1 6 FIELDS 1 t"):
+        await client.ask([command])
+        for _ in range(20):
+            *_, ([total], *exist) = await client.ask(
+                ["MULTI", "FT.SEARCH own red|green LIMIT 0 0", "HEXISTS own:0 t", "HEXISTS own:1 t", "EXEC"]
+            )
+            spare.require(total == sum(exist), f"a query finds {total} of {exist} after {command}")
+
+
+async def delete_beside_backlog(spare) -> None:
+    """A deleted document frees its memory at once, although many keys wait.  Eviction would go too far otherwise."""
+    library = await _start_library(spare, 100)
+    other = await spare.connect()
+    await spare.order(["DEL", *library.forget(*range(2, 100))])
+    await other.ask([["DEL", *library.forget(0)]])
+    entry = library.entry()
+    spare.require(entry.changed_keys and entry.current_index.documents.find(b"own:0") is None, "a deletion waits")
+    await spare.until(lambda: not leftover(spare.machine), "an index needs a query to catch up")
+    await library.end()
+
+
 async def mend_documents(spare) -> None:
     """A saved index drops damaged documents too.  Each way to replace such a key ends its part of the problem."""
     await start_empty(spare)
     await spare.order(CREATE, *[f"HSET own:{at} t red" for at in range(8)], "SAVE")
-    await start_cold(spare)
+    await spare.checkpoint()
     for at in range(3):
         damage(spare, spare.store().backings[0].address_of(table_of(spare), b"own:%d" % at))
     spare.kill()
@@ -281,3 +307,4 @@ async def mend_documents(spare) -> None:
 
 
 REHEARSALS = [change_documents, avoid_indexing, wait_for_long_documents, wait_for_query, share_slices, mend_documents]
+REHEARSALS += [expire_on_time, delete_beside_backlog]

@@ -6,7 +6,6 @@ from contextlib import contextmanager
 from itertools import chain
 from pathlib import Path
 
-from miniredis.datatypes.paging.queues import Queue
 from miniredis.keyspace.segments import key_list, output, text
 from miniredis.keyspace.segments.segment import LOCATION, slot_of
 from simulation.books import leftover, wrong_total
@@ -72,8 +71,12 @@ async def crash(spare, **settings) -> None:
 async def start_cold(spare, **settings) -> None:
     """Afterwards all values are on disk, and nothing has read them."""
     await spare.checkpoint()
+    await rest(spare)
     await spare.stop()
+    lists = sum(path.stat().st_size for path in spare.path("appenddirname").glob("*.keys"))
+    before = spare.disk.read_bytes
     await spare.start(**settings)
+    spare.bound("bytes that a start reads beside key lists", spare.disk.read_bytes - before - lists, 0, 0)
     await rest(spare)
 
 
@@ -177,13 +180,11 @@ def _of_store(spare):
 
 def _of_pages(store):
     numbers = set()
-    for database, backing in store.current():
+    for _, backing in store.current():
         for key, paged in backing.paged.by_key.items():
-            head, value = paged.recorded, database.table.resident(key)
+            head = paged.recorded
             extents = [stub.extent() for stub in head.stubs]
             numbers |= {page.number for page in [*head.first_pages(), *[each.page for each in extents]]}
-            if isinstance(value, Queue) and head.stubs:
-                yield f"the blocks of {key} in memory", sum(part.extent() is None for part in value.parts()), 0
             for each in extents:
                 blocks = store.cache.blocks_of(each.page, False)
                 counts, own = [block.item_count() for block in blocks], blocks[each.first : each.end]

@@ -102,6 +102,8 @@ async def consume_queues(spare) -> None:
                     await spare.world.sleep(0.01)
         spare.bound(f"waits for the disk in {way}", costs["blocking_reads"] + costs["disk_delayed_reads"], 0, 0)
         spare.bound(f"bytes read for {way}", costs["read_bytes"] / (126 * ITEM_BYTES), 0.7, 1.5)
+        if "POP" in way or "TRIM" in way:
+            spare.bound("the room that pops free", -costs["disk_data_bytes"] / (126 * ITEM_BYTES), 0.9, 1.2)
         spare.bound(f"pages that wait for {way}", len(spare.store().cache._reads), 1, 3)
 
 
@@ -208,7 +210,8 @@ async def name_damage(spare) -> None:
     place = spare.chance.randrange(2, len(stubs) - 2)
     first, end = (sum(each.item_count() for each in stubs[:at]) for at in (place, place + 1))
     spare.disk.failing = {"read": 1}
-    await spare.expect((f"LTRIM k {first + 1} -1", ERR), (f"LTRIM k 0 {first}", ERR), ("XLEN s", ERR))
+    replies = await spare.expect(("XLEN s", ERR), (f"LTRIM k {first + 1} -1", ERR), (f"LTRIM k 0 {first}", ERR))
+    spare.require(all(each.endswith(b"Input/output error") for each in replies), f"it answers {replies}")
     await spare.until(lambda: spare.has_problem("failed_reads"), "it lists no failed reads", 1)
     spare.disk.heal()
     spare.bound("failed reads in INFO", number(spare, "cold_errors"), 3, 3)

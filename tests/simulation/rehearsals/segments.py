@@ -109,10 +109,53 @@ async def lose_segment(spare) -> None:
     """The server notices that another program has deleted a segment, and stores its keys again."""
     await start_filled(spare, **spare.chance.choice([UNLIMITED, {}, {}]))
     await start_cold(spare)
-    spare.chance.choice(segment_files(spare)).unlink()
-    await spare.until(lambda: all(path.exists() for path in spare.listed_files()), "a deleted segment stays missing")
+    for lost in ([spare.chance.choice(segment_files(spare))], spare.path("appenddirname").glob("*.aof")):
+        for path in list(lost):
+            path.unlink()
+        await spare.order("INCR n")
+        await spare.until(lambda: all(path.exists() for path in spare.listed_files()), "a deleted file stays missing")
+        await rest(spare)
+        spare.require(spare.machine.warnings, "it hides the loss of a file")
+        await crash(spare)
+    await spare.order("MOVE k0 1")
+    await spare.checkpoint()
+    await spare.stop()
+    spare.machine.plan_lines.append("databases 1")
+    is_refused = not await spare.try_start() and "database 1" in spare.log()
+    spare.require(is_refused, f"it starts without a database of its segments: {spare.log()[-200:]}")
+
+
+async def fill_disk_with_jobs(spare) -> None:
+    """Producers are refused before the disk is full.  If another program fills it, deletions still free room."""
+    await start_empty(spare, hot_memory=200_000)
+    disk, job, reserve = spare.disk, bytes(20_000), spare.manifest().with_suffix(".reserve")
+    disk.capacity, producer, accepted = 3_000_000, await spare.connect(), 0
+    await spare.order("SET n 1")
+    await rest(spare, 2)
+    await spare.expect(
+        (["SET", "large", bytes(1_600_000)], Error(b"OOM command not allowed when the disk is full for"))
+    )
+    while not isinstance(reply := (await producer.ask([["RPUSH", "jobs", job]], (b"OOM",)))[0], Error):
+        accepted += 1
+    spare.require(b"reserve for consumers" in reply, f"a producer gets {reply}")
+    spare.bound("the jobs that fit", accepted, 30, 60)
     await rest(spare)
-    spare.require(spare.machine.warnings, "it hides the loss of a segment")
+    spare.bound("the reserve", reserve.stat().st_size, 250_000, 900_000)
+    await spare.order(*[["SET", "result", job]] * 100)  # more than is free, so checkpoints must shorten the log
+    spare.require(disk.refused_s < 0 and spare.figure("disk_full") == "0", "the log of the workers fills the disk")
+    await rest(spare)
+    disk.capacity = disk.used_bytes()
+    await spare.order(["SET", "result", job])
+    await rest(spare, 70)
+    is_reported = spare.figure("disk_full") == "1" and b"No space left" in spare.machine.peek("INFO problems")
+    spare.require(is_reported and not reserve.exists(), "it hides a full disk, or keeps its reserve")
+    full = Error(b"OOM command not allowed when the disk is full.")
+    await spare.expect(("SET late x", full), ("LMOVE jobs active LEFT RIGHT", job), ("DEL jobs", 1))
+    await spare.until(lambda: segment_bytes(spare) < 200_000, "a deletion frees no room on a full disk", 5)
+    disk.heal()
+    await spare.until(lambda: reserve.exists() and spare.figure("disk_full") == "0", "the disk stays full", 5)
+    await rest(spare)
+    await spare.expect(("SET late x", OK))
     await crash(spare)
 
 
@@ -220,6 +263,7 @@ async def load_large_snapshot(spare) -> None:
     machine.on_turn.append(note_size)
     await start_from_snapshot(spare, hot_memory=200_000)
     machine.on_turn.clear()
+    spare.bound("the part that the load has moved to disk", segment_bytes(spare), 2_000_000, 3_300_000)
     spare.bound("values in memory during a load", max(sizes), 0, 1_300_000)
     await rest(spare)
     spare.bound("the base after the load", spare.listed_files()[0].stat().st_size, 0, 5000)
@@ -227,4 +271,4 @@ async def load_large_snapshot(spare) -> None:
 
 
 REHEARSALS = [churn_keys, write_when_due, hold_files, lose_segment, merge_damage, fail_checkpoints, shrink_keys]
-REHEARSALS += [close_folder, load_large_snapshot]
+REHEARSALS += [fill_disk_with_jobs, close_folder, load_large_snapshot]
