@@ -87,6 +87,7 @@ class Cooling(Rule):
 
 def pytest_configure():
     pytest.MonkeyPatch().setattr("miniredis.keyspace.segments.pages.paged_keys.READ_BYTES", 0)
+    pytest.MonkeyPatch().setattr("miniredis.datatypes.streams.pending_pages.PAGE_ROWS", 2)
     create = MemoryServer.__init__
 
     def create_with_segments(self, *arguments, **keywords):

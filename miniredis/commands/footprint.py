@@ -74,6 +74,7 @@ class Footprint:
         *,
         reads_value: CallTest = always,
         first_item: FirstItem | None = None,
+        first_pending: Callable[[list[bytes]], tuple[bytes, int]] | None = None,
         key_flags: Callable[[list[bytes]], list[str]] | None = None,
         reads_other_keys: bool = False,
         writes_other_keys: bool = False,
@@ -94,6 +95,8 @@ class Footprint:
         self.reads_value = reads_value
         #: Where it begins in a list or a stream.  That page is read from the disk while other clients are served.
         self.first_item = first_item
+        #: Likewise the group and the ID of the first pending entry that it needs.
+        self.first_pending = first_pending
         #: The flags of its keys, if they depend on its options.
         self.key_flags = key_flags
 

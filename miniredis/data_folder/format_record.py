@@ -1,4 +1,4 @@
-"""The record that says which format wrote some files, and which features a reader must know: `6 segments`.
+"""The record that says which format wrote some files, and which features a reader must know: `7 segments`.
 
 A reader refuses the files if it does not know a feature, whatever the number is.  The number selects the steps of an
 upgrade.  So a change that an older reader would misread needs a name in FEATURES, and that name must be in the record
@@ -23,10 +23,12 @@ from typing import Final, NamedTuple
 
 from miniredis.data_folder.disk import Disk
 
-FORMAT: Final = 6
+FORMAT: Final = 7
 #: The base has no keys, and the first increments have one record for each, pages and retimings.
 SEGMENTS: Final = "segments"
-FEATURES: Final = frozenset({SEGMENTS})
+#: Some segments have pages with the pending entries of a stream.
+PENDING_PAGES: Final = "pending-pages"
+FEATURES: Final = frozenset({SEGMENTS, PENDING_PAGES})
 RECORD_LINE: Final = b"#FORMAT:"
 AUX_FIELD: Final = b"miniredis-format"
 #: The first line that a server of a release without records has logged, in any log-format.  It must begin the message:

@@ -1,7 +1,7 @@
 """Write one large value in steps, as RDB data or as commands, for a snapshot, a checkpoint or a slot migration.
 
 Collections are frozen (datatypes/frozen.py), so commands may change them between the steps.  A long bitmap, and a
-stream with many pending entries, must not change while `is_live` is set.  This module only cuts a value
+stream with many pending entries in memory, must not change while `is_live` is set.  This module only cuts a value
 into parts, which the codecs encode; the order of members and the compression of long strings may differ from theirs.
 """
 
@@ -267,11 +267,23 @@ class _Stream(_Queue):
     def __init__(self, value: StreamValue, code: int, held: HeldBytes) -> None:
         super().__init__(value, held)
         self._code: int = code
-        entries = sum([group.pending.size() + len(group.consumers) for group in value.groups.values()])
+        entries = sum([group.hot().size() + len(group.consumers) for group in value.groups.values()])
         self.is_live = entries + (0 if value.producers is None else value.producers.count()) > MAX_COPIED_ENTRIES
         self._rest: StreamValue = value if self.is_live else value.without_entries()
 
+    def _freeze(self) -> Iterator[None]:
+        """Writers need not wait for the pending entries on disk, since a copy shares their pages."""
+        if self.is_live and self._rest.has_cold_pending():
+            twin = StreamValue(self._rest.limits)
+            yield from self._rest.copy_without_entries(twin)
+            self._rest, self.is_live = twin, False
+
     def save(self, sink: RdbSink) -> Iterator[None]:
+        yield from self._freeze()
+        if not self.is_live:
+            yield from self._save_nodes(sink)
+            yield from stream_codec.save_rest(self._rest, sink, self._code)
+            return
         # What follows the entries is encoded first, so that writers wait only for that.
         rest, chunks = RdbSink(sink.compress), DeflatedText()
         for _ in stream_codec.save_rest(self._rest, rest, self._code):
@@ -280,17 +292,21 @@ class _Stream(_Queue):
                 yield
         chunks.append(rest.take())
         self.is_live = False
+        yield from self._save_nodes(sink)
+        for chunk in chunks.pieces():
+            sink.write_bytes(chunk)
+            yield
+
+    def _save_nodes(self, sink: RdbSink) -> Iterator[None]:
         sink.write_length(self._block_count)
         steps = StepSink(sink)
         for block in self._blocks():
             if isinstance(block, StreamBlock):
                 stream_codec.save_node(block, steps)
             yield from steps.pass_on()
-        for chunk in chunks.pieces():
-            sink.write_bytes(chunk)
-            yield
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
+        yield from self._freeze()
         yield from self._replay_entries(key, sink)
         yield from stream_codec.replay_rest(key, self._rest, sink)
 
@@ -305,6 +321,7 @@ class _Stream(_Queue):
 
     def _restore_and_fill(self, key: bytes, version: int, sink: CommandSink) -> Iterator[None]:
         """No command sets the times of a consumer, or makes a deleted entry pending; so RESTORE brings the groups."""
+        yield from self._freeze()
         payload = RdbSink(compress=False)
         payload.write_byte(self._code)
         yield from stream_codec.save_emptied(self._rest, payload, self._code)

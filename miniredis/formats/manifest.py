@@ -18,6 +18,7 @@ from typing import Final
 
 from miniredis.data_folder import names
 from miniredis.data_folder.format_record import (
+    PENDING_PAGES,
     RECORD_LINE,
     SEGMENTS,
     FormatRecord,
@@ -50,6 +51,8 @@ class ManifestEntry:
         self.sequence: int = sequence
         self.kind: bytes = kind
         self.size: int = size  # the file has at least this many bytes; -1: unknown
+        #: Whether a segment may need this feature.  The text of a manifest says that only of all segments together.
+        self.has_pending_pages: bool = False
 
     def format(self) -> bytes:
         return b"file %b seq %d type %b\n" % (
@@ -81,7 +84,10 @@ class Manifest:
 
     def record_format(self) -> None:
         """Say that this release writes the log, and which features its files have."""
-        self.record = FormatRecord(features=frozenset([SEGMENTS] if self.segments else []))
+        features = [SEGMENTS] if self.segments else []
+        if any(entry.has_pending_pages for entry in self.segments):
+            features.append(PENDING_PAGES)
+        self.record = FormatRecord(features=frozenset(features))
 
     def files(self) -> list[ManifestEntry]:
         """The files to load, in order."""
@@ -197,6 +203,8 @@ def parse_manifest(text: bytes, verify: bool = True) -> Manifest:
             highest = entry.sequence
             is_segment = not manifest.increments and entry.name.endswith((SEGMENT_SUFFIX, SWAPS_SUFFIX))
             (manifest.segments if is_segment else manifest.increments).append(entry)
+    for entry in manifest.segments:
+        entry.has_pending_pages = manifest.record is not None and PENDING_PAGES in manifest.record.features
     return manifest
 
 

@@ -65,7 +65,8 @@ ALL_HOT = """
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
     dispatch.postponing.* modules.search.index.scope modules.search.index.waiting_vectors replication.* server.*
     keyspace.segments.* keyspace.snapshot_forms keyspace.view persistence.checkpoints.gate persistence.checkpoints.room
-    datatypes.paging.* datatypes.lists.paged_list
+    datatypes.paging.* datatypes.lists.paged_list datatypes.streams.cold_pending datatypes.streams.pending_pages
+    formats.codecs.long_pending
     keyspace.slot_form keyspace.slot_view keyspace.write_record cluster.migration.slot_stream
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 

@@ -10,7 +10,7 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import DELETE_KEY
 from miniredis.commands.streams.stream_arguments import NumberedIds, read_stream, write_stream
 from miniredis.datatypes.streams.stream_groups import ConsumerGroup
-from miniredis.datatypes.streams.streams import DROP_REFERENCES, WHEN_ACKNOWLEDGED, StreamValue
+from miniredis.datatypes.streams.streams import DROP_REFERENCES, KEEP_REFERENCES, WHEN_ACKNOWLEDGED, StreamValue
 from miniredis.keyspace.effects import NOTIFY_STREAM
 
 group = CommandGroup("stream")
@@ -78,7 +78,10 @@ def xdelex(ctx: Context, argv: list[bytes]) -> object:
     if stream is None:
         return [NOT_FOUND] * len(ids.arguments)
     deletion = Deletion(stream, ids.references)
-    replies = stream.delete_all(ids.parse(), deletion.delete)
+    entry_ids = ids.parse()
+    if ids.references > KEEP_REFERENCES:
+        stream.prepare_references(entry_ids)
+    replies = stream.delete_all(entry_ids, deletion.delete)
     deletion.notify(ctx, argv[1])
     return replies
 
@@ -99,6 +102,11 @@ def xackdel(ctx: Context, argv: list[bytes]) -> object:
     if stream is None or found is None:
         return [NOT_FOUND] * len(ids.arguments)
     deletion = Deletion(stream, ids.references)
-    replies = stream.delete_all(ids.parse(), partial(deletion.acknowledge, found))
+    entry_ids = ids.parse()
+    if ids.references > KEEP_REFERENCES:
+        stream.prepare_references(entry_ids)
+    else:
+        found.prepare(entry_ids)
+    replies = stream.delete_all(entry_ids, partial(deletion.acknowledge, found))
     deletion.notify(ctx, argv[1])
     return replies

@@ -213,6 +213,7 @@ group.help("XGROUP", since="5.0.0")
     summary="Acknowledges pending entries of a group and returns their number.",
     syntax="key group id [id ...]",
     reply="int",
+    footprint=Footprint(first_pending=lambda argv: (argv[2], parse_strict_id(argv[3]))),
 )
 def xack(ctx: Context, argv: list[bytes]) -> object:
     stream = read_stream(ctx, argv[1])
@@ -220,6 +221,7 @@ def xack(ctx: Context, argv: list[bytes]) -> object:
     if found is None:
         return 0
     ids = [parse_strict_id(argv[index]) for index in range(3, len(argv))]
+    found.prepare(ids)
     acknowledged = 0
     for entry_id in ids:
         if found.acknowledge(entry_id):
@@ -359,8 +361,8 @@ def deliveries_after(pending: Pending, just_id: bool) -> int:
 
 def drop_pending(ctx: Context, argv: list[bytes], found: ConsumerGroup, pending: Pending) -> None:
     """Remove an entry that was deleted from the stream from the pending lists."""
-    ctx.changed_quietly(argv[1], 1)
     found.acknowledge(pending.id)
+    ctx.changed_quietly(argv[1], 1)
     ctx.replay_as([b"XACK", argv[1], argv[2], format_id(pending.id)])
 
 
@@ -390,7 +392,10 @@ def take_over(
     "[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
     reply="entries; justid: texts",
     tips="nondeterministic_output",
-    footprint=Footprint(first_item=lambda argv, key, value: parse_strict_id(argv[5])),
+    footprint=Footprint(
+        first_item=lambda argv, key, value: parse_strict_id(argv[5]),
+        first_pending=lambda argv: (argv[2], parse_strict_id(argv[5])),
+    ),
 )
 def xclaim(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -408,6 +413,7 @@ def xclaim(ctx: Context, argv: list[bytes]) -> object:
         first_option += 1
     claim = Claim(ctx, argv, first_option)
     entries = [stream.get(entry_id) for entry_id in ids]  # all reads precede the first change
+    found.prepare(ids)
     ctx.replay_nothing()
     moved = claim.last_id > found.last_id
     if moved:
@@ -454,6 +460,7 @@ def xclaim(ctx: Context, argv: list[bytes]) -> object:
     syntax="key group consumer min-idle-time:string start:string [COUNT count] [JUSTID]",
     reply="claimed; justid: claimed-ids",
     tips="nondeterministic_output",
+    footprint=Footprint(first_pending=lambda argv: (argv[2], parse_start(argv[5]))),
 )
 def xautoclaim(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -479,6 +486,8 @@ def xautoclaim(ctx: Context, argv: list[bytes]) -> object:
     stream = as_stream(ctx, key, value)
     found = existing_group(stream, key, argv[2])
     assert stream is not None
+    # One more than may be examined: its ID is the cursor for the next call.
+    candidates = found.pending.range(start, MAX_ID, count * ATTEMPTS_FACTOR + 1)
     ctx.replay_nothing()
     consumer = active_consumer(ctx, key, argv[2], found, argv[3])
     now_ms = ctx.now_ms
@@ -486,8 +495,6 @@ def xautoclaim(ctx: Context, argv: list[bytes]) -> object:
     deleted: list[object] = []
     left = count
     cursor = 0
-    # One more than may be examined: its ID is the cursor for the next call.
-    candidates = found.pending.range(start, MAX_ID, count * ATTEMPTS_FACTOR + 1)
     for place in range(len(candidates)):
         pending = candidates[place]
         if left == 0 or place == count * ATTEMPTS_FACTOR:
@@ -581,6 +588,7 @@ def xnack(ctx: Context, argv: list[bytes]) -> object:
     assert stream is not None
     release = Release(argv)
     forced = {each for each in release.ids if stream.get(each) is not None} if release.force else set[int]()
+    found.prepare(release.ids)
     released = 0
     for entry_id in release.ids:
         pending = found.pending.get(entry_id)

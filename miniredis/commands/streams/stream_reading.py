@@ -28,6 +28,7 @@ from miniredis.datatypes.streams.stream_blocks import StreamEntry
 from miniredis.datatypes.streams.stream_groups import Consumer, ConsumerGroup, Pending
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.datatypes.table import UnreadableValue
 from miniredis.resp.errors import (
     ReplyError,
     error,
@@ -42,8 +43,6 @@ group = CommandGroup("stream")
 STREAM_KEYS_1: Final = "kw:STREAMS@1>range:last-1/step1/limit2[RO+access]"
 STREAM_KEYS_4: Final = "kw:STREAMS@4>range:last-1/step1/limit2[RO+access]"
 NEW: Final = MAX_ID  # the ID `>`
-#: The number of idle entries in one lookup.
-BATCH: Final = 64
 #: The shortest time after which a blocked client looks for idle entries again.
 SHORTEST_WAIT_MS: Final = 10
 
@@ -340,6 +339,8 @@ class Reading:
             self._claim(ctx, key, stream, found, consumer, reply)
         unread = _unread(stream, found, reply.room()) if unread is None else unread[: reply.room()]
         if unread:
+            if found.cold is not None:  # after XGROUP SETID, these entries may be pending already
+                found.prepare([entry.id for entry in unread])
             self._give(ctx, key, stream, found, consumer, reply.add(unread, self.min_idle_ms >= 0))
 
     def _history(
@@ -354,8 +355,8 @@ class Reading:
             if entry is None:
                 reply.add_missing(pending.id)
             else:
-                reply.add([entry], with_deliveries=False)
                 found.give_again(pending, ctx.now_ms)
+                reply.add([entry], with_deliveries=False)
                 ctx.changed_quietly(key, 0)  # as in Redis, this delivery is not replayed
 
     # Claiming entries that other consumers have not acknowledged in time.
@@ -375,14 +376,11 @@ class Reading:
                 released.append(found.released[entry_id])
         for pending in released:
             self._take_over(ctx, key, stream, found, pending, consumer, reply)
-        after = -1
-        while reply.room() > 0:
-            batch = found.longest_idle(after, limit, BATCH)
-            if not batch:
-                break
-            after = batch[-1].age_key
-            for pending in batch:
+        if reply.room() > 0:
+            for pending in found.idle_entries(limit):
                 self._take_over(ctx, key, stream, found, pending, consumer, reply)
+                if reply.room() == 0:
+                    break
 
     def _take_over(
         self, ctx: Context, key: bytes, stream: StreamValue, found: ConsumerGroup, pending: Pending, consumer: Consumer,
@@ -394,10 +392,11 @@ class Reading:
         if entry is None:
             return
         now_ms = ctx.now_ms
-        reply.add_claimed(entry, now_ms - pending.delivered_ms, pending.deliveries)
-        ctx.changed_quietly(key, 1)
+        deliveries = pending.deliveries
         pending.count_delivery()
         found.give(pending.id, consumer, now_ms, pending.deliveries)
+        reply.add_claimed(entry, now_ms - pending.delivered_ms, deliveries)
+        ctx.changed_quietly(key, 1)
         consumer.active_ms = now_ms
         replay_claim(ctx, key, self.group_name, found, self.consumer_name, pending.id, now_ms, pending.deliveries)
 
@@ -452,12 +451,12 @@ def _unread(stream: StreamValue, found: ConsumerGroup, count: int) -> list[Strea
 
 def first_living(stream: StreamValue, found: ConsumerGroup, limit: int) -> Pending | None:
     """The pending entry with the longest idle time that still exists in the stream."""
-    after = -1
-    while batch := found.longest_idle(after, limit, BATCH):
-        for pending in batch:
+    try:
+        for pending in found.idle_entries(limit):
             if stream.may_have(pending.id):
                 return pending
-        after = batch[-1].age_key
+    except UnreadableValue:
+        pass  # the client gets the error when it tries to claim these entries
     return None
 
 

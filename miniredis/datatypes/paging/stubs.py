@@ -20,6 +20,10 @@ class PageSource:
         #: The numbers of the pages that nothing refers to any more.
         self.dropped: list[int] = []
 
+    def add_bytes(self, letter: bytes, parts: list[bytes]) -> Page:
+        """A new page, which stays in memory until it is written."""
+        raise NotImplementedError
+
     def blocks_of(self, page: Page, keeps: bool) -> list[QueueBlock] | None:
         """All blocks of a page, which must not be changed; None if they cannot be read.  `keeps`: cache them."""
         raise NotImplementedError
@@ -48,7 +52,7 @@ class Page:
         #: -1 until `PageCache.disk_bytes` has looked it up.
         self.disk_bytes: int = -1
         self.is_read_ahead = False
-        #: Whether it has so many pending entries that it is read in pieces.
+        #: Whether it has the groups of a stream, and is so long that it is read in pieces.
         self.is_long = False
 
     def __del__(self) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from miniredis.native import from_native
@@ -12,6 +12,8 @@ CHUNK: Final = 256  # a chunk is split when it has more than twice this number o
 #: The memory in Python of a key, and of each integer of its row.
 KEY_BYTES: Final = 80
 INTEGER_BYTES: Final = 18
+#: The rows of one step of a pass over a map.
+BATCH: Final = 256
 
 Row = tuple[int, ...]
 
@@ -122,3 +124,13 @@ IS_COMPACT: Final[bool] = IdMap is not IdMapInPython
 id_map_put: Final[Callable[[object, int, object], Row | None]] = IdMap.put
 id_map_remove: Final[Callable[[object, int], Row | None]] = IdMap.remove
 id_map_growth: Final[Callable[[object], int]] = IdMap.growth
+
+
+def row_batches(rows: Any, start: int, end: int) -> Iterator[list[Row]]:
+    """The rows of a map from `start` to `end`, each after its key, some hundred at a time."""
+    while start <= end:
+        batch: list[Row] = rows.range(start, end, BATCH)
+        if not batch:
+            break
+        yield batch
+        start = batch[-1][0] + 1

@@ -8,7 +8,7 @@ datatypes/paging.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
@@ -19,7 +19,7 @@ from miniredis.datatypes.paging.queues import Paging, Queue, is_one_large_block,
 from miniredis.datatypes.paging.stubs import Extent, QueueBlock
 from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamEntry, StreamStub
 from miniredis.datatypes.streams.stream_entries import EncodeEntries
-from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, ConsumerGroup, Tally
+from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, ConsumerGroup, PendingLoader, Tally
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, make_id, radix_tree_nodes
 from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.table import UnavailableValue, UnreadableValue
@@ -109,16 +109,22 @@ class StreamValue(Queue):
     def without_entries(self) -> StreamValue:
         """A copy of the length, the IDs, the groups and the producers."""
         twin = StreamValue(self.limits)
+        for _ in self.copy_without_entries(twin):
+            pass
+        return twin
+
+    def copy_without_entries(self, twin: StreamValue) -> Iterator[None]:
+        """As `without_entries`, in steps.  Writers must wait meanwhile."""
         twin._length = self._length
         twin.first_id = self.first_id
         twin.last_id = self.last_id
         twin.max_deleted_id = self.max_deleted_id
         twin.entries_added = self.entries_added
         for name, group in self.groups.items():
-            twin.add_group(name, group.copy())
+            twin.add_group(name, ConsumerGroup(group.last_id, group.entries_read))
+            yield from group.copy_to(twin.groups[name])
         if self.producers is not None:
             twin.producers = self.producers.copy()
-        return twin
 
     def memory(self) -> int:
         blocks = self._blocks
@@ -148,6 +154,7 @@ class StreamValue(Queue):
         tally = self._tally or Tally()
         self._tally = group.tally = tally
         tally.bytes += len(name) + group.memory()
+        tally.paged_bytes += group.paged_bytes()
         self.groups[name] = group
 
     def remove_group(self, name: bytes) -> bool:
@@ -156,6 +163,7 @@ class StreamValue(Queue):
             return False
         assert self._tally is not None
         self._tally.bytes -= len(name) + group.memory()
+        self._tally.paged_bytes -= group.paged_bytes()
         group.tally = None
         return True
 
@@ -358,6 +366,45 @@ class StreamValue(Queue):
                 if place >= 0 and entry_id <= self._blocks.at(place).last_id:
                     self._thaw(place, entry_id)
 
+    # Pending entries on disk.
+
+    def has_cold_pending(self) -> bool:
+        return self._tally is not None and self._tally.paged_bytes > 0
+
+    def paged_bytes(self) -> int:
+        return super().paged_bytes() + (0 if self._tally is None else self._tally.paged_bytes)
+
+    def note_own_key(self, key: bytes) -> None:
+        super().note_own_key(key)
+        if self.has_cold_pending():
+            for group in self.groups.values():
+                if group.cold is not None:
+                    group.cold.key = key
+
+    def thaw_all(self) -> None:
+        for group in self.groups.values():
+            group.thaw_all()
+        super().thaw_all()
+
+    def pending_extent(self, name: bytes, entry_id: int) -> Extent | None:
+        """The page that a group needs to look this entry up."""
+        group = self.groups.get(name)
+        if group is None or group.cold is None:
+            return None
+        around = group.cold.range_around(entry_id)
+        return None if around is None or group.hot().get(entry_id) is not None else around.stub.stored
+
+    def prepare_references(self, entry_ids: list[int]) -> None:
+        """After this, `is_referenced` and `drop_references` cannot fail for these IDs."""
+        if self.has_cold_pending():
+            for group in self.groups.values():
+                group.prepare(entry_ids)
+
+    def load_pending_with(self, new_loader: Callable[[], PendingLoader] | None) -> None:
+        """For a stream that is being loaded.  It has no effect before the first group."""
+        if self._tally is not None:
+            self._tally.new_loader = new_loader
+
     # Reading.
 
     def range(self, start: int, end: int, count: int = EVERYTHING) -> list[StreamEntry]:
@@ -527,15 +574,18 @@ class StreamValue(Queue):
             block = self._blocks.at(place)
             if (by_length and self._length <= border) or block.master_id > last_id:
                 break
-            if isinstance(block, StreamStub):
-                try:
+            try:
+                if isinstance(block, StreamStub):
                     place = self._thaw_deletable(place, last_id, references)
-                except UnreadableValue:
-                    if gone == 0:
-                        raise
-                    trim.approximate = stop = True
-                continue
-            if limit > 0 and gone + block.count > limit:
+                    continue
+                if limit > 0 and gone + block.count > limit:
+                    break
+                if self.has_cold_pending():
+                    self.prepare_references([each for each, _ in block.living() if by_length or each < border])
+            except UnreadableValue:
+                if gone == 0:
+                    raise
+                trim.approximate = True
                 break
             for entry_id, offset in block.living():
                 stop = self._length <= border if by_length else entry_id >= border
@@ -721,6 +771,9 @@ class StreamValue(Queue):
         for group in self.groups.values():
             group._check()
         sizes = [len(name) + group.memory() for name, group in self.groups.items()]
+        assert (
+            sum([group.paged_bytes() for group in self.groups.values()]) == self.paged_bytes() - super().paged_bytes()
+        )
         assert sum(sizes) == (0 if self._tally is None else self._tally.bytes)
         if self.producers is not None:
             self.producers._check()

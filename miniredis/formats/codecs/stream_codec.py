@@ -8,6 +8,8 @@ NODE --(no node left)--> HEAD --> GROUP --> PENDING... --> CONSUMERS --> CONSUME
 
 RELEASED, the pending entries without a consumer, exists since Redis 8.8.  Since Redis 8.6 the last group is followed by
 PRODUCERS --> PRODUCER --> MESSAGE... --> COUNTERS.
+
+A `PendingLoader` may take the rows of a long pending list.  JOIN then follows the last consumer.
 """
 
 from __future__ import annotations
@@ -18,12 +20,15 @@ from typing import Final, cast
 
 from miniredis.datatypes.flat_forms import SHORT_STREAM, FlatLoader, Opener
 from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.streams.id_maps import row_batches
+from miniredis.datatypes.streams.pending_pages import page_rows
 from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamEntry
 from miniredis.datatypes.streams.stream_entries import SAME_FIELDS
-from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, Consumer, ConsumerGroup
-from miniredis.datatypes.streams.stream_ids import SEQ_BITS, SEQ_MAX, format_id, make_id
+from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, Consumer, ConsumerGroup, Pending, PendingLoader
+from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, format_id, make_id
 from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.formats.codecs.long_pending import NOT_PENDING, add_unowned, consumers_with_ids
 from miniredis.formats.compact.listpack import ListpackReader, encode
 from miniredis.formats.compact.packed import BATCH
 from miniredis.formats.digest import digest_mix
@@ -155,20 +160,23 @@ def save_rest(value: StreamValue, sink: RdbSink, code: int) -> Iterator[None]:
     yield from _save_after_ids(value, sink, code)
 
 
-def save_emptied(value: StreamValue, sink: RdbSink, code: int) -> Iterator[None]:
-    """Write the stream without its entries and IDs, so that XADD can add the entries again."""
+def save_emptied(value: StreamValue, sink: RdbSink, code: int, with_cold: bool = True) -> Iterator[None]:
+    """Write the stream without its entries and IDs, so that XADD can add the entries again.
+
+    `with_cold`: also write the pending entries that are in pages.
+    """
     sink.write_length(0)  # nodes
     sink.write_length(0)  # entries
     for _ in range(3):
         _write_id(sink, 0)
-    yield from _save_after_ids(value, sink, code)
+    yield from _save_after_ids(value, sink, code, with_cold)
 
 
-def _save_after_ids(value: StreamValue, sink: RdbSink, code: int) -> Iterator[None]:
+def _save_after_ids(value: StreamValue, sink: RdbSink, code: int, with_cold: bool = True) -> Iterator[None]:
     sink.write_length(value.entries_added)
     sink.write_length(len(value.groups))
     for name, group in value.groups.items():
-        yield from _save_group(name, group, sink, code)
+        yield from _save_group(name, group, sink, code, with_cold)
     if code >= TYPE_LISTPACKS_4:
         _save_producers(value.producers_or_default(), sink)
 
@@ -195,13 +203,11 @@ def replay_rest(key: bytes, value: StreamValue, sink: CommandSink) -> Iterator[N
         sink.command([b"XGROUP", b"CREATE", key, name, format_id(group.last_id), b"ENTRIESREAD", read])
         for consumer in group.consumers.values():
             sink.command([b"XGROUP", b"CREATECONSUMER", key, name, consumer.name])
-            head = [b"XCLAIM", key, name, consumer.name, b"0"]
-            for batch in consumer.pending.batches():
-                for pending in consumer.pending.range(batch[0][0], batch[-1][0], len(batch)):
-                    time = b"%d" % pending.delivered_ms
-                    tail = [b"TIME", time, b"RETRYCOUNT", b"%d" % pending.deliveries, b"JUSTID", b"FORCE"]
-                    sink.command([*head, format_id(pending.id), *tail])
-                    yield
+        entries = group.pending
+        for batch in entries.batches():
+            for row in batch:
+                _replay_delivery(key, name, entries.entry_for(row), sink)
+                yield
         for pending in group.released.values():
             times = b"%d" % pending.deliveries
             released = format_id(pending.id)
@@ -213,6 +219,12 @@ def replay_rest(key: bytes, value: StreamValue, sink: CommandSink) -> Iterator[N
         for producer in producers.names():
             for message, entry_id in producers.messages(producer):
                 sink.command([b"XIDMPRECORD", key, producer, message, format_id(entry_id)])
+
+
+def _replay_delivery(key: bytes, group: bytes, pending: Pending, sink: CommandSink) -> None:
+    if pending.consumer is not None:
+        tail = [b"TIME", b"%d" % pending.delivered_ms, b"RETRYCOUNT", b"%d" % pending.deliveries, b"JUSTID", b"FORCE"]
+        sink.command([b"XCLAIM", key, group, pending.consumer.name, b"0", format_id(pending.id), *tail])
 
 
 def encode_block(block: StreamBlock) -> bytes:
@@ -286,27 +298,43 @@ def _save_producers(producers: Producers, sink: RdbSink) -> None:
     sink.write_length(producers.duplicates)
 
 
-def _save_group(name: bytes, group: ConsumerGroup, sink: RdbSink, code: int) -> Iterator[None]:
+def _save_consumer(consumer: Consumer, owned: int, sink: RdbSink, code: int) -> None:
+    sink.write_string(consumer.name)
+    sink.write_milliseconds(consumer.seen_ms)
+    if code >= TYPE_LISTPACKS_3:
+        sink.write_milliseconds(consumer.active_ms)
+    sink.write_length(owned)
+
+
+def _save_group(name: bytes, group: ConsumerGroup, sink: RdbSink, code: int, with_cold: bool) -> Iterator[None]:
     sink.write_string(name)
     _write_id(sink, group.last_id)
     sink.write_length(SEQ_MAX if group.entries_read == UNKNOWN_READ else group.entries_read)
-    sink.write_length(group.pending.size())
-    for batch in group.pending.batches():
+    entries = group.pending if with_cold else group.hot()
+    sink.write_length(entries.size())
+    for batch in entries.batches():
         for entry_id, _, delivered_ms, deliveries, _ in batch:
             sink.write_bytes(entry_id.to_bytes(ID_SIZE, "big"))
             sink.write_milliseconds(delivered_ms)
             sink.write_length(deliveries)
         yield
     sink.write_length(len(group.consumers))
-    for consumer in group.consumers.values():
-        sink.write_string(consumer.name)
-        sink.write_milliseconds(consumer.seen_ms)
-        if code >= TYPE_LISTPACKS_3:
-            sink.write_milliseconds(consumer.active_ms)
-        sink.write_length(consumer.pending.size())
-        for batch in consumer.pending.batches():
-            sink.write_bytes(b"".join([row[0].to_bytes(ID_SIZE, "big") for row in batch]))
-            yield
+    consumers = list(group.consumers.values())
+    if with_cold and group.cold is not None:
+        # rare: pending entries are saved from their pages
+        for piece in consumers_with_ids(consumers, group.cold):
+            if isinstance(piece, Consumer):
+                _save_consumer(piece, piece.pending.size(), sink, code)
+            else:
+                sink.write_bytes(piece)
+                yield
+    else:
+        maps = [each.ids for each in consumers]  # a checkpoint may replace them between the steps
+        for at, ids in enumerate(maps):
+            _save_consumer(consumers[at], ids.size(), sink, code)
+            for batch in row_batches(ids, 0, MAX_ID):
+                sink.write_bytes(b"".join([row[0].to_bytes(ID_SIZE, "big") for row in batch]))
+                yield
     if code >= TYPE_LISTPACKS_5:
         sink.write_length(len(group.released))
         for pending in group.released.values():
@@ -338,6 +366,7 @@ class Step(Enum):
     CONSUMERS = auto()
     CONSUMER = auto()
     OWNED = auto()
+    JOIN = auto()
     RELEASED = auto()
     RELEASED_ENTRY = auto()
     PRODUCERS = auto()
@@ -360,6 +389,11 @@ class StreamLoader(ValueLoader):
         self._group: ConsumerGroup = _NO_GROUP
         self._pending_left: int = 0
         self._unowned: int = 0  # pending entries whose consumer is not read yet
+        #: Takes the rows after the ID `_last_row`.  The group has the others, up to the ID `_last_hot`.
+        self._long: PendingLoader | None = None
+        self._last_row: int = -1
+        self._last_hot: int = -1
+        self._joining: Iterator[bool] | None = None
         self._consumers_left: int = 0
         self._consumer: Consumer = _NO_CONSUMER
         self._owned_left: int = 0
@@ -379,6 +413,7 @@ class StreamLoader(ValueLoader):
             except IncompleteError:
                 source.position = position
                 raise
+        self._stream.load_pending_with(None)
         return True
 
     def _step(self, source: RdbSource) -> int:
@@ -397,11 +432,19 @@ class StreamLoader(ValueLoader):
             return self._read_pending(source)
         elif state == Step.CONSUMERS:
             self._consumers_left = source.read_length()
+            if self._long is not None:
+                self._long.end_rows()
+                self._last_hot, self._joining = self._group.pending.last_id(), self._long.join(self._group)
             self._next_consumer()
         elif state == Step.CONSUMER:
             self._read_consumer(source)
         elif state == Step.OWNED:
             return self._read_owned(source)
+        elif state == Step.JOIN:
+            if self._joining is None or not next(self._joining, False):
+                self._joining = None
+                self._next_consumer()
+            return page_rows()
         elif state == Step.RELEASED:
             self._released_left = source.read_length()
             self._next_released()
@@ -446,6 +489,9 @@ class StreamLoader(ValueLoader):
     def _next_group(self) -> None:
         if self._unowned > 0:
             raise FormatError("a pending entry belongs to no consumer")
+        if self._long is not None and not self._long.is_consistent():
+            raise FormatError(NOT_PENDING)
+        self._long = None
         if self._groups_left > 0:
             self._state = Step.GROUP
         else:
@@ -468,16 +514,24 @@ class StreamLoader(ValueLoader):
         self._state = Step.PENDING if pending > 0 else Step.CONSUMERS
 
     def _read_pending(self, source: RdbSource) -> int:
-        most = min(self._pending_left, PENDING_BATCH)
-        position, count = self._group.load_pending(source.buffer(), source.position, most)
-        source.position = position
+        group, count = self._group, 0
+        new_loader = None if group.tally is None else group.tally.new_loader
+        if self._long is None and new_loader is not None and self._unowned >= page_rows():
+            self._long, self._last_row = new_loader(), group.pending.last_id()
+        if self._long is None:
+            position, count = group.load_pending(
+                source.buffer(), source.position, min(self._pending_left, PENDING_BATCH)
+            )
+            source.position = position
         if count == 0:
             entry_id = int.from_bytes(source.read_bytes(ID_SIZE), "big")
             delivered_ms = source.read_milliseconds()
             deliveries = _count(source.read_length())
-            if self._group.pending.get(entry_id) is not None:
-                raise FormatError("an entry is pending twice")
-            self._group.add_unowned(entry_id, delivered_ms, deliveries)
+            if self._long is not None and entry_id > self._last_row:
+                self._long.add(entry_id, delivered_ms, deliveries)
+                self._last_row = entry_id
+            else:
+                add_unowned(group, entry_id, delivered_ms, deliveries)
         self._pending_left -= max(count, 1)
         if self._pending_left == 0:
             self._state = Step.CONSUMERS
@@ -487,6 +541,8 @@ class StreamLoader(ValueLoader):
         if self._consumers_left > 0:
             self._consumers_left -= 1
             self._state = Step.CONSUMER
+        elif self._joining is not None:
+            self._state = Step.JOIN
         elif self._code >= TYPE_LISTPACKS_5:
             self._state = Step.RELEASED
         else:
@@ -501,10 +557,11 @@ class StreamLoader(ValueLoader):
 
     def _read_released(self, source: RdbSource) -> None:
         entry_id = int.from_bytes(source.read_bytes(ID_SIZE), "big")
-        found = self._group.pending.get(entry_id)
-        if found is None or found.consumer is not None or entry_id in self._group.released:
+        found = self._group.hot().get(entry_id)
+        if found is not None and found.consumer is None and entry_id not in self._group.released:
+            self._group.release(entry_id, found.deliveries)
+        elif found is not None or self._long is None or not self._long.release(entry_id):
             raise FormatError("a released entry is not pending, or belongs to a consumer")
-        self._group.release(entry_id, found.deliveries)
         self._unowned -= 1
         self._next_released()
 
@@ -524,19 +581,28 @@ class StreamLoader(ValueLoader):
             self._next_consumer()
 
     def _read_owned(self, source: RdbSource) -> int:
-        most = min(self._owned_left, PENDING_BATCH)
-        position, count = self._group.load_owned(source.buffer(), source.position, most, self._consumer)
-        source.position = position
+        count = 0
+        if self._long is None:
+            most = min(self._owned_left, PENDING_BATCH)
+            position, count = self._group.load_owned(source.buffer(), source.position, most, self._consumer)
+            source.position = position
         if count == 0:
-            found = self._group.pending.get(int.from_bytes(source.read_bytes(ID_SIZE), "big"))
-            if found is None or found.consumer is not None:
-                raise FormatError("a consumer's pending entry is not pending in its group, or belongs to two consumers")
-            self._group.give(found.id, self._consumer, found.delivered_ms, found.deliveries)
+            self._give(source.read_bytes(ID_SIZE))
         self._unowned -= max(count, 1)
         self._owned_left -= max(count, 1)
         if self._owned_left == 0:
             self._next_consumer()
         return 1 + count // 16
+
+    def _give(self, raw_id: bytes) -> None:
+        entry_id = int.from_bytes(raw_id, "big")
+        found = self._group.pending.get(entry_id) if self._long is None or entry_id <= self._last_hot else None
+        if found is None and self._long is not None:
+            self._long.give(raw_id, self._consumer.number)
+        elif found is None or found.consumer is not None:
+            raise FormatError(NOT_PENDING)
+        else:
+            self._group.give(entry_id, self._consumer, found.delivered_ms, found.deliveries)
 
     def _read_producers(self, source: RdbSource, state: Step) -> None:
         """Read one item of the part after the last group."""

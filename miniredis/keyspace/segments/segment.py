@@ -170,6 +170,8 @@ class Segment:
         self.prefix: bytes = (slot << 8 | COLD_FORM).to_bytes(4, "little")
         self.kinds: list[Kind] = keys.kinds
         self.has_pages: bool = keys.has_pages
+        #: Whether any record, even a dead one, needs that feature of data_folder/format_record.py.
+        self.has_pending_pages = False
         self.states = bytearray(len(keys.states))
         #: The mean bytes of a record beside its value.
         self.overhead: i64 = (file.size + len(keys.data) - keys.value_bytes) // max(len(keys.states), 1)

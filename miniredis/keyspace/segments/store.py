@@ -8,6 +8,7 @@ from typing import Final, cast
 
 from miniredis.datatypes.paging.queues import Queue
 from miniredis.datatypes.table import Table
+from miniredis.formats.codecs.long_pending import PagingLoader
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.backing import Backings, TableBacking
@@ -122,6 +123,10 @@ class SegmentStore(Backings):
     def seal(self, value: Queue, key: bytes) -> None:
         seal(value, key, self.cache, self.paged_bytes, min(self.limit // PAGE_PART, MAX_PAGE_BYTES))
         self.keyspace.has_pages = True
+
+    def pending_loader(self, key: bytes) -> PagingLoader:
+        self.keyspace.has_pages = True
+        return PagingLoader(self.cache, key)
 
     def thaw_all(self) -> None:
         """Load the blocks of all lists and streams, none of which may be cold.  Raises UnreadableValue."""

@@ -42,7 +42,7 @@ from miniredis.keyspace.segments.pages.page_format import (
     NO_DATABASE,
     PAGES_KEY,
     decode_blocks,
-    summary_of,
+    page_summary,
 )
 
 #: A block is the work of one step, for all that reads a whole segment.
@@ -294,8 +294,8 @@ def _entry_of(argv: list[bytes], end: int, number: int, registry: ValueRegistry)
 def _page_entry(name: bytes, data: bytes, end: int, registry: ValueRegistry) -> Entry:
     entry = Entry(name, HAS_PAGES)
     entry.offset, entry.size, entry.checksum = end - 2 - len(data), len(data), checksum_of([data])
-    if name.startswith(BLOCKS):
-        if payload_version(data, registry) < 0:
-            raise FormatError(f"the page before offset {end} is damaged")
-        entry.pages = summary_of(decode_blocks(data, registry.limits))
+    has_blocks = name.startswith(BLOCKS)
+    if has_blocks and payload_version(data, registry) < 0:
+        raise FormatError(f"the page before offset {end} is damaged")
+    entry.pages = page_summary(name, decode_blocks(data, registry.limits) if has_blocks else [], data)
     return entry

@@ -112,7 +112,7 @@ Merge = Generator[object, None, list[ManifestEntry]]
 
 
 def _may_get_blocks(partial: Queue) -> bool:
-    """The groups of a stream follow its blocks, and cannot leave memory."""
+    """The groups of a stream follow its blocks."""
     return not partial.groups if isinstance(partial, StreamValue) else partial.encoding() != b"listpack"
 
 
@@ -373,8 +373,11 @@ class Checkpoints:
 
     def _while_loading(self, keyspace: Keyspace, key: bytes, partial: object) -> None:
         """A keyspace that will replace the server's is in memory beside it, and gets half of the limit."""
+        if isinstance(partial, StreamValue):
+            partial.load_pending_with(lambda: self.store.pending_loader(key))
         size = partial.memory() if isinstance(partial, Queue) and _may_get_blocks(partial) else 0
-        if resident_bytes(keyspace) + size > max(self.store.limit // 2, MIN_DATA_BYTES):
+        unwritten = self.store.cache.unwritten_bytes
+        if resident_bytes(keyspace) + size + unwritten > max(self.store.limit // 2, MIN_DATA_BYTES):
             if isinstance(partial, Queue) and size >= self.store.paged_bytes:
                 self.store.seal(partial, key)
             self.spill(keyspace)

@@ -14,6 +14,7 @@ from typing import Final
 from miniredis.commands.declaration import DENYOOM, SCRIPT_RUNNER, WRITE, Command
 from miniredis.datatypes.paging.queues import Queue, is_one_large_block
 from miniredis.datatypes.paging.stubs import Page
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
@@ -325,7 +326,7 @@ def _ignore(problem: OSError | None) -> None:
 
 
 def _first_pages(table: Table, key: bytes, command: Command, argv: list[bytes]) -> list[Page]:
-    """The pages that loading a cold key reads; or the page at which a command begins in a list or a stream."""
+    """The pages that loading a cold key reads; or the pages at which a command begins in a list or a stream."""
     backing = table.backing
     head = backing.paged.recorded(key) if isinstance(backing, TableBacking) else None
     if head is None:
@@ -333,14 +334,22 @@ def _first_pages(table: Table, key: bytes, command: Command, argv: list[bytes]) 
     if table.address(key) is not None:
         return head.first_pages()
     value, footprint = table.resident(key), command.footprint
-    if footprint.first_item is None or not isinstance(value, Queue) or value.type_name().decode() != command.group:
-        return []
+    pages: list[Page] = []
     try:
+        if isinstance(value, StreamValue) and value.has_cold_pending() and footprint.first_pending is not None:
+            group, entry_id = footprint.first_pending(argv)
+            extent = value.pending_extent(group, entry_id)
+            if extent is not None:
+                pages.append(extent.page)
+        if footprint.first_item is None or not isinstance(value, Queue) or value.type_name().decode() != command.group:
+            return pages
         first = footprint.first_item(argv, key, value)
     except ReplyError:
         return []  # the command will report that
     extent = None if first is None else value.extent_at(first)
-    return [] if extent is None or (footprint.pushes and is_one_large_block(extent)) else [extent.page]
+    if extent is not None and not (footprint.pushes and is_one_large_block(extent)):
+        pages.append(extent.page)
+    return pages
 
 
 def _may_write(calls: list[Call]) -> bool:

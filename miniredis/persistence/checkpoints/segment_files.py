@@ -166,7 +166,9 @@ def file_of(segment: Segment) -> DiskSegment:
 
 
 def entry_of(segment: Segment) -> ManifestEntry:
-    return ManifestEntry(file_of(segment).name, segment.file.number, INCREMENT, segment.file.size)
+    entry = ManifestEntry(file_of(segment).name, segment.file.number, INCREMENT, segment.file.size)
+    entry.has_pending_pages = segment.has_pending_pages
+    return entry
 
 
 class SegmentFiles:
@@ -243,6 +245,9 @@ class SegmentFiles:
         """The steps after the last segment."""
         for database, backing in self._store.current():
             yield from backing.end_load(database, self._found)
+        with_pending = {file_of(each).name for each in self._store.pages.segments if each.has_pending_pages}
+        for entry in self._files.manifest.segments:  # another server may have dropped the record of the format
+            entry.has_pending_pages = entry.name in with_pending
         warn_of_lost_pages(self._engine, self._found.incomplete)
         self._found = FoundPages(self._store.cache)
         self._store.review()

@@ -13,7 +13,9 @@ from miniredis.data_folder.disk import Disk
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.paging.queues import Queue
 from miniredis.datatypes.paging.stubs import Page, PageSource, stub_for
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats import rdb_file
+from miniredis.formats.codecs.long_pending import CheckingLoader
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import RdbReader
 from miniredis.formats.rdb_values import build_registry
@@ -48,10 +50,12 @@ class RdbReport:
 
 
 def _drop_checked_blocks(value: object, key: bytes) -> None:
-    """Leave only the counts and IDs of most blocks of a list or a stream that is being read.
+    """Leave only the counts and IDs of most blocks of a list or a stream that is being read, and no long pending list.
 
     The loader needs no more, except of the blocks at both ends.  So the stub needs no page behind it.
     """
+    if isinstance(value, StreamValue):
+        value.load_pending_with(CheckingLoader)
     if not isinstance(value, Queue) or value.block_count() < 4:
         return
     first, *middle, last = value.parts()

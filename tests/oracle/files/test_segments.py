@@ -142,6 +142,44 @@ def test_a_real_server_makes_values_of_pages(tmp_path, request, monkeypatch, sta
         assert theirs(*line.encode().split()) == client.run(line), line
 
 
+PENDING_ROUNDS = [
+    [f"XADD k {2**63 + number * 99}-{number} f v" for number in range(300)],
+    [f"XGROUP CREATE k {name} 0" for name in ("short", "70000", "g" * 70)],
+    [f"XREADGROUP GROUP 70000 {number % 7} COUNT 5 STREAMS k >" for number in range(58)],
+    [f"XREADGROUP GROUP {'g' * 70} all STREAMS k >", "XREADGROUP GROUP short one COUNT 3 STREAMS k >"],
+    [f"XCLAIM k 70000 3 0 {2**63 + number * 99}-{number} RETRYCOUNT {2**number - 1}" for number in range(64)],
+    ["XGROUP DELCONSUMER k 70000 1", "XAUTOCLAIM k 70000 late 0 0 COUNT 2", "XTRIM k MAXLEN 200"],
+]
+
+
+@pytest.mark.parametrize("start", [redis8_server, valkey_server])
+def test_a_real_server_joins_the_pages_of_pending_entries(tmp_path, request, monkeypatch, start):
+    monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 200)
+    monkeypatch.setattr("miniredis.datatypes.streams.pending_pages.PAGE_ROWS", 20)
+    ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb").load()
+    request.addfinalizer(ours.persistence.close)
+    client = ours.client()
+    releases = [f"XNACK k 70000 FAIL IDS 1 {2**63 + 990}-10"] if start is redis8_server else []
+    for lines in [*PENDING_ROUNDS, releases]:
+        assert not any(client.run(line).startswith(b"-") for line in lines)
+        ours.checkpoint()
+        ours.poll(1)
+    assert b"pending-pages" in next(tmp_path.glob("*/*.manifest")).read_bytes()
+    server = start("--appendonly", "yes")
+    request.addfinalizer(server.remove)
+    server.stop()
+    shutil.rmtree(server.folder / "appendonlydir")
+    shutil.copytree(tmp_path, server.folder, dirs_exist_ok=True)
+    server.start_again()
+    server.wait_ready()
+    theirs, line = server.connect(), "XINFO STREAM k FULL COUNT 0"
+    assert theirs(b"DBSIZE") == b":1\r\n"
+    payload = theirs(b"DUMP", b"k").partition(b"\n")[2][:-2]
+    expected = client.run(line).partition(b"groups")[2]
+    assert client.call(b"RESTORE", b"k", b"0", payload, b"REPLACE") == b"+OK\r\n"
+    assert client.run(line).partition(b"groups")[2] == expected
+
+
 def test_redis_keeps_a_field_whose_old_expiry_has_passed(tmp_path, request, monkeypatch):
     monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 200)
     ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb").load()

@@ -38,11 +38,11 @@ def contents(folder):
 
 def test_the_manifest_names_the_features_in_use(begin):
     server = begin()
-    assert record_of(server.folder).text() == "6"
+    assert record_of(server.folder).text() == "7"
     server.client().run("SET a 1")
     server.checkpoint()
-    assert record_of(server.folder).text() == "6 segments"
-    for record, kept in [(None, "6 segments"), (FormatRecord(FORMAT + 1), "7")]:
+    assert record_of(server.folder).text() == "7 segments"
+    for record, kept in [(None, "7 segments"), (FormatRecord(FORMAT + 1), "8")]:
         set_record(server.folder, record)
         again = begin("copy")
         assert (again.digest(), record_of(again.folder).text()) == (server.digest(), kept)
@@ -65,7 +65,7 @@ def test_an_unknown_feature_refuses_the_start_and_changes_nothing(begin, place, 
         text = NEWER.text() if place == "format" else json.dumps({"format": [[NEWER.text()]]})
         (folder / ".miniredis" / place).write_text(text)
     before = contents(folder)
-    with pytest.raises(LoadError, match=r"format 7.*\(wormholes\). Use a newer release$"):
+    with pytest.raises(LoadError, match=r"format 8.*\(wormholes\). Use a newer release$"):
         begin(appendonly=appendonly)
     if place == "manifest":
         with pytest.raises(NewerFormat):

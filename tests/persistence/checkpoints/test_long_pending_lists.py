@@ -1,4 +1,4 @@
-"""A long list of pending entries is written and read in pieces."""
+"""A long list of pending entries that has no pages of its own, as in release 0.6, is written and read in pieces."""
 
 import errno
 import os
@@ -30,6 +30,7 @@ def server(begin, tmp_path, monkeypatch):
     sizes |= {"keyspace.segments.pages.heads.LONG_BYTES": SIZE // 2}
     sizes |= {"keyspace.segments.pages.page_cache.PIECE_BYTES": 4099}
     sizes |= {"persistence.checkpoints.segment_files.PIECE_BYTES": 4099}
+    sizes |= {"datatypes.streams.pending_pages.PAGE_ROWS": PENDING + 1}
     for name, size in sizes.items():
         monkeypatch.setattr(f"miniredis.{name}", size)
     server = begin(disk=SmallDisk(tmp_path), **LIMIT)

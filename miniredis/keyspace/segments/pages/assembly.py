@@ -12,7 +12,7 @@ from miniredis.keyspace.segments.pages.page_format import (
     PAGES_KEY,
     decode_blocks,
     number_of,
-    summary_of,
+    page_summary,
 )
 from miniredis.keyspace.segments.segment import ReadFailures
 from miniredis.keyspace.segments.text import head_entry, marker_of
@@ -40,7 +40,7 @@ class Assembly:
             name, data = argv[2], argv[3]
             blocks = decode_blocks(data, self._keyspace.limits) if name.startswith(BLOCKS) else []
             self._cache.unwritten[number_of(name)] = NewPage(name, blocks, [] if blocks else [data])
-            self._found.add(number_of(name), summary_of(blocks) if blocks else b"")
+            self._found.add(number_of(name), page_summary(name, blocks, data))
         elif argv[1] == HEADS_KEY:
             self._heads[db_index, argv[2]] = argv[3]
         else:

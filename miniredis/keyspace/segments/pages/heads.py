@@ -1,8 +1,10 @@
 """A *head* is the record of a key whose value is in pages (page_format.py).  Its text is a row of words:
 
+    i11                 the index of a stream's cold pending entries (pending_index.py)
     v12 or s12          the page with the value, or with a stream's groups
     q20-35              whole pages of blocks
     p36,...             some blocks of a page; the numbers are those of `extent_text`
+    r37-39              pages of pending entries
     x5-0,77,0-0         a stream's last ID, the number of entries ever added, and the highest deleted ID
     c40                 a patch
 
@@ -16,6 +18,7 @@ from typing import Final, cast
 
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.paging.stubs import Extent, Page, QueueBlock
+from miniredis.datatypes.streams.pending_pages import PENDING, PendingStub
 from miniredis.datatypes.streams.stream_ids import format_id, parse_id
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats.dump import FOOTER_SIZE
@@ -26,6 +29,7 @@ from miniredis.keyspace.segments.kinds import PLAIN, Kind
 from miniredis.keyspace.segments.pages.page_cache import PageCache
 from miniredis.keyspace.segments.pages.page_format import (
     BLOCKS,
+    INDEX,
     PATCH,
     PAYLOAD,
     STRING,
@@ -34,6 +38,7 @@ from miniredis.keyspace.segments.pages.page_format import (
     number_of,
     parse_stub,
 )
+from miniredis.keyspace.segments.pages.pending_index import load_index
 from miniredis.keyspace.segments.segment import WHOLE_VALUE
 
 #: (key, value, commands) -> the value after these commands.
@@ -54,6 +59,8 @@ class Head:
         #: The memory of the key when it is loaded, without the blocks behind stubs.
         self.weight = weight
         self.base: Page | None = None
+        self.index: Page | None = None
+        #: Those of the items, and then those of pending entries.
         self.stubs: list[QueueBlock] = []
         self.ids: bytes = b""
         self.patches: list[Page] = []
@@ -71,31 +78,37 @@ class Head:
         if self.base is not None and self.ids:
             self.base.is_long = self.base_bytes >= LONG_BYTES
         self.patch_bytes = sum([cache.disk_bytes(page) for page in self.patches])
-        self.disk_bytes = self.base_bytes + self.patch_bytes
+        self.disk_bytes = (
+            self.base_bytes + self.patch_bytes + (0 if self.index is None else cache.disk_bytes(self.index))
+        )
         for stub in self.stubs:
             extent = cast(Extent, stub.extent())
             self.paged_bytes += extent.size
             self.disk_bytes += min(cache.disk_bytes(extent.page), extent.size)
 
     def text(self) -> bytes:
-        words: list[bytes] = []
+        words: list[bytes] = [] if self.index is None else [b"%b%d" % (INDEX, self.index.number)]
         if self.base is not None:
             words.append(b"%b%d" % (STRING if self.kind.code == PLAIN else PAYLOAD, self.base.number))
         at = 0
         while at < len(self.stubs):
             extent = cast(Extent, self.stubs[at].extent())
             first = last = extent.page.number
+            letter = _letter_of(self.stubs[at])
             at += 1
-            while extent.is_whole and at < len(self.stubs) and _is_whole_page(self.stubs[at], last + 1):
+            while extent.is_whole and at < len(self.stubs) and _is_whole_page(self.stubs[at], letter, last + 1):
                 at, last = at + 1, last + 1
-            words.append(b"q%d-%d" % (first, last) if extent.is_whole else b"p%d,%b" % (first, extent_text(extent)))
+            if extent.is_whole:
+                words.append(b"%b%d-%d" % (letter, first, last))
+            else:
+                words.append(b"p%d,%b" % (first, extent_text(extent)))
         if self.ids:
             words.append(self.ids)
         return b" ".join(words + [b"c%d" % page.number for page in self.patches])
 
     def first_pages(self) -> list[Page]:
         """The pages that `load` reads."""
-        return [] if self.base is None else [self.base, *self.patches]
+        return [page for page in [self.base, self.index, *self.patches] if page is not None]
 
     def base_data(self, key: bytes, cache: PageCache) -> bytes:
         """The bytes that an ordinary record of the value would have.  Raises UnreadableValue."""
@@ -114,7 +127,10 @@ class Head:
         else:
             value = self.kind.decode(registry, self.base_data(key, cache))
         if isinstance(value, StreamValue):
-            value.set_parts(self.stubs, key)
+            value.set_parts([stub for stub in self.stubs if not isinstance(stub, PendingStub)], key)
+            if self.index is not None:
+                pending = [each for each in self.stubs if isinstance(each, PendingStub)]
+                load_index(_read(self.index, key, cache), pending, value, key)
             value.find_first()
             last_id, _, max_deleted_id = self.ids[1:].split(b",")
             value.last_id, value.max_deleted_id = parse_id(last_id, 0), parse_id(max_deleted_id, 0)
@@ -144,9 +160,13 @@ def _load_in_pieces(kind: Kind, registry: ValueRegistry, payload: Iterator[bytes
     return loader.value
 
 
-def _is_whole_page(stub: QueueBlock, number: int) -> bool:
+def _letter_of(stub: QueueBlock) -> bytes:
+    return PENDING if isinstance(stub, PendingStub) else BLOCKS
+
+
+def _is_whole_page(stub: QueueBlock, letter: bytes, number: int) -> bool:
     extent = cast(Extent, stub.extent())
-    return extent.is_whole and extent.page.number == number
+    return extent.is_whole and extent.page.number == number and _letter_of(stub) == letter
 
 
 def _read(page: Page, key: bytes, cache: PageCache) -> bytes:
@@ -195,7 +215,7 @@ class FoundPages:
         for word in text.split():
             if word.startswith(STREAM_IDS):
                 head.ids = word
-            elif word.startswith(BLOCKS):
+            elif word.startswith((BLOCKS, PENDING)):
                 first, last = word[1:].split(b"-")
                 numbers = range(int(first), int(last) + 1)
                 head.stubs += [self._stubs[number] for number in numbers if self._find(number, key) is not None]
@@ -206,6 +226,8 @@ class FoundPages:
                     is_usable = is_usable and word.startswith(SOME_BLOCKS)
                 elif word.startswith(SOME_BLOCKS):
                     head.stubs.append(self._some_blocks(page, extent))
+                elif word.startswith(INDEX):
+                    head.index = page
                 elif word.startswith(PATCH):
                     head.patches.append(page)
                 else:

@@ -9,6 +9,7 @@ from typing import Final
 
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.paging.stubs import Page, PageSource, QueueBlock
+from miniredis.datatypes.streams.pending_pages import PENDING
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.deflated import DeflatedText
@@ -51,6 +52,8 @@ class NewPage:
         self.memory: int = _memory_of(blocks)
         #: Exact once the blocks are encoded.
         self.disk_bytes: int = self.memory + sum([len(part) for part in parts])
+        if name.startswith(PENDING):  # no value counts these rows any more
+            self.memory = self.disk_bytes
 
 
 def _pieces(file: SegmentFile, address: bytes) -> Iterator[bytes]:

@@ -2,10 +2,12 @@
 
 The name of a page is a letter and a number, which is unique in its folder:
 
-    v   a payload of DUMP: a whole value, or a stream without its entries
+    v   a payload of DUMP: a whole value, or a stream without its entries and its cold pending entries
     s   a string
     q   blocks of a list or a stream, as the payload of a value that has only these
     c   a *patch*: commands in RESP, which change the value
+    r   rows of pending entries (datatypes/streams/pending_pages.py)
+    i   the index of a stream's rows (pending_index.py)
 
 Pages have segments of their own, which belong to no database.  In the text of segments, pages and heads are fields of
 two hashes.  For Redis and Valkey, lua/pages.lua makes values of them, and deletes both hashes.
@@ -20,6 +22,7 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.list_blocks import Block, ListStub
 from miniredis.datatypes.lists.list_packs import EMPTY
 from miniredis.datatypes.paging.stubs import Extent, Page, PageSource, QueueBlock, stub_for
+from miniredis.datatypes.streams.pending_pages import PENDING, PendingStub, decode_page, summary_in
 from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamStub
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats.codecs import list_codec, stream_codec
@@ -30,6 +33,7 @@ PAYLOAD: Final = b"v"
 STRING: Final = b"s"
 BLOCKS: Final = b"q"
 PATCH: Final = b"c"
+INDEX: Final = b"i"
 
 #: The two hashes.  Their names are no valid UTF-8, so that no application has them.
 PAGES_KEY: Final = b"miniredis:\xffpages"
@@ -69,6 +73,8 @@ def save_blocks(blocks: list[QueueBlock], limits: EncodingLimits, sink: RdbSink)
 
 def decode_blocks(payload: bytes, limits: EncodingLimits) -> list[QueueBlock]:
     """For a payload whose checksum is right."""
+    if payload.startswith(PENDING):  # no type of DUMP has this code
+        return [decode_page(payload)]
     source = RdbSource(payload)
     source.finish()
     if source.read_byte() == stream_codec.TYPE_LISTPACKS_2:
@@ -93,8 +99,15 @@ def summary_of(blocks: list[QueueBlock]) -> bytes:
     return extent_text(cast(Extent, stub_for(Page(PageSource(), 0), blocks, 0, len(blocks)).extent()))
 
 
+def page_summary(name: bytes, blocks: list[QueueBlock], data: bytes) -> bytes:
+    """What the key list has of any page."""
+    return summary_of(blocks) if blocks else summary_in(data) if name.startswith(PENDING) else b""
+
+
 def parse_stub(page: Page, text: bytes, is_whole: bool) -> QueueBlock:
-    """The reverse of `extent_text`."""
+    """The reverse of `extent_text` and `page_summary`."""
+    if text.startswith(PENDING):
+        return PendingStub(page, text)
     numbers = [int(each) for each in text.split(b",")]
     extent = Extent(page, numbers[2], numbers[3], is_whole)
     extent.skipped, extent.count, extent.size = numbers[0], numbers[1], numbers[4]

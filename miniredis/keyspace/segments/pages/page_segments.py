@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from miniredis.datatypes.streams.pending_pages import PENDING
 from miniredis.datatypes.table import Table
 from miniredis.formats.registry import ValueRegistry
 from miniredis.keyspace.segments.key_list import FIRST_KIND, KeyList
 from miniredis.keyspace.segments.pages.heads import FoundPages
 from miniredis.keyspace.segments.pages.page_cache import PageCache
-from miniredis.keyspace.segments.pages.page_format import NO_DATABASE, number_of
+from miniredis.keyspace.segments.pages.page_format import INDEX, NO_DATABASE, number_of
 from miniredis.keyspace.segments.segment import Segment, record_of
 from miniredis.keyspace.segments.segment_set import SegmentSet
 
@@ -41,6 +42,7 @@ class PageSegments(SegmentSet):
         for block in keys.blocks():
             for record, entry in enumerate(keys.entries(block), block.first):
                 number, address = number_of(entry.key), segment.address(record, entry.location)
+                segment.has_pending_pages = segment.has_pending_pages or entry.key.startswith((PENDING, INDEX))
                 if found is not None:
                     found.add(number, entry.pages)
                 if found is not None or self._cache.forget_unwritten(number) or number in self._cache.addresses:

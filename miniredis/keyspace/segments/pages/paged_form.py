@@ -1,6 +1,7 @@
 """A checkpoint that stores large values as pages, so that a small change of them costs a small write.
 
-A list or a stream gets pages for the blocks that it has in memory.  Any other value gets one page, and then patches.
+A list or a stream gets pages for the blocks that it has in memory, and for long pending lists.
+Any other value gets one page, and then patches.
 """
 
 from __future__ import annotations
@@ -30,7 +31,8 @@ from miniredis.keyspace.segments.kinds import PLAIN, Kind, kind_line
 from miniredis.keyspace.segments.output import Output
 from miniredis.keyspace.segments.pages.heads import Head, stream_ids
 from miniredis.keyspace.segments.pages.page_cache import NewPage
-from miniredis.keyspace.segments.pages.page_format import PATCH, PAYLOAD, STRING, save_blocks, summary_of
+from miniredis.keyspace.segments.pages.page_format import INDEX, PATCH, PAYLOAD, STRING, page_summary, save_blocks
+from miniredis.keyspace.segments.pages.pending_index import pending_stubs, save_index
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.keyspace.segments.text import checksum_of
 from miniredis.keyspace.snapshot_forms import SavedKey
@@ -80,7 +82,7 @@ class PagedForm(CheckpointForm):
 
     def _write_page(self, new: NewPage, parts: list[bytes]) -> None:
         entry = Entry(new.name, HAS_PAGES)
-        entry.pages = summary_of(new.blocks) if new.blocks else b""
+        entry.pages = page_summary(new.name, new.blocks, parts[0] if parts else b"")
         new.disk_bytes = sum([len(part) for part in parts])
         entry.size, entry.checksum = new.disk_bytes, checksum_of(parts)
         self.output.add(self.store.pages.no_table, self.store.pages, entry, parts)
@@ -142,9 +144,17 @@ class PagedForm(CheckpointForm):
         head.stubs = value.parts()
         if isinstance(value, StreamValue):
             head.ids, large.is_live = stream_ids(value), True
+            yield from self._seal_pending(value, entry.key)
+            if value.has_cold_pending():
+                table.measure_again(entry.key)
+                head.weight = len(entry.key) + value.memory()
+                entry.weight = head.weight
+                head.stubs.extend(pending_stubs(value))
+                head.index = cache.add_bytes(INDEX, save_index(value))
+                numbers.append(head.index.number)
             sink, payload = RdbSink(compress=False), DeflatedText()
             sink.write_byte(code)
-            for _ in stream_codec.save_emptied(value, sink, code):
+            for _ in stream_codec.save_emptied(value, sink, code, with_cold=False):
                 if sink.size >= STEP_BYTES:
                     payload.append(sink.take())
                     yield
@@ -157,6 +167,13 @@ class PagedForm(CheckpointForm):
         head.measure(cache)
         yield
         self._write_head(table, entry, head)
+
+    def _seal_pending(self, stream: StreamValue, key: bytes) -> Iterator[None]:
+        for group in stream.groups.values() if self.store.limit > 0 else []:
+            for page in group.seal(self._cache, key):
+                yield
+                if page is not None:
+                    yield from self._write_pages([page.number])
 
     # -- other values
 
