@@ -119,7 +119,7 @@ keyspace.segments.store.MIN_UNSAVED_BYTES=4096; keyspace.segments.pinned.LARGE_B
 persistence.checkpoints.checkpoints.PAGED_BYTES=100|400|2000; keyspace.segments.pages.paged_keys.READ_BYTES=0
 persistence.checkpoints.checkpoints.MIN_DATA_BYTES=2000; persistence.checkpoints.small_keys.MANY_KEYS=20
 formats.deflated.PLAIN_BYTES=0; keyspace.segments.pages.heads.LONG_BYTES=0
-keyspace.segments.pages.page_cache.PIECE_BYTES=50
+keyspace.segments.pages.page_cache.PIECE_BYTES=50; datatypes.streams.pending_pages.PAGE_ROWS=2|4|8
 keyspace.snapshot.STEP_KEYS=3; formats.large_values.STEP_ELEMENTS=4; formats.large_values.MAX_COPIED_BYTES=200
 formats.large_values.MAX_COPIED_ENTRIES=4; dispatch.forkless.SLICE_STEPS=2; dispatch.forkless.MIN_LIMIT_BYTES=4096
 persistence.loading.COMMANDS_A_STEP=5; persistence.index_files.MIN_CHANGES=4

@@ -111,7 +111,7 @@ async def fail_pages(spare) -> None:
 
 
 async def keep_pending_entries(spare) -> None:
-    """A long pending list is a page of its own.  It survives a restart and a new name, and a failing disk."""
+    """A long pending list survives a restart and a new name, and a failing disk."""
     if await _start_with_queues(spare) is None:
         return
     await spare.order("XGROUP CREATE log g 0", "XREADGROUP GROUP g one COUNT 30 STREAMS log >", "RENAME list other")
@@ -129,4 +129,26 @@ async def keep_pending_entries(spare) -> None:
     spare.compare()
 
 
-REHEARSALS = [damage_list, repair_pages, fail_pages, keep_pending_entries]
+async def change_pending_pages(spare) -> None:
+    """Pending entries are loaded into pages, and change there.  A failing disk stops an XACK as a whole."""
+    if await _start_with_queues(spare) is None:
+        return
+    reads = [f"XREADGROUP GROUP g {name} COUNT 5 STREAMS log >" for name in ("one", "two") * (ITEMS // 10)]
+    await spare.order("XGROUP CREATE log g 0", *reads)
+    spare.remember()
+    await spare.order("DEBUG RELOAD")
+    spare.compare()
+    await spare.rewrite()
+    acknowledge = ["XACK", "log", "g", *spare.chance.sample(range(1, ITEMS + 1), ITEMS // 2)]
+    await spare.order("XPENDING log g - + 9")
+    spare.disk.failing = {"read": 1}
+    [reply] = await spare.machine.call_all([acknowledge], (b"ERR",))
+    spare.disk.heal()
+    await spare.expect((acknowledge, ITEMS // 2 if isinstance(reply, Error) else 0))
+    await spare.order("XAUTOCLAIM log g two 0 50 COUNT 9", "XGROUP DELCONSUMER log g one")
+    spare.remember()
+    await spare.rewrite()
+    await spare.restart()
+
+
+REHEARSALS = [damage_list, repair_pages, fail_pages, keep_pending_entries, change_pending_pages]
