@@ -43,7 +43,7 @@ class Aim:
     rehearsals: str = ""
 
 
-SMALL_PAGES = "PAGED_BYTES=400|2000; MIN_UNSAVED_BYTES=4096; READ_BYTES=0; LONG_BYTES=0"
+SMALL_PAGES = "PAGED_BYTES=400|2000; MIN_UNSAVED_BYTES=4096; READ_BYTES=0; LONG_BYTES=0; PAGE_ROWS=2|4"
 SLICED_SEARCHES = "MATCHES_AT_ONCE=8; KEYS_AT_ONCE=2; SHOWN_AT_ONCE=2"
 LATE_SNAPSHOTS = "repl-diskless-sync=yes; repl-diskless-sync-delay=0|1|1; repl-diskless-sync-max-replicas=0"
 LIMITS = "maxmemory maxdisk hoard flood"

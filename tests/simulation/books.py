@@ -75,14 +75,14 @@ def _of_indexes(engine):
 
 
 def _pages_bytes(cache, head) -> int:
-    pages = [*filter(None, [head.base, *head.patches]), *[stub.extent().page for stub in head.stubs]]
+    pages = [*head.first_pages(), *[stub.extent().page for stub in head.stubs]]
     if not all(page.number in cache.addresses for page in pages):  # a checkpoint is writing them
         return head.disk_bytes
 
     def size(page) -> int:
         return size_at(cache.addresses[page.number], LOCATION)
 
-    whole = sum(map(size, filter(None, [head.base, *head.patches])))
+    whole = sum(map(size, head.first_pages()))
     return whole + sum(min(size(stub.extent().page), stub.extent().size) for stub in head.stubs)
 
 
