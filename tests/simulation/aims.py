@@ -29,6 +29,8 @@ class Aim:
     #: Most of the operations and mishaps, and the number of other kinds beside them.
     acts: str = ""
     other_acts: int = 1
+    #: Whether each seed goes on in the list of operations where the last one has stopped, so that a few seeds have all.
+    shares_deck: bool = False
     #: The number of rounds, and the numbers of operations that each may have.
     rounds: int = 2
     operations: tuple = (1, 3, 5)
@@ -232,6 +234,7 @@ AIMS = {
         other_acts=0,
         rounds=1,
         operations=(20,),
+        shares_deck=True,
         mishaps=0,
         slowness=10,
     ),
@@ -266,6 +269,7 @@ AIMS = {
         other_acts=0,
         rounds=1,
         operations=(12,),
+        shares_deck=True,
         mishaps=0,
         slowness=30,
         conversions=0,

@@ -48,7 +48,8 @@ class Plan:
         order = aims or [name for name in ORDER if installation in (None, *AIMS[name].installations.split())]
         turn, at = divmod(world.seed, len(order))
         self.aim_name, self.aim = order[at], AIMS[order[at]]
-        turn = turn * order.count(self.aim_name) + order[:at].count(self.aim_name)
+        #: The number of earlier seeds with this aim.
+        self.turn = turn = turn * order.count(self.aim_name) + order[:at].count(self.aim_name)
         aim, installations = self.aim, self.aim.installations.split()
         self.installation = installation or installations[turn % len(installations)]
         self.features = {name for name, share in FEATURES.items() if chance.random() < share}

@@ -1,8 +1,9 @@
 """One run of the whole server: rounds of load, operations and mishaps, each followed by recovery and an audit."""
 
 from importlib import import_module
-from itertools import islice
+from itertools import count, islice
 from pkgutil import walk_packages
+from random import Random
 
 from twisted.internet.defer import gatherResults
 from twisted.logger import globalLogBeginner
@@ -90,6 +91,13 @@ def _deck_of(acts: list, chance):
         yield from chance.sample(acts, len(acts))
 
 
+def _shared_deck(acts: list, plan):
+    by_name, names = {each.__name__: each for each in acts}, plan.aim.acts.split()
+    first, skipped = divmod(plan.turn * plan.aim.operations[0], len(names))
+    drawn = (name for number in count(first) for name in Random(number).sample(names, len(names)))
+    return (by_name[name] for name in islice(drawn, skipped, None) if name in by_name)
+
+
 async def _story(site, acts) -> None:
     world, chance = site.world, site.world.chance("story")
     await site.set_up()
@@ -101,6 +109,8 @@ async def _story(site, acts) -> None:
     planned, faults = (
         _deck_of(_some_of(each, acts, site.plan.aim, chance), chance) for each in (possible, mishaps_of(site))
     )
+    if site.plan.aim.shares_deck and not acts and site.plan.installation in site.plan.aim.installations.split():
+        planned = _shared_deck(possible, site.plan)
     for _ in range(site.plan.aim.rounds):
         await site.define()
         site.begin_round(has_mishaps=chance.random() < site.plan.aim.mishaps)
