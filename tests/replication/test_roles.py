@@ -189,6 +189,17 @@ def test_a_full_sync_counts_as_a_change_of_watched_keys(world: World):
     assert client.call(b"EXEC") == b"*-1\r\n"
 
 
+def test_a_full_sync_that_brings_a_watched_key_counts_as_a_change(world: World):
+    primary, replica = world.add(7001).start(), world.add(7002).start()
+    primary.call("SET", "key", "v")
+    client = replica.connect()
+    client.call(b"WATCH", b"key")
+    replica.follow(primary)
+    world.run_until(replica.is_in_step)
+    client.call(b"MULTI")
+    assert client.call(b"EXEC") == b"*-1\r\n"
+
+
 def test_a_full_sync_keeps_access_frequencies(world: World):
     options = {"maxmemory_policy": "allkeys-lfu", "repl_diskless_load": "swapdb", "maxmemory": "100mb"}
     primary, replica = pair(world, **options)

@@ -78,7 +78,7 @@ class WatchedKeys:
             if event.modified:
                 self._break(event.db_index, event.key)
         for index in effects.record.flushed:
-            self._break_all(index, is_swap=False)
+            self._break_all(index, is_swap=effects.record.is_reload)
         for first, second in effects.record.swapped:
             self._break_all(first, is_swap=True)
             self._break_all(second, is_swap=True)
