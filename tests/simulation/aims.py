@@ -230,13 +230,14 @@ AIMS = {
             spoil_state_file copy_members meet_strangers attach_newcomer spoil_trials promote_late_member
             promote_beside_foreigner force_takeover break_pair return_with_less fail_state_file compete
             hand_over_in_group fence_by_hand hear_nonsense
-            interrupt_takeover give_up_group promote_foreigner load_slowly""",
+            interrupt_takeover give_up_group promote_foreigner load_slowly draw_rosters
+            sweep_snapshot follow_first_release apply_to_group lead_member question_impostor idle_in_group""",
         other_acts=0,
         rounds=1,
         operations=(20,),
         shares_deck=True,
         mishaps=0,
-        slowness=10,
+        slowness=60,
     ),
     "moves": Aim(
         "cluster cluster sync-cluster",
@@ -256,7 +257,7 @@ AIMS = {
         "cluster cluster cluster sync-cluster",
         without=f"{LIMITS} flushes defects visits messages caching statistics",
         kinds="string",
-        settings="hz=10",
+        settings="hz=10; rdbcompression=no; aof-history-seconds=0; hot-memory=8000|40000",
         constants=SMALL_PAGES,
         # Those that fit only some installations are named more often.
         acts="""move_cargo move_large_values move_in_steps pause_writes slow_writers end_move_early spoil_move

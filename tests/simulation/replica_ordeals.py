@@ -2,11 +2,11 @@
 
 from pathlib import Path
 
-from simulation.annex import links, members, syncs, takeovers, waits
+from simulation.annex import links, members, models, syncs, takeovers, waits
 from simulation.annex.stand_ins import Tap
 from simulation.backups import loaded_by, spare_machine
 
-IN_ANNEX = syncs, links, waits, members, takeovers
+IN_ANNEX = syncs, links, waits, members, takeovers, models
 IN_CLUSTER = {"REPLICAOF NO ONE; SLAVEOF host 1": "ERR REPLICAOF not allowed", "FAILOVER": "ERR FAILOVER not allowed"}
 
 

@@ -100,6 +100,7 @@ def _shared_deck(acts: list, plan):
 
 async def _story(site, acts) -> None:
     world, chance = site.world, site.world.chance("story")
+    await slot_ordeals.run_prelude(site, acts)
     await site.set_up()
     await _recover(site)
     site.clients = clients_of(site)

@@ -3,6 +3,7 @@
 from itertools import accumulate, pairwise
 from pathlib import Path
 
+from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE
 from miniredis.replication import primary_link
 from simulation.annex.servers import LIBRARY, SOON_S, in_annex
 from simulation.annex.stand_ins import Impostor, Tap, stream_of
@@ -100,6 +101,7 @@ async def refuse_handshake(annex, chance) -> None:
             await replica.keeps(1.6, master_current_sync_attempts=attempts, master_sync_in_progress=int(answer == FULL))
             annex.world.require(peer.lost_s is None, f"{replica} does not wait for repl-timeout")
         await peer.ends(0.7 if answer in (b"", FULL) else SOON_S)
+        await replica.shows(0, noted=".*full_sync.*" if answer.startswith(FULL) else ".*primary_link")
         await replica.shows(0, master_link_status="down", master_current_sync_attempts=attempts, slave_priority=100)
         lost_s = peer.lost_s
     replica.require_data(data)
@@ -136,8 +138,13 @@ async def follow_old_primary(annex, chance) -> None:
 async def break_stream(annex, chance) -> None:
     """Wherever a stream ends, the replica has its whole commands and transactions, and asks for exactly the rest."""
     primary, replica = await Primary.of_new_replica(annex)
+    watcher = await Tap.open(replica)
+    watcher.send("WATCH key:1")
+    await watcher.take(rb"\+OK\r\n")
     await primary.synchronise()
     await primary.apply("SELECT 3")
+    watcher.send("MULTI; EXEC")
+    await watcher.take(rb"\+OK\r\n\*-1")
     name, total = NAME, 0
     for end in chance.sample(["close", "close", "close", "kill", "garbage", "silence"], 6):
         units = chance.choices(["INCR n", "PING", "multi; INCR n; INCR n; exec", "MULTI; INCR n; PING; EXEC"], k=9)
@@ -156,6 +163,7 @@ async def break_stream(annex, chance) -> None:
         elif cut:
             primary.peer.data = b""
             await replica.keeps(2.5, master_link_status="up")
+            await replica.shows(0, noted="primary_link")
             annex.world.require(len(commands_in(primary.peer.data)) in (2, 3), f"{replica} does not report each second")
         await primary.peer.ends(3.3 if end == "silence" else SOON_S)
         peer = primary.peer = await primary.greet(SOON_S if end == "close" else 1.4)
@@ -198,7 +206,8 @@ async def trust_primary(annex, chance) -> None:
         await primary.apply(f"SET {key} v")
         await annex.world.sleep(0.8)
     await replica.answers("EXISTS d e f", 3)
-    annex.world.require(replica.has_logged("even though it is unable to write", 0), f"{replica} does not warn")
+    warnings = sum("even though it is unable to write" in each for each in replica.warnings)
+    annex.world.require(warnings == 1, f"{replica} warns {warnings} times")
     await replica.configure(replica_ignore_disk_write_errors="no")
     await primary.apply("PING")
     primary.send(chance.choice(["SET g v", "MULTI; PING; SET g v; EXEC"]))
@@ -217,7 +226,9 @@ async def send_bad_snapshot(annex, chance) -> None:
         await replica.configure(repl_diskless_load=mode)
         data, request, sent = replica.data(), peer.requests[-1], primary.framed(bad[damage])
         is_flushed = mode == "flush-before-load" and damage != "version"
-        peer.send(FULL + sent[:2000])
+        for start, end in pairwise([0, *range(40, 115, 3), len(FULL) + 2000]):  # also within the version
+            peer.send((FULL + sent)[start:end])
+            await annex.world.sleep(0.005)
         if damage != "version":
             await annex.world.sleep(0.2)
             await replica.shows(master_sync_in_progress=1, master_sync_read_bytes=range(1900, 2000))
@@ -324,6 +335,9 @@ async def send_failing_command(annex, chance) -> None:
     await primary.apply(f"SET n 1; {TEARING}; {FAILING[2]}")
     await replica.answers("GET n", b"4")
     await replica.shows(0, problems="replica_differs", unexpected_error_replies=errors + 2)
+    await primary.apply("; ".join(["NOSUCH"] * 60))
+    annex.world.require(0 < sum("CRITICAL" in each for each in replica.warnings) < 60, f"{replica} floods its log")
+    await replica.promote()
 
 
 @in_annex(replica_read_only="no")
@@ -356,6 +370,7 @@ async def write_on_replica(annex, chance) -> None:
         await replica.follow(primary)
         await primary.synchronise()
         await replica.shows(0, problems="")
+    await replica.answers("CONFIG SET replica-read-only no; SET late v EX 9000; REPLICAOF NO ONE")
 
 
 @in_annex(appendonly="no", key_load_delay=10_000)
@@ -394,3 +409,21 @@ async def burst_stream(annex, chance) -> None:
     longest = max(later - earlier for earlier, later in pairwise(counts))
     annex.world.require(longest <= 2 * most, f"{replica} applies {longest} commands in one turn")
     replica.step_s = 2e-5
+
+
+@in_annex(appendonly="no", save="3600 1")
+async def follow_first_release(annex, chance) -> None:
+    """A replica takes the commands of release 0.1 in their old form, also after a restart, but from no other primary."""
+    primary, replica = await Primary.of_new_replica(annex)
+    field = b"\xfa%c%b\x011" % (len(FOLLOWS_FIRST_RELEASE), FOLLOWS_FIRST_RELEASE)
+    primary.snapshot = primary.snapshot[:9] + field + primary.snapshot[9:-8] + bytes(8)
+    await primary.synchronise()
+    for name in (NAME, "b" * 40):
+        await primary.apply("JSON.SET j $ true; MULTI; JSON.TOGGLE j; EXEC")
+        await replica.answers("JSON.GET j", b"false")
+        await replica.stop(End.STOP)
+        await replica.boot()
+        primary.peer = await primary.greet()
+        primary.peer.send(f"+CONTINUE {name}\r\n".encode())
+    primary.require_request(await primary.greet(1.4), "PSYNC ? -1")
+    await replica.promote()

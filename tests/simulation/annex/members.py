@@ -1,6 +1,8 @@
 """A synchronous group whose members come, go, restart and fail."""
 
-from simulation.annex.servers import SOON_S, in_annex
+from miniredis.replication.synchronous.terms import Reign
+from simulation.annex.links import Primary
+from simulation.annex.servers import NO_PINGS, SOON_S, in_annex
 from simulation.annex.stand_ins import Tap
 from simulation.annex.waits import refuses_mistakes
 from simulation.process import End
@@ -355,3 +357,88 @@ async def spoil_trials(annex, chance) -> None:
             await is_at_risk(primary, second, "no-log")
             await second.configure(appendonly="yes")
         await annex.is_whole(*servers, within_s=6)
+
+
+async def _apply(server, options: str, replication_id: str, refusal: str) -> None:
+    tap = await Tap.open(server, "listening-port", 7, *options.split())
+    tap.send(f"PSYNC {replication_id} 1")
+    await tap.take(f"-NOMASTERLINK [^\n]*{refusal}".encode() if refusal else rb"\n*\+FULLRESYNC", 1)
+    tap.close()
+
+
+@in_annex(min_sync_replicas=1, appendonly="no")
+async def apply_to_group(annex, chance) -> None:
+    """No server gives its data to one that may have more, and a founder learns from those that it refuses."""
+    primary, other_id = await annex.start(), Reign(1, 5, 0).replication_id().decode()
+    ledger, identity = primary.replication.group.ledger, f"member {'1' * 16}:{'2' * 16}"
+    ours, term = f"capa sync:{ledger.group:06x}", ledger.promised + 9
+    await _apply(primary, f"{ours}:{term}:member", "?", "not confirmed")
+    await primary.shows(0, sync_state="founding", sync_term=range(term + 1, 1 << 62))
+    await _apply(primary, "", other_id, "has lost its data")
+    await annex.world.sleep(0.2)
+    await primary.answers("PING", b"NOQUORUM")
+    await annex.is_whole(primary, replica := await annex.start(primary))
+    for server, *case in [
+        (primary, f"{ours}:{ledger.promised}:fetch", "?", "has not testified"),
+        (primary, f"{ours}:1:member member {ledger.id.decode()}:{'2' * 16}:0", "?", "the same member ID"),
+        (primary, f"capa sync:000001:1:member {identity}:0", "?", "does not have the data"),
+        (primary, "capa sync:000001:1:member", "?", ""),
+        (primary, "", other_id, ""),
+        (replica, f"{ours}:1:member {identity}:1", "?", f"the primary of the group is {primary.address}"),
+        (replica, f"{ours}:1:member {identity}:0", "?", ""),
+        (primary, "", Reign(ledger.group, ledger.promised + 1, 0).replication_id().decode(), "not confirmed"),
+        (primary, "", "?", "not confirmed"),
+        (primary, "rdb-only 1", "?", ""),
+        (replica, f"{ours}:1:member {identity}:1", "?", "follow only its primary"),
+    ]:
+        await _apply(server, *case)
+
+
+@in_annex(min_sync_replicas=1, appendonly="no", repl_diskless_load="swapdb|disabled")
+async def lead_member(annex, chance) -> None:
+    """A replica is a witness from the first byte of a term, shows only what is committed, and keeps its promise."""
+    annex.settings["min-sync-replicas"] = "0"
+    primary, replica = await Primary.of_new_replica(annex)
+    await primary.accept()
+    await replica.configure(min_sync_replicas=1)
+    for term, offset in [(7, 99), (7, 100), (6, 100)]:
+        peer, primary.offset = await primary.greet(1.4), offset
+        primary.require_request(peer, "PSYNC ? -1" if (term, offset) == (7, 100) else peer.requests[-1])
+        primary.peer, name = peer, Reign(5, term, 100).replication_id()
+        peer.send(b"+FULLRESYNC %b %d\r\n%b" % (name, offset, primary.framed(primary.snapshot)))
+        if term == 7:
+            await replica.shows(1.5, master_link_status="up", sync_witness=int(offset == 100), sync_term=7)
+            for value in ("1", "2", "3"):
+                committed, reading = primary.offset, replica.will_answer("GET key:1", value.encode())
+                await primary.apply(f"REPLCONF GETACK 7,1,1,+a:{value}; REPLCONF GETACK {committed - 1}")
+                await replica.holds_back(reading, seconds=0.05)
+                await primary.apply(f"REPLCONF GETACK {committed}")
+                await replica.releases(reading)
+                primary.send("INCR key:1")
+                await replica.shows(slave_repl_offset=primary.offset, sync_members="" if committed < 100 else "a:2")
+            peer.close()
+        await peer.ends()
+    await replica.shows(0, sync_term=7, sync_problem=".*a later term has begun.*")
+
+
+@in_annex(min_sync_replicas=1, **NO_PINGS)
+async def idle_in_group(annex, chance) -> None:
+    """An idle group only beats and makes its trials.  A busy one waits for no tick.  A new history keeps the group."""
+    servers = primary, replica, _ = await annex.start_shard(3)
+    for server in servers:
+        server.disk.delay_s, server.step_s, annex.network.delay_s = 0.0002, 2e-6, 0.0001
+    await annex.world.sleep(1)
+    offset, files = primary.offset(), [each.state_file.stat().st_mtime_ns for each in servers]
+    visits = int(replica.figure("total_connections_received"))
+    await annex.world.sleep(5.5)
+    await replica.shows(0, total_connections_received=range(visits + 2, visits + 5), noted="")
+    await primary.shows(0, master_repl_offset=range(offset + 200, offset + 400), noted="")
+    for count in range(3, 30, 3):
+        await primary.releases(*[primary.will_answer("INCR n", range(99)) for _ in range(3)], within_s=0.01)
+        await replica.answers("GET n", b"%d" % count, 0.02)
+    annex.world.require(files == [each.state_file.stat().st_mtime_ns for each in servers], "A state is saved in vain")
+    term = int(primary.figure("sync_term"))
+    await primary.answers("DEBUG CHANGE-REPL-ID")
+    await annex.is_whole(*servers)
+    await primary.shows(0, sync_full=4, sync_term=term + 1)
+    await replica.answers("REPLICAOF NO ONE", within_s=0.15)

@@ -8,6 +8,7 @@ from itertools import count
 from pathlib import Path
 
 from simulation import directives
+from simulation.annex.rules import Watch, mistakes_of_replication
 from simulation.books import leftover
 from simulation.connection import ClientHost
 from simulation.contents import places_of, states_of
@@ -59,6 +60,7 @@ class Server(Machine):
         self.address, self.settings = f"{self.host}:{PORT}", annex.settings | _directives(settings)
         self.is_spare, self.disk.has_mounts = True, False
         self.state_file = Path(self.disk.folder, f"sync-{PORT}.state")
+        self.on_turn.append(Watch(self, mistakes_of_replication))
 
     @property
     def replication(self):
@@ -130,6 +132,8 @@ class Server(Machine):
 
     def figure(self, name: str) -> str | None:
         """A field of INFO; `problems` has the names of the listed ones, and `remedies` what to do."""
+        if name == "noted":  # also the problems that are not listed yet
+            return " ".join(sorted(self.engine.problems._entered))
         if name in ("problems", "remedies"):
             listed = self.engine.problems.listed()
             return " ".join(sorted({each.kind.name if name == "problems" else each.remedy for each in listed}))
@@ -139,7 +143,7 @@ class Server(Machine):
     def objection(self, **wanted) -> str:
         if not self.is_ready:
             return f"{self} does not run"
-        figures = self.info("replication")
+        figures = self.info("replication") if wanted.keys() - {"noted", "problems"} else {}
         for name, value in wanted.items():
             if not _fits(found := figures[name] if name in figures else self.figure(name), value):
                 return f"{self} shows {name}:{found}, not {value}"
@@ -256,6 +260,8 @@ class Annex(Site):
         """All have the same history and data, with each acknowledged write once, and nothing is left to do."""
 
         def obstacle() -> str:
+            if late := [each for each in replicas if not each.is_ready or each.offset() != primary.offset()]:
+                return f"{late[0]} does not have the offset of {primary}"
             same = {"master_replid": primary.figure("master_replid"), "master_repl_offset": primary.offset()}
             texts = [each.objection(master_link_status="up", **same) for each in replicas]
             return next(filter(None, texts), "") or primary.objection(role="master")

@@ -1,6 +1,7 @@
 """A replica and a primary whose bytes an ordeal chooses.  They stand for tools, for other servers, and for faults."""
 
 import re
+from contextlib import suppress
 
 from twisted.internet.protocol import Protocol
 
@@ -9,7 +10,7 @@ from simulation.connection import OPERATOR, ClientHost
 from simulation.machine import PORT
 from simulation.network import Connector, Port
 from simulation.story import shown
-from simulation.wire import commands_in, encode, words_of
+from simulation.wire import commands_in, encode, parse, words_of
 
 
 def stream_of(commands: str) -> bytes:
@@ -123,3 +124,37 @@ class Impostor:
             if argv[0] == until:
                 return peer
             peer.send({b"PING": b"-NOAUTH Who are you?", b"AUTH": b"+OK"}.get(argv[0], to_options) + b"\r\n")
+
+
+class Responder(Impostor):
+    """Answers each command at once.  The first pattern of `script` that fits its beginning gives the reply."""
+
+    def __init__(self, site, host: str) -> None:
+        super().__init__(site, host)
+        self.script: dict[bytes, bytes] = {}
+        #: The commands so far, with blanks between their words.
+        self.heard: list[bytes] = []
+
+    def buildProtocol(self, address) -> Protocol:
+        peer = super().buildProtocol(address)
+        peer.dataReceived = lambda data: self._receive(peer, data)
+        return peer
+
+    def _receive(self, peer: Peer, data: bytes) -> None:
+        peer.data += data
+        with suppress(EOFError):
+            while peer.transport.connected:
+                argv, end = parse(peer.data)
+                peer.data = peer.data[end:]
+                self.heard.append(b" ".join(argv))
+                peer.send(self.reply(peer, argv) or b"")
+
+    def reply(self, peer: Peer, argv: list[bytes]) -> bytes | None:
+        return next((reply for pattern, reply in self.script.items() if re.match(pattern, self.heard[-1])), None)
+
+    def count(self, pattern: bytes) -> int:
+        return sum(bool(re.match(pattern, each)) for each in self.heard)
+
+
+def bulk(text: bytes) -> bytes:
+    return b"$%d\r\n%b\r\n" % (len(text), text)

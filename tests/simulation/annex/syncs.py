@@ -1,5 +1,6 @@
 """The primary's side of full and partial synchronisations."""
 
+from itertools import product
 from pathlib import Path
 
 from simulation.annex.servers import LIBRARY, NO_PINGS, SOON_S, in_annex
@@ -76,6 +77,8 @@ async def _ask_to_continue(primary, replication_id: str, first: int, rest: bytes
         await tap.take(rb"\n*\+FULLRESYNC", 1)
     else:
         await tap.take(rb"\+CONTINUE%b\r\n" % (f" {primary.figure('master_replid')}".encode() * knows_ids))
+        offsets = [int(each[2]) for each in (await primary.ask("ROLE"))[0][2]]
+        primary.world.require(first - 1 in offsets, f"{primary} does not count what a replica has already")
         await primary.site.demand(lambda: f"{primary} sends other bytes from its backlog" * (tap.data != rest), 2)
     await primary.shows(0, **{counter: before + 1})
     tap.close()
@@ -158,6 +161,7 @@ async def fall_silent(annex, chance) -> None:
     await primary.shows(1, min_slaves_good_slaves=0)
     await annex.world.sleep(0.1)
     await primary.answers("SET k v", b"NOREPLICAS")
+    await primary.shows(0, noted="too_few_replicas")
     tap.send("REPLCONF ACK 0")
     await primary.keeps(0.7, min_slaves_good_slaves=1)
     await annex.write(primary)
@@ -166,6 +170,8 @@ async def fall_silent(annex, chance) -> None:
     await primary.configure(min_replicas_max_lag=0)
     await annex.write(primary)
     await primary.shows(0, connected_slaves=1)
+    await primary.configure(min_replicas_max_lag=9)
+    await primary.answers("CLIENT KILL TYPE replica; REPLICAOF nobody 1; REPLICAOF NO ONE; SET k v", b"NOREPLICAS")
 
 
 @in_annex(repl_timeout=3, rdbcompression="no", appendonly="no")
@@ -309,3 +315,38 @@ async def follow_late_replica(annex, chance) -> None:
         await late.answers("CLIENT KILL TYPE master; PSYNC ? -1", b"NOMASTERLINK", SOON_S)
     await annex.agree(primary, late, ahead, within_s=3.5)
     await late.shows(0, sync_full=0, sync_partial_ok=1)
+
+
+@in_annex(appendonly="no", rdbcompression="no", repl_backlog_size=16384, **NO_PINGS)
+async def sweep_snapshot(annex, chance) -> None:
+    """Whichever call fails, a replica gets a whole snapshot or none.  Its pieces fit any limit, and nothing is left."""
+    primary, unsent = await annex.start(), []
+    primary.disk.usual_delay_s, primary.step_s, annex.event = 0.001, 2e-6, "snapshot_for_replicas"
+    await primary.answers("SETRANGE long 200000 x", 200_001)
+    replicas = primary.replication.primary.replicas
+    primary.on_turn.append(lambda: unsent.extend(each.session.connection.unsent_bytes() for each in replicas))
+    for calls, has_fork in product([0, 1, 2, 3, 4, 6, 999], [True, False]):
+        limit, is_streamed = chance.choice(["replica 99000 0 0", "replica 0 99000 60"]), calls == 999 and has_fork
+        policy = "require-fork" if has_fork else "prefer-fork"
+        await primary.configure(client_output_buffer_limit=limit, forkless_policy=policy, repl_diskless_sync="yes")
+        tap = await Tap.open(primary, *["capa", "eof"] * is_streamed)
+        primary.disk.heal()
+        primary.refuses_forks, primary.disk.spared_calls, primary.disk.failures = not has_fork, calls, 0
+        primary.disk.failing = dict.fromkeys(["open", "write", "read"], 1)
+        primary.disk.fails_while = lambda: not primary.disk.failures
+        tap.send("PSYNC ? -1; PING; REPLICAOF host 1")  # a replica gets no replies, and gives no orders
+        await annex.demand(lambda tap=tap: "no snapshot" * (not tap.lost_s and len(tap.data) < 200_000), 3)
+        await annex.world.sleep(0.1)
+        if tap.lost_s:
+            annex.world.require(primary.disk.failures, f"{primary} cuts a replica without a cause")
+            await primary.shows(0, problems=annex.event)
+        else:
+            annex.world.require((await tap.take_snapshot())[-9] == 255 and not tap.data, "A snapshot has another end")
+        tap.close()
+        await annex.agree(primary)
+    annex.world.require(max(unsent) < 99_000, f"{primary} buffers {max(unsent)} bytes of a snapshot")
+    tap, primary.refuses_forks, primary.disk.delay_s = await Tap.open(primary), False, 100
+    tap.send("REPLCONF ACK 1; REPLCONF GETACK *; PSYNC ? -1")
+    await tap.take(rb"\n?\+FULLRESYNC", 0.05)
+    await primary.stop(End.STOP)
+    annex.world.require(not any(Path(primary.disk.folder).glob("temp-*")), f"{primary} leaves a snapshot behind")

@@ -4,7 +4,7 @@ import re
 
 from simulation.annex.members import shows_member
 from simulation.annex.servers import SOON_S, in_annex
-from simulation.annex.stand_ins import Impostor
+from simulation.annex.stand_ins import Impostor, Responder, bulk
 from simulation.machine import PORT
 from simulation.process import End
 
@@ -336,3 +336,31 @@ async def promote_foreigner(annex, chance) -> None:
     await annex.agree(foreigner, await annex.start(member), member)
     await member.promote()
     await member.shows(sync_state="founding|primary")
+
+
+@in_annex(min_sync_replicas=1, appendonly="no", sync_replication_timeout=300)
+async def question_impostor(annex, chance) -> None:
+    """A candidate whose only witness fails at some step stays a replica, and says why without waiting for a timeout."""
+    primary = await annex.start()
+    witness, candidate = await annex.start(primary, min_sync_replicas=0), await annex.start(primary)
+    await annex.is_whole(primary, witness, candidate)
+    term, state = int(primary.figure("sync_term")), b"role:slave\nmaster_replid:%b\n" % primary.replication.history.id
+    for server in (primary, witness):
+        await server.stop()
+    impostor, unknown = Responder(annex, witness.host), {b"REPLCONF": b"-ERR Unrecognized REPLCONF option\r\n"}
+    ahead, survey = b"+%d %d:9999999 9999999 0 -\r\n" % (term, term), rb"REPLCONF fence \w+:0 "
+    for script, reason in [
+        (unknown | {b"INFO": b"-NOPERM\r\n"}, b"refuses our masteruser"),
+        (unknown | {b"INFO": bulk(state + b"master_link_down_since_seconds:-1")}, b"has restarted"),
+        (unknown | {b"INFO": bulk(state), b"REPLICAOF": b"-NOPERM\r\n"}, b"refuses our masteruser"),
+        ({b"REPLCONF": b"?\r\n"}, b"loading, busy"),
+        ({survey: ahead, b"REPLCONF": b"-ERR another group\r\n"}, b"without this member's state"),
+        ({survey: ahead, b"REPLCONF": b"+%d - 0 0 -\r\n" % (1 << 50)}, b"a later term"),
+        ({b"REPLCONF fence": ahead, b"PSYNC": b"-NOPERM\r\n"}, b"refuses to send"),
+        ({survey: ahead}, b"state cannot be saved"),
+    ]:
+        impostor.script, candidate.disk.failing = script | {b"": b"+OK\r\n"}, {"write": int(b"saved" in reason)}
+        await candidate.answers("REPLICAOF NO ONE", b"NOQUORUM .*" + reason, 1.2)
+        await candidate.shows(0, role="slave", master_host=primary.host)
+    group = candidate.replication.group.ledger.group
+    await candidate.answers(f"REPLCONF fence {group:06x}:{term}", b"ERR The state cannot be saved")

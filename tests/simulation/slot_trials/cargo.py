@@ -60,22 +60,11 @@ def _model_of(site, *configuration: str) -> PlainEngine:
     return PlainEngine(site, site.machines[0].process)
 
 
-class Cargo:
-    def __init__(self, site, chance, owner) -> None:
-        self.site, self.world, self.chance = site, site.world, chance
-        tags: dict[int, str] = {}
-        while len(tags) < 3:
-            tag = f"{{t{chance.randrange(100_000)}}}"
-            if (slot := key_slot(tag.encode())) not in site.areas and owner.witness.mirror.slot_state(slot) == OURS:
-                tags[slot] = tag
-        *self.slots, self.spare_slot = tags
-        self.tags = dict(zip("@#%", tags.values(), strict=True))
-        self.databases = site.plan.databases
-        #: Whether MIGRATE has sent some of the keys.
-        self.is_shifted = False
-        self._model = _model_of(site, *site.plan.shared_lines())
-        self._model.ask([b"FLUSHALL"])
-        self._numbers = count(2)
+class Words:
+    """Fills in the signs of the calls above."""
+
+    def __init__(self, chance, tags: dict[str, str]) -> None:
+        self.chance, self.tags, self._numbers = chance, tags, count(2)
 
     def words(self, call: str) -> list[bytes]:
         for sign, tag in self.tags.items():
@@ -83,6 +72,23 @@ class Cargo:
         words = [str(next(self._numbers)) + word[1:] if word in ("N", "N-1") else word for word in call.split()]
         bulk = self.chance.randbytes(4500).hex() if "BULK" in call else ""
         return words_of([word.replace("LATE", f"{(EPOCH_S + 10**6) * 1000}").replace("BULK", bulk) for word in words])
+
+
+class Cargo(Words):
+    def __init__(self, site, chance, owner) -> None:
+        self.site, self.world = site, site.world
+        tags: dict[int, str] = {}
+        while len(tags) < 3:
+            tag = f"{{t{chance.randrange(100_000)}}}"
+            if (slot := key_slot(tag.encode())) not in site.areas and owner.witness.mirror.slot_state(slot) == OURS:
+                tags[slot] = tag
+        *self.slots, self.spare_slot = tags
+        super().__init__(chance, dict(zip("@#%", tags.values(), strict=True)))
+        self.databases = site.plan.databases
+        #: Whether MIGRATE has sent some of the keys.
+        self.is_shifted = False
+        self._model = _model_of(site, *site.plan.shared_lines())
+        self._model.ask([b"FLUSHALL"])
 
     async def write(self, machine, calls: list[str], database: int = 0, refusals=(), seconds: float = 30) -> list:
         commands = [self.words(call) for call in calls]

@@ -7,8 +7,10 @@ from itertools import permutations
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.slot_stream import SlotStream
 from miniredis.dispatch.gates import GATE_HELD_KEYS, GATE_SLOT_EXPORT, GATE_SNAPSHOT
+from simulation.annex.rules import Watch
 from simulation.machine import PORT
 from simulation.slot_trials.cargo import ANSWER_S, BLESSED, SMALL, Cargo, ask
+from simulation.slot_trials.rules import mistakes_of_moves
 from simulation.slot_trials.wiretap import Hold, Wiretap
 from simulation.story import shown
 from simulation.wire import Error, fields_of, parse
@@ -125,6 +127,9 @@ class Trial:
         self._settings: dict = {}
         self._constants: dict = {}
         self._writing = None
+        self._watches = [Watch(each, mistakes_of_moves) for each in (source, target)]
+        for watch in self._watches:
+            watch.machine.on_turn.append(watch)
         site.strike(Cause.RESHARD, source, target)
         self.world.tell("operator", f"tries the slots {self.slots} of {source} with {target}")
 
@@ -139,6 +144,8 @@ class Trial:
             await self.expect(self.site.primary_of(slot), (f"CLUSTER FLUSHSLOT {slot}", OK))
         await self.replicas_catch_up()
         self.site.network.tap = None
+        for watch in self._watches:
+            watch.machine.on_turn.remove(watch)
 
     def turn_round(self) -> None:
         self.source, self.target = self.target, self.source
