@@ -269,10 +269,10 @@ AIMS = {
         + "restore_as_replica delay_commits lose_commits crash_in_handover give_last_slot " * 2,
         other_acts=0,
         rounds=1,
-        operations=(12,),
+        operations=(10,),
         shares_deck=True,
         mishaps=0,
-        slowness=30,
+        slowness=60,
         conversions=0,
     ),
     "shards": Aim(

@@ -413,7 +413,7 @@ async def burst_stream(annex, chance) -> None:
 
 @in_annex(appendonly="no", save="3600 1")
 async def follow_first_release(annex, chance) -> None:
-    """A replica takes the commands of release 0.1 in their old form, also after a restart, but from no other primary."""
+    """A replica takes the commands of release 0.1 in their old form, also after a restart; from no other primary."""
     primary, replica = await Primary.of_new_replica(annex)
     field = b"\xfa%c%b\x011" % (len(FOLLOWS_FIRST_RELEASE), FOLLOWS_FIRST_RELEASE)
     primary.snapshot = primary.snapshot[:9] + field + primary.snapshot[9:-8] + bytes(8)

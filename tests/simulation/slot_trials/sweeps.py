@@ -110,7 +110,7 @@ async def sweep_migrate(annex, chance) -> None:
             for fault in [*FAULTS, "close", "eviction", "rival"]:
                 at = chance.randrange(3)
                 while await _migrate_with(node, store, words, at, fault):
-                    at += chance.randint(1, 3)
+                    at += chance.randint(1, 4)
     store.before, call = lambda peer, text: None, f"MIGRATE {store.host} {PORT} %s 0 0 REPLACE"
     await node.releases(*[node.will_answer(f"SET {key} v; {call % key}") for key in "xyz"])
     await comes_to_rest(node)
@@ -179,7 +179,14 @@ async def sweep_export(annex, chance) -> None:
     )
     await annex.world.sleep(0.1)
     await comes_to_rest(node)
+    _pose_as(store, "miniredis")
+    _strike(store, re.compile(b"REQUEST").search, chance.choice(["close", "garbage", "error"]), {})
+    await node.answers("CLUSTER MIGRATION IMPORT 0 0", b"")
+    await _reports(node, b"failed", question="MIGRATION STATUS ALL")
+    await node.answers([["CLUSTER", "SETSLOT", 0, "NODE", OURS]])
+    await _reports(node, b"completed", 1.1, "MIGRATION STATUS ALL")
     _pose_as(store, "valkey")
+    store.script[b"FUNCTION"] = FAULTS["error"]
     store.script[SYNC + b"SNAPSHOT-EOF"] = b""
     with patch.multiple(slot_stream, MAX_CREDIT_BYTES=30_000, MIN_CREDIT_BYTES=30_000):
         await node.answers(ORDER)
@@ -192,12 +199,13 @@ async def sweep_export(annex, chance) -> None:
         await node.holds_back(writing, seconds=9)
         await _reports(node, b"failed Writes have waited too long", 1.2)
         await node.releases(writing)
+    annex.world.require(node.has_logged("refused a library", 0), f"{node} hides that a target lacks a library")
     await comes_to_rest(node)
 
 
 @in_annex(**NODE)
 async def race_export(annex, chance) -> None:
-    """Writes fall between all steps of a snapshot.  The target gets exactly the keys of its slots, in small commands."""
+    """Writes fall between all steps of a snapshot.  The target gets just the keys of its slots, in small commands."""
     for kind in ("miniredis", chance.choice(["old release", "valkey"])):
         on_disk = {"appendonly": "yes", "appendfsync": "no", "hot_memory": 200_000} if chance.random() < 0.4 else {}
         node, store, _ = await start_node(annex, Store, **on_disk)

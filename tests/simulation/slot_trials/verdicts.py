@@ -21,28 +21,34 @@ from simulation.slot_trials.trial import cluster_of
 #: Short names for frequent states.
 STATES = {"SERVED": "ours owned keys", "DISPUTED": "theirs owned keys", "GONE": "theirs given"}
 STATES |= {"HIDDEN": "theirs given keys kept", "ADOPTED": "ours owned"}
-DISPUTES = """DISPUTED | | SERVED; DISPUTED | owned old | SERVED; DISPUTED | owned | HIDDEN; theirs owned | owned | GONE
-    DISPUTED | owned moved | GONE; DISPUTED | owned moved new | HIDDEN; DISPUTED migrating | owned old | HIDDEN
-    DISPUTED | owned migrating | SERVED; DISPUTED | owned elsewhere | DISPUTED; DISPUTED migrating | owned offer | HIDDEN
+DISPUTES = """DISPUTED | | SERVED; DISPUTED | owned old | SERVED; DISPUTED | owned | HIDDEN
+    theirs owned | owned | GONE; DISPUTED | owned moved | GONE; DISPUTED | owned moved new | HIDDEN
+    DISPUTED migrating | owned old | HIDDEN; DISPUTED | owned migrating | SERVED
+    DISPUTED | owned elsewhere | DISPUTED; DISPUTED migrating | owned offer | HIDDEN
     DISPUTED elsewhere | owned old | SERVED elsewhere"""
 TRANSFERS = """SERVED offer | | SERVED; SERVED offer | receipt | GONE; SERVED offer | owned | HIDDEN
     DISPUTED offer | owned moved | GONE; SERVED receipt | | SERVED; SERVED receipt | offer | SERVED receipt"""
 WITHOUT_RECORD = "DISPUTED | | HIDDEN; DISPUTED unclaimed | | SERVED; SERVED offer | | SERVED"
 CENSUS = """(ours) | | ADOPTED; (ours) | held | (ours); (theirs) | | (theirs); (theirs) | yours | ADOPTED
-    (theirs) | yours importing given | (theirs); (theirs) given | yours | (theirs) given; theirs unclaimed | yours | ADOPTED
-    (theirs) given importing | yours | ADOPTED; (theirs) given | yours given | ADOPTED; | yours | ; theirs | yours | theirs"""
+    (theirs) | yours importing given | (theirs); (theirs) given | yours | (theirs) given
+    theirs unclaimed | yours | ADOPTED; (theirs) given importing | yours | ADOPTED
+    (theirs) given | yours given | ADOPTED; | yours |; theirs | yours | theirs"""
 STARTS = """ours keys | | SERVED; keys | | SERVED; theirs keys | | theirs keys kept; theirs keys copies | | theirs
-    DISPUTED | | DISPUTED; theirs owned | | theirs; HIDDEN | | HIDDEN; theirs keys importing | | theirs keys importing
-    SERVED migrating | | SERVED migrating; SERVED offer | | SERVED offer; theirs owned receipt | | theirs owned receipt"""
+    DISPUTED | | DISPUTED; theirs owned | | theirs; HIDDEN | | HIDDEN
+    theirs keys importing | | theirs keys importing; SERVED migrating | | SERVED migrating
+    SERVED offer | | SERVED offer; theirs owned receipt | | theirs owned receipt"""
 #: The node mends these by itself.
-TICKS = "owned keys | | SERVED; ours given | | (ours) given; GONE keys copies | | GONE; GONE kept | | GONE; ours | | ADOPTED"
+TICKS = """owned keys | | SERVED; ours given | | (ours) given; GONE keys copies | | GONE; GONE kept | | GONE
+    ours | | ADOPTED"""
 #: An order with ! is refused.
-ORDERS = """SERVED migrating | STABLE | SERVED; theirs importing | STABLE | theirs; SERVED offer | !STABLE | SERVED offer
-    ADOPTED migrating | NODE ours | ADOPTED; SERVED migrating | NODE ours | SERVED migrating; ADOPTED | NODE theirs | GONE
-    theirs keys importing | NODE ours | SERVED moved; theirs keys copies | NODE ours | ADOPTED; | NODE theirs | theirs
-    theirs keys copies | IMPORTING theirs | theirs importing; DISPUTED | IMPORTING theirs | GONE keys importing
-    owned keys | NODE theirs | DISPUTED; SERVED offer | NODE theirs | GONE; HIDDEN | NODE theirs | HIDDEN
-    ours given | !MIGRATING theirs | (ours) given; SERVED elsewhere | MIGRATING theirs | SERVED migrating"""
+ORDERS = """SERVED migrating | STABLE | SERVED; theirs importing | STABLE | theirs
+    SERVED offer | !STABLE | SERVED offer; ADOPTED migrating | NODE ours | ADOPTED
+    SERVED migrating | NODE ours | SERVED migrating; ADOPTED | NODE theirs | GONE
+    theirs keys importing | NODE ours | SERVED moved; theirs keys copies | NODE ours | ADOPTED
+    | NODE theirs | theirs; theirs keys copies | IMPORTING theirs | theirs importing
+    DISPUTED | IMPORTING theirs | GONE keys importing; owned keys | NODE theirs | DISPUTED
+    SERVED offer | NODE theirs | GONE; HIDDEN | NODE theirs | HIDDEN; ours given | !MIGRATING theirs | (ours) given
+    SERVED elsewhere | MIGRATING theirs | SERVED migrating"""
 
 
 def _record_of(states: dict[int, list[str]], shard: bytes, partner: bytes) -> SlotRecord:
