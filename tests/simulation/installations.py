@@ -2,6 +2,7 @@
 
 import traceback
 
+from miniredis.cluster.cluster import Cluster
 from miniredis.commands.declaration import READONLY
 from miniredis.datatypes.paging.queues import Queue
 from miniredis.dispatch.write_refusals import disk_refuses_writes
@@ -397,6 +398,8 @@ class ClusterSite(Site):
         for machine in self.machines:
             if machine.service.cluster.world.importing:
                 return f"{machine} is still importing a slot"
+            if machine.engine.parts.get(Cluster).participant.manual.is_on():
+                return f"{machine} may still fail over by order"
             nodes = machine.peek("CLUSTER NODES").decode()
             if b"cluster_state:ok" not in machine.peek("CLUSTER INFO") or "fail" in nodes or "[" in nodes:
                 return f"the cluster is not whole for {machine}:\n{nodes}"
