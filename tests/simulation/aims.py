@@ -29,6 +29,8 @@ class Aim:
     #: Most of the operations and mishaps, and the number of other kinds beside them.
     acts: str = ""
     other_acts: int = 1
+    #: Whether each seed goes on in the list of operations where the last one has stopped, so that a few seeds have all.
+    shares_deck: bool = False
     #: The number of rounds, and the numbers of operations that each may have.
     rounds: int = 2
     operations: tuple = (1, 3, 5)
@@ -244,12 +246,14 @@ AIMS = {
             spoil_state_file copy_members meet_strangers attach_newcomer spoil_trials promote_late_member
             promote_beside_foreigner force_takeover break_pair return_with_less fail_state_file compete
             hand_over_in_group fence_by_hand hear_nonsense
-            interrupt_takeover give_up_group promote_foreigner load_slowly""",
+            interrupt_takeover give_up_group promote_foreigner load_slowly draw_rosters
+            sweep_snapshot follow_first_release apply_to_group lead_member question_impostor idle_in_group""",
         other_acts=0,
         rounds=1,
         operations=(20,),
+        shares_deck=True,
         mishaps=0,
-        slowness=10,
+        slowness=60,
     ),
     "moves": Aim(
         "cluster cluster sync-cluster",
@@ -269,7 +273,7 @@ AIMS = {
         "cluster cluster cluster sync-cluster",
         without=f"{LIMITS} flushes defects visits messages caching statistics",
         kinds="string",
-        settings="hz=10",
+        settings="hz=10; rdbcompression=no; aof-history-seconds=0; hot-memory=8000|40000",
         constants=SMALL_PAGES,
         # Those that fit only some installations are named more often.
         acts="""move_cargo move_large_values move_in_steps pause_writes slow_writers end_move_early spoil_move
@@ -281,9 +285,10 @@ AIMS = {
         + "restore_as_replica delay_commits lose_commits crash_in_handover give_last_slot " * 2,
         other_acts=0,
         rounds=1,
-        operations=(12,),
+        operations=(10,),
+        shares_deck=True,
         mishaps=0,
-        slowness=30,
+        slowness=60,
         conversions=0,
     ),
     "shards": Aim(

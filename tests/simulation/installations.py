@@ -398,8 +398,8 @@ class ClusterSite(Site):
         for machine in self.machines:
             if machine.service.cluster.world.importing:
                 return f"{machine} is still importing a slot"
-            if machine.engine.parts.find(Cluster).participant.manual.is_on():
-                return f"{machine} is in a failover"
+            if machine.engine.parts.get(Cluster).participant.manual.is_on():
+                return f"{machine} may still fail over by order"
             nodes = machine.peek("CLUSTER NODES").decode()
             if b"cluster_state:ok" not in machine.peek("CLUSTER INFO") or "fail" in nodes or "[" in nodes:
                 return f"the cluster is not whole for {machine}:\n{nodes}"
