@@ -184,7 +184,7 @@ def _uses_data(session: Session, command: Command, argv: list[bytes]) -> bool:
         return command.name != b"publish" or argv[1] != HELLO_CHANNEL
     if command.name != b"exec":
         return False
-    if len(session.watched) > 0 or len(argv) > 1:
+    if len(session.watched) > 0 or session.watch_is_broken or len(argv) > 1:
         return True
     return any(each.command.flags & USES_DATA for each in session.queued)
 

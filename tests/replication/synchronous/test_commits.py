@@ -67,6 +67,22 @@ def test_no_command_reveals_an_unconfirmed_write(world: World, commands: list[st
     assert reader.received() != b""
 
 
+def test_a_failed_watch_does_not_reveal_an_unconfirmed_write(world: World):
+    primary, _ = formed(world, 2)
+    reader = Client(primary)
+    reader.send("WATCH k", "MULTI")
+    world.run(0.1)
+    reader.received()
+    isolate(world, primary)
+    Client(primary).send("SET k v")
+    reader.send("EXEC")
+    world.run(1)
+    assert b"*-1" not in reader.received()
+    world.cut = set()
+    world.run(0.1)
+    assert b"*-1" in reader.received()
+
+
 @pytest.mark.parametrize(
     "commands",
     [["BLPOP k 0"], ["SUBSCRIBE __keyspace@0__:k"], ["HELLO 3", "CLIENT TRACKING ON", "LLEN k"]],
