@@ -74,6 +74,7 @@ class Snapshots:
         self._known: set[tuple[int, int, int, int]] = set()
         self._has_warned: bool = False
         self._path_at_start: str = ""
+        self._identity_at_start: tuple[int, int, int, int] | None = None
         self._copy_path: str = ""
         #: Writers of copies of data before it is replaced, with the paths of the copies.
         self._copies: list[tuple[Writer, str]] = []
@@ -172,9 +173,7 @@ class Snapshots:
 
     def is_known(self, path: str) -> bool:
         """Whether this file was loaded or written here."""
-        with suppress(OSError):
-            return self.disk.identity(path) in self._known
-        return False
+        return self._identity(path) in self._known
 
     def _expect_copy(self, path: str) -> None:
         """Note under which name the snapshot that starts now will keep the present file, if it does."""
@@ -279,6 +278,7 @@ class Snapshots:
         self.is_scheduled = False
         self._dirty_at_start = engine.effects.dirty
         self._path_at_start = path = self.path()
+        self._identity_at_start = self._identity(path)
         try:
             # At the start, because later commands in the log are not in the file.
             self._log_state = self.log_state()
@@ -341,10 +341,22 @@ class Snapshots:
         self.is_scheduled = False
         child = self.child
         if child is not None:
+            self._note_unreported_file(child)
             child.kill()
             self.child = None
             self._remove_temporary(child)
         return found
+
+    def _note_unreported_file(self, child: Writer) -> None:
+        """A writer may have put its file in place since the last `poll`.  The next snapshot must not set that aside."""
+        path = self._path_at_start
+        if not self.disk.exists(self.temporary_path(child.label)) and self._identity(path) != self._identity_at_start:
+            self.note_known(path)
+
+    def _identity(self, path: str) -> tuple[int, int, int, int] | None:
+        with suppress(OSError):
+            return self.disk.identity(path)
+        return None
 
     def poll(self) -> None:
         """Called ten times per second."""

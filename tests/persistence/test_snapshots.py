@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -82,6 +83,20 @@ def test_bgsave_cancel_ends_a_running_or_scheduled_snapshot(start: Start, tmp_pa
     server.persistence.snapshots.is_scheduled = True
     assert client.run("BGSAVE CANCEL") == b"+Scheduled background saving cancelled\r\n"
     assert not [name for name in os.listdir(tmp_path) if name.startswith("temp")]
+
+
+@pytest.mark.parametrize("ending", ["BGSAVE CANCEL", "FLUSHALL"])
+def test_a_snapshot_that_is_cancelled_too_late_is_not_set_aside(start: Start, tmp_path: Path, ending: str) -> None:
+    server = start()
+    client = server.client()
+    client.run("BGSAVE")
+    deadline = time.monotonic() + 30
+    while not (tmp_path / "dump.rdb").exists():
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+    client.run(ending)
+    client.run("SAVE")
+    assert not list(tmp_path.glob("*.unread-*"))
 
 
 def test_bgsave_in_a_transaction_is_scheduled(start: Start) -> None:
