@@ -215,8 +215,7 @@ class Engine(Server):
                 self.stats.counters.replication_bytes_out += session.bytes_out
         self.blocking.forget(session)
         session.give_up_postponed()
-        if len(session.watched) > 0:
-            self.delivery.unwatch(session)
+        self.delivery.unwatch(session)
         for callback in list(session.on_closed):
             callback(session)
 

@@ -64,9 +64,10 @@ class WaitingClients:
         self.waiters[waiter.session.id] = waiter
         for key in waiter.keys:
             place = (waiter.db_index, key)
-            self._by_key.setdefault(place, OrderedDict())[waiter] = None
-            if waiter.on_removal:
+            at_key = self._by_key.setdefault(place, OrderedDict())
+            if waiter.on_removal and waiter not in at_key:  # a command may name a key twice
                 self._removal_keys[place] = self._removal_keys.get(place, 0) + 1
+            at_key[waiter] = None
 
     def remove(self, waiter: Waiter) -> None:
         if self.waiters.get(waiter.session.id) is waiter:

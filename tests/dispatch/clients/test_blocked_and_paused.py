@@ -133,6 +133,22 @@ def test_flushdb_unblocks_a_reader_of_a_group(server):
     assert [reply[:1] for reply in waiting.drain()] == [b"-"]
 
 
+def test_a_stream_that_a_reader_names_twice_is_forgotten(server):
+    waiting, other = server.client(), server.client()
+    other.run("XGROUP CREATE k g $ MKSTREAM")
+    waiting.run("XREADGROUP GROUP g c BLOCK 0 STREAMS k k > >")
+    other.run("XADD k * f v")
+    assert b"total_blocking_keys_on_nokey:0" in other.run("INFO clients")
+
+
+def test_events_are_not_recorded_for_a_broken_watch_after_its_client_has_left(server):
+    client = server.client()
+    client.run("WATCH k")
+    client.run("SET k v")
+    server.engine.disconnect(client.session)
+    assert not server.engine.effects.records_all
+
+
 def test_a_server_that_imports_refuses_writes_instead_of_evicting(server):
     client = server.client()
     client.run("SET k v")
