@@ -147,6 +147,16 @@ class AofFiles:
         log = self.on_disk()
         return log.has_file(path) and (not self._known_folder or log.has_passed(self._known_state))
 
+    def lacks_closed_file(self) -> bool:
+        """Whether an earlier increment is missing, or a segment that only the next start will read."""
+        for entry in (*self.manifest.segments, *self.manifest.increments[:-1]):
+            if entry.name not in self.segments_in_use:
+                try:
+                    self.disk.size(self.path(entry.name))
+                except OSError as problem:
+                    return isinstance(problem, FileNotFoundError)
+        return False
+
     def keep_linked(self) -> str:
         """Keep the files in a new directory, and return its name; they also stay here, so a crash finds them.
 

@@ -155,7 +155,10 @@ class Persistence:
             self._check_all_files(CHECKED_SEGMENTS)
 
     def _check_all_files(self, segments: int) -> None:
-        if self.log is not None and self.live.check_files() and not self.checkpoints.are_in_place(segments):
+        if self.log is None or not self.live.check_files():
+            return
+        is_listed = self.log.has_base and not self.checkpoints.is_passive
+        if not self.checkpoints.are_in_place(segments) or (is_listed and self.files.lacks_closed_file()):
             self.log.displace()
 
     def _renew_log(self) -> None:

@@ -234,3 +234,16 @@ def test_blocking_commands_in_a_log_do_not_block(start: Start, tmp_path: Path) -
     path.write_bytes(path.read_bytes() + b"".join(encode_command(command) for command in commands) + b"#a note\r\n")
     server = start(appendonly="yes", aof_checksum="no")
     assert server.client().run("EXISTS a b") == b":2\r\n"
+
+
+def test_a_stop_writes_a_new_log_if_an_earlier_increment_is_missing(start: Start, tmp_path: Path) -> None:
+    server = start(appendonly="yes")
+    client = server.client()
+    client.run("SET a 1")
+    client.run("BGREWRITEAOF")
+    server.persistence.rewriter.cancel()
+    client.run("SET b 2")
+    server.persistence.files.note_known()
+    (tmp_path / "appendonlydir" / "appendonly.aof.1.incr.aof").unlink()
+    assert server.persistence.stop(save=False)
+    assert start(appendonly="yes").digest() == server.digest()
