@@ -18,6 +18,7 @@ from simulation.books import wrong_total
 from simulation.conditions import Conditions
 from simulation.connection import OPERATOR, Connection
 from simulation.disk import SMALL_BYTES, Disk
+from simulation.invariants import broken_rule
 from simulation.ledger import Loss
 from simulation.process import End, Process
 from simulation.story import shown
@@ -71,6 +72,7 @@ class Machine:
         self.is_spare = False
         #: If set, these take the place of the lines of the plan in its configuration.
         self.plan_lines: list[str] | None = None
+        self.inherits_settings = True
         self.refuses_forks = False
         #: The warnings in the log of its last process.
         self.warnings: list[str] = []
@@ -121,7 +123,7 @@ class Machine:
             if self.config_file.exists() and self.site.sentinels and not self.is_spare
             else ""
         )
-        settings = self.site.settings | self.settings
+        settings = (self.site.settings if self.inherits_settings else {}) | self.settings
         lines = [f"{name} {value or repr('')}" for name, value in settings.items()]
         self.write_configuration(
             [*lines, *(self.plan_lines or self.site.plan.lines()), *re.findall("(?m)^replicaof .*", old)]
@@ -180,6 +182,8 @@ class Machine:
         self._turns += 1
         if self.is_up and self._turns % CHECKED_TURNS == 0:
             self.service.persistence.persistence.check_invariants()
+            if self.witness is not None and (rule := broken_rule(self)):
+                self.world.fail(rule)
         if self.is_up and self._turns % RECOUNTED_TURNS == 0 and (wrong := wrong_total(self)):
             self.world.fail(wrong)
 

@@ -25,6 +25,8 @@ def chosen_for(aim, names, chance) -> list:
 
 
 async def rehearse(site, rehearsal) -> None:
+    for machine in site.machines + site.sentinels:  # their idle turns would cost more than many a rehearsal
+        machine.process.busy_until = float("inf")
     spare = Spare.copy_of(site.chance.choice(site.primaries()), f"The rehearsal {rehearsal.__name__}")
     spare.machine.settings |= CALM
     site.world.tell("operator", f"rehearses {rehearsal.__name__} on {spare}")

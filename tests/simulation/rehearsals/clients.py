@@ -5,6 +5,7 @@ from pathlib import Path
 from miniredis.datatypes.discarded import DISCARDED
 from simulation.connection import Connection
 from simulation.plan import USERS
+from simulation.rehearsals.dialogues import play_dialogues
 from simulation.rights import COMMANDS, NAMES, Selector
 from simulation.spare import ERR, OK
 from simulation.visitor import ANY
@@ -26,6 +27,12 @@ module = Module("own", version=1, groups=[group])
 """
 
 
+async def start_empty(spare, **settings) -> None:
+    """For a rehearsal that has no use for the data of the run."""
+    spare.disk.replace_with(None)
+    await spare.start(**settings)
+
+
 async def _blocked(spare, connection, command: str):
     """The Deferred of its replies, once the command waits."""
     before, replies = spare.figure("blocked_clients", "clients"), spare.world.spawn(connection.ask([command], (b"",)))
@@ -44,6 +51,7 @@ async def _check_rights(spare, users: dict) -> None:
 
 async def load_users(spare) -> None:
     """A file of users replaces all of them or none, and ACL SAVE writes one with the same rights."""
+    spare.disk.replace_with(None)
     chance, path = spare.chance, Path(spare.disk.folder, "users.acl")
     spare.machine.plan_lines = [line for line in spare.site.plan.lines() if line not in USERS]
 
@@ -81,7 +89,7 @@ async def load_users(spare) -> None:
 
 async def lose_right_while_blocked(spare) -> None:
     """The job goes to the next client."""
-    await spare.start()
+    await start_empty(spare)
     await spare.order("ACL SETUSER ann on >one ~own:* +@all", "DEL own:jobs")
     ann, other, keeps = await spare.connect("AUTH ann one"), await spare.connect(), spare.chance.random() < 0.3
     first, second = [await _blocked(spare, each, "BLPOP own:jobs 5") for each in (ann, other)]
@@ -93,7 +101,7 @@ async def lose_right_while_blocked(spare) -> None:
 
 async def claim_while_blocked(spare) -> None:
     """No write wakes this client: it gets the entry when that has been idle for long enough."""
-    await spare.start()
+    await start_empty(spare)
     await spare.order("DEL own:log", "XADD own:log 1 f v", "XGROUP CREATE own:log g 0")
     began_s = spare.world.now
     await spare.order("XREADGROUP GROUP g one STREAMS own:log >")
@@ -104,7 +112,7 @@ async def claim_while_blocked(spare) -> None:
 
 async def watch_expiry(spare) -> None:
     """An expiry ends a transaction, although nobody has deleted the key.  An earlier one does not."""
-    await spare.start()
+    await start_empty(spare)
     await spare.order("DEBUG SET-ACTIVE-EXPIRE 0")
     client = await spare.connect()
     for expiry_ms, runs in [(300, False), (1, True), (9000, True)]:
@@ -117,7 +125,7 @@ async def watch_expiry(spare) -> None:
 
 async def limit_strangers(spare) -> None:
     """Before its login a client may send only short requests."""
-    await spare.start(requirepass="word")
+    await start_empty(spare, requirepass="word")
     for login in ([], ["AUTH wrong"], ["AUTH word", "RESET"], ["AUTH word"]):
         stranger = Connection(spare.site, spare.machine, "stranger")
         await stranger.ask([*login, "PING"], (b"",))
@@ -132,7 +140,7 @@ async def limit_strangers(spare) -> None:
 
 async def keep_channels(spare) -> None:
     """A subscriber stays as long as a rule covers its channel, or is its pattern."""
-    await spare.start()
+    await start_empty(spare)
     for verb, name in [("SUBSCRIBE", "news"), ("SSUBSCRIBE", "news"), ("PSUBSCRIBE", "ne*")]:
         await spare.order("ACL SETUSER ann reset on nopass +@all allchannels")
         ann = await spare.connect("HELLO 3", "AUTH ann x", f"{verb} {name}")
@@ -145,7 +153,7 @@ async def keep_channels(spare) -> None:
 async def limit_tracking(spare) -> None:
     """The server forgets the keys beyond its limit, and tells their readers."""
     most = spare.chance.choice([1, 2, 5])
-    await spare.start(tracking_table_max_keys=most)
+    await start_empty(spare, tracking_table_max_keys=most)
     reader = await spare.connect("HELLO 3", "CLIENT TRACKING on", *[f"GET own:{number}" for number in range(8)])
     await spare.world.sleep(0.5)
     await spare.expect(("PING", ANY), on=reader)
@@ -155,6 +163,7 @@ async def limit_tracking(spare) -> None:
 
 async def load_module(spare) -> None:
     """The commands that a module calls reach the log, whatever it has drawn.  Its names go with it."""
+    spare.disk.replace_with(None)
     (path := Path(spare.disk.folder, "own.py")).write_text(MODULE)
     await spare.start(appendonly="yes", enable_module_command="yes")
     [before] = await spare.order("COMMAND COUNT")
@@ -167,7 +176,7 @@ async def load_module(spare) -> None:
 
 async def change_tracking(spare) -> None:
     """Further prefixes add to the earlier ones, and a client learns that its receiver has gone."""
-    await spare.start(tracking_table_max_keys=1000)
+    await start_empty(spare, tracking_table_max_keys=1000)
     tracker, receiver = await spare.connect("HELLO 3"), await spare.connect("HELLO 3")
     await spare.expect(*[(f"CLIENT TRACKING on BCAST PREFIX own:{each}", OK) for each in "ab"], on=tracker)
     await spare.order("SET own:a 1", "SET own:b 1", "SET own:c 1")
@@ -191,7 +200,7 @@ async def notify_of_fields(spare) -> None:
         "I": [(b"__subkeyspaceitem@0__:own:h\n" + field, b"hset") for field in (b"a", b"bc")],
         "V": [(b"__subkeyspaceevent@0__:hset|own:h", b"1:a,2:bc")],
     }
-    await spare.start()
+    await start_empty(spare)
     listener = await spare.connect("HELLO 3", "PSUBSCRIBE __subkey*own:h*", "PSUBSCRIBE __subkeyevent*hset")
     for _ in range(3):
         letters = "".join(spare.chance.sample(list(due), 2))
@@ -204,7 +213,7 @@ async def notify_of_fields(spare) -> None:
 
 async def kill_by_age(spare) -> None:
     """The filters of CLIENT KILL that need time, or that would strike the other clients of a visit."""
-    await spare.start()
+    await start_empty(spare)
     idle, old, named = await spare.connect(), await spare.connect(), await spare.connect()
     await spare.world.sleep(2.1)
     killer, address = await spare.connect(), named.transport.getHost()
@@ -220,9 +229,9 @@ async def kill_by_age(spare) -> None:
 
 async def use_large_values(spare) -> None:
     """A long reply is made in pieces, and keeps its place.  A large value is freed in the background."""
-    await spare.start(hot_memory=0, aof_checkpoints="no")
+    await start_empty(spare, hot_memory=0, aof_checkpoints="no")
     await spare.order("DEL own:set", "SADD own:set a b")
-    count = spare.chance.randrange(1500, 3000)
+    count = spare.chance.randrange(4200, 4500)
     drawn, _ = await spare.expect((f"SRANDMEMBER own:set -{count}", ANY), ("SADD own:set c", 1))
     spare.require(len(drawn) == count and {*drawn} == {b"a", b"b"}, f"{count} members are {len(drawn)} of {set(drawn)}")
     for command in ("DEL own:set", "FLUSHALL SYNC"):
@@ -233,7 +242,7 @@ async def use_large_values(spare) -> None:
 async def rename_commands(spare) -> None:
     """Clients and scripts know only the new name, and a start can replay the log."""
     spare.machine.plan_lines = [*spare.site.plan.lines(), "rename-command APPEND EXTEND", "rename-command STRLEN ''"]
-    await spare.start(appendonly="yes")
+    await start_empty(spare, appendonly="yes")
     steps = ("APPEND own:a x", ERR), ("STRLEN own:a", ERR), ("EXTEND own:a x", 1)
     await spare.expect(*steps, (["EVAL", "return redis.call('EXTEND', 'own:a', 'y')", 0], 2))
     names, count = await spare.order("COMMAND LIST", "COMMAND COUNT")
@@ -242,6 +251,10 @@ async def rename_commands(spare) -> None:
     await spare.restart()
 
 
+async def talk_to_clients(spare) -> None:
+    await play_dialogues(spare, "clients", share=2 / 3)
+
+
 REHEARSALS = [load_users, lose_right_while_blocked, change_tracking, notify_of_fields, kill_by_age, use_large_values]
 REHEARSALS += [rename_commands, claim_while_blocked, watch_expiry, limit_strangers, keep_channels, limit_tracking]
-REHEARSALS += [load_module]
+REHEARSALS += [load_module, talk_to_clients]

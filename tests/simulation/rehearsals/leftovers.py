@@ -4,6 +4,7 @@ import gc
 from collections import Counter, deque
 from types import FunctionType, ModuleType
 
+from simulation.rehearsals.clients import start_empty
 from simulation.spare import OK
 
 CONTAINERS = list, dict, set, deque
@@ -65,7 +66,7 @@ async def leave_nothing(spare) -> None:
     counts, sizes = [], []
     for cycle in range(3):
         await _use_names(spare, [f"n{cycle}{number}" for number in range(NAMES)])
-        counts.append(_items_by_owner(spare.machine.engine))
+        counts.append(_items_by_owner(spare.machine.engine) if cycle else Counter())
         sizes.append(spare.machine.engine.memory.counted())
     grown = {owner: count for owner, count in (counts[2] - counts[1]).items() if count > SLACK}
     spare.require(not grown, f"these keep more and more: {grown}")
@@ -74,7 +75,7 @@ async def leave_nothing(spare) -> None:
 
 async def give_memory_back(spare) -> None:
     """A client counts as much as before when it has undone what made it grow."""
-    await spare.start()
+    await start_empty(spare)
     client, name = await spare.connect("HELLO 3"), "n" * 900
     undone = [(f"{kind}SUBSCRIBE {name}", f"{kind}UNSUBSCRIBE {name}") for kind in ("", "P", "S")]
     undone += [(f"WATCH {name} {name}x", "UNWATCH"), (f"CLIENT TRACKING on BCAST PREFIX {name}", "CLIENT TRACKING off")]

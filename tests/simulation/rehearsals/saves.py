@@ -7,7 +7,9 @@ from miniredis.dispatch.sinks import EventSink, LogSink, WriteListener
 from miniredis.persistence.history.restore import write_folder
 from miniredis.persistence.history.show import read_timeline
 from simulation.process import End
+from simulation.rehearsals.dialogues import play_dialogues
 from simulation.rehearsals.starts import WITHOUT_SEGMENTS
+from simulation.rehearsals.sweeps import end_at_any_call, fail_any_call
 from simulation.spare import ERR, MARKER, OK, Spare, spare_machine
 from simulation.visitor import ANY
 from simulation.wire import LOST, Error, fields_of
@@ -95,6 +97,7 @@ async def fail_saves(spare) -> None:
 
 async def retry_saves(spare) -> None:
     """A snapshot or a rewrite that is due is tried again after a failure, but only after a pause."""
+    spare.disk.replace_with(None)
     await _start(spare, **WITHOUT_SEGMENTS, auto_aof_rewrite_percentage=0, stop_writes_on_bgsave_error="no")
     await spare.rewrite()
     size = int(spare.figure("aof_current_size"))
@@ -113,6 +116,7 @@ async def retry_saves(spare) -> None:
 
 async def resume_writes(spare) -> None:
     """A failed snapshot stops all writes, and so all save points.  The server tries again of its own accord."""
+    spare.disk.replace_with(None)
     await _start(spare, **WITHOUT_SEGMENTS, save="9000 9000", stop_writes_on_bgsave_error="yes")
     spare.disk.failing, spare.disk.fails_while = {"write": 1}, lambda: any(spare.path("dir").glob("temp-*"))
     await spare.order("BGSAVE")
@@ -254,5 +258,9 @@ async def go_back(spare) -> None:
     await spare.until(lambda: _point_at(spare, moments[0][0]) is None, "it keeps an old history", 70)
 
 
+async def talk_about_files(spare) -> None:
+    await play_dialogues(spare, "files", share=1 / 2)
+
+
 REHEARSALS = [schedule_saves, refuse_fork, fail_saves, retry_saves, resume_writes, refuse_settings]
-REHEARSALS += [spoil_backups, panic, go_back]
+REHEARSALS += [spoil_backups, panic, go_back, talk_about_files, fail_any_call, end_at_any_call]

@@ -212,7 +212,9 @@ async def share_folder(spare) -> None:
 
 async def take_single_file(spare) -> None:
     """The one append-only file of an old Redis becomes the base."""
-    await _start_anew(spare, WITHOUT_SEGMENTS)
+    await spare.start(**WITHOUT_SEGMENTS)
+    spare.remember()
+    await spare.mark()
     await spare.save()
     await spare.stop()
     shutil.rmtree(spare.path("appenddirname"))
@@ -225,7 +227,9 @@ async def take_single_file(spare) -> None:
 
 async def damage_snapshot(spare) -> None:
     """Neither a start nor a reload takes a part of an RDB file, and a failed reload keeps the data."""
-    await _start_anew(spare, WITHOUT_SEGMENTS)
+    await spare.start(**WITHOUT_SEGMENTS)
+    spare.remember()
+    await spare.mark()
     await spare.expect(("CONFIG SET appendonly no", OK))
     await spare.save()
     whole = (dump := spare.path("dbfilename")).read_bytes()
