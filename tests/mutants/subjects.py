@@ -9,7 +9,7 @@ SUBJECTS = {
         "patches,segment-trials,page-trials,pages,segment-trials,full-queues,cold-replicas,anything",
     ),
     "paging": (
-        "datatypes/paging/*.py **/paged_list.py **/page_*.py **/sealing.py",
+        "datatypes/paging/*.py **/paged_list.py **/page_*.py **/sealing.py **/cold_pending.py **/pending_pages.py",
         "pages,page-trials,pages,page-trials,segment-trials",
     ),
     "replication": ("replication/**/*.py", "annex,annex,promotions,annex,deposed,annex,cold-replicas,annex,anything"),

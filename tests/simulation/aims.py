@@ -69,7 +69,8 @@ def _trials(rehearsals: str, constants: str) -> Aim:
 
 #: Pages have many blocks, and segments many records.
 SMALL_FILES = """PAGED_BYTES=4000; MIN_SEGMENT_BYTES=40000; MIN_WASTE_BYTES=4000; MIN_UNSAVED_BYTES=4096; MANY_KEYS=20
-    MIN_DATA_BYTES=2000; LARGE_BYTES=8192; READ_BYTES=0|200; BLOCK_RECORDS=16|256; SLICE_STEPS=2; STEP_ELEMENTS=32"""
+    MIN_DATA_BYTES=2000; LARGE_BYTES=8192; READ_BYTES=0|200; BLOCK_RECORDS=16|256; SLICE_STEPS=2; STEP_ELEMENTS=32
+    PAGE_ROWS=16|40"""
 
 AIMS = {
     "anything": Aim("single replicas cluster sentinels single group cluster sync-cluster", rounds=3),

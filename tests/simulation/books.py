@@ -8,6 +8,8 @@ from collections import Counter
 from pathlib import Path
 
 from miniredis.datatypes.paging.queues import Queue
+from miniredis.datatypes.streams.cold_pending import RANGE_BYTES
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.value import Value
 from miniredis.dispatch import gates
 from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, size_at, weight_at
@@ -55,6 +57,20 @@ def _of_engine(engine):
                 due = len(extents), sum(each.end - each.first for each in extents), sum(each.size for each in extents)
                 yield f"the stubs of {key}", (paging.stubs, paging.blocks, paging.size), due
                 yield f"the name in the errors of {key}", paging.key, key
+            if isinstance(value, StreamValue):
+                yield from _of_pending(key, [group.cold for group in value.groups.values() if group.cold])
+
+
+def _of_pending(key: bytes, lists: list):
+    for cold in lists:
+        count, ranges = sum(len(each.indexes()) for each in cold.ranges), cold.ranges
+        yield (
+            f"the cold pending entries of {key}",
+            (cold.count, sum(cold.owned.values()), cold.key),
+            (count, count, key),
+        )
+        yield "their memory", cold.memory, sum(RANGE_BYTES + len(each.gone) for each in ranges)
+        yield "their pages", cold.paged_bytes, sum(each.stub.stored.size for each in ranges if each.count > 0)
 
 
 def _of_clients(engine):

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from itertools import chain
 from pathlib import Path
 
+from miniredis.datatypes.streams.pending_pages import PendingStub
 from miniredis.keyspace.segments import key_list, output, text
 from miniredis.keyspace.segments.segment import LOCATION, slot_of
 from simulation.books import leftover, wrong_total
@@ -185,7 +186,7 @@ def _of_pages(store):
             head = paged.recorded
             extents = [stub.extent() for stub in head.stubs]
             numbers |= {page.number for page in [*head.first_pages(), *[each.page for each in extents]]}
-            for each in extents:
+            for each in [stub.extent() for stub in head.stubs if not isinstance(stub, PendingStub)]:
                 blocks = store.cache.blocks_of(each.page, False)
                 counts, own = [block.item_count() for block in blocks], blocks[each.first : each.end]
                 due = sum(counts[: each.first]), sum(counts[each.first : each.end]), own == blocks

@@ -1,5 +1,8 @@
 """Lists and streams whose pages have many blocks: their replies, and what they read, write and keep in memory."""
 
+import re
+
+from miniredis.datatypes.streams import pending_pages
 from miniredis.persistence.checks import check_aof
 from simulation.books import wrong_total
 from simulation.rehearsals.folders import (
@@ -15,6 +18,7 @@ from simulation.rehearsals.folders import (
     segment_bytes,
     start_cold,
     start_empty,
+    start_from_snapshot,
     table_of,
 )
 from simulation.spare import ERR, OK, Spare, spare_machine
@@ -29,6 +33,13 @@ EDITS = """LPUSH k ITEM ITEM; RPUSH k ITEM ITEM; LPOP k FEW; RPOP k FEW; LPOP k;
     LPOS k ITEM RANK -FEW COUNT 2; LPOS k ITEM COUNT FEW; RPOP copy FEW; XADD s 1-* f ITEM; XDEL s 1-N 1-N
     XTRIM s MINID 1-FEW; XRANGE s 1-N + COUNT FEW; XREVRANGE s 1-N - COUNT FEW; XACK s g 1-N 1-N; XPENDING s g
     XREADGROUP GROUP g one COUNT FEW STREAMS s >; XCLAIM s g two 0 1-N; XREADGROUP GROUP g one COUNT 2 STREAMS s 1-N"""
+#: `RUN` stands for many IDs in a row, and `PAST` is a whole number of hours ago.
+DELIVERIES = """XACK s g RUN; XACK s g RUN; XACK s g 1-N 1-0 1-299; XNACK s g FAIL IDS 1 1-N; XACKDEL s g IDS 2 1-N 1-N
+    XCLAIM s g WHO 0 RUN TIME PAST FORCE JUSTID; XCLAIM s g WHO 0 RUN TIME PAST FORCE JUSTID; XGROUP DELCONSUMER s g c
+    XCLAIM s g WHO 0 1-N TIME PAST; XAUTOCLAIM s g WHO 9000000 1-N COUNT FEW JUSTID; XPENDING s g 1-N + FEW
+    XPENDING s g - 1-N 999 WHO; XPENDING s g IDLE 9000000 1-N + 99; XPENDING s g IDLE 9000000 - + FEW WHO; XPENDING s g
+    XREADGROUP GROUP g WHO COUNT FEW CLAIM 9000000 STREAMS s >; XREADGROUP GROUP g WHO COUNT FEW STREAMS s 1-N"""
+HOUR_MS = 3_600_000
 
 
 def _items(spare, count: int = ITEMS, size: int = ITEM_BYTES) -> list[bytes]:
@@ -44,33 +55,80 @@ def _stubs(spare, key: bytes = b"k") -> list:
     return spare.store().backings[0].paged.recorded(key).stubs
 
 
+def _drawn(chance, table: str, count: int, **makers):
+    """Commands of a table.  Each maker returns the words for the word with its name."""
+    for line in chance.choices(table.replace("\n", ";").split(";"), k=count):
+        text = re.sub(r"\bN\b", lambda _: str(chance.randrange(250)), line)
+        text = re.sub("FEW", lambda _: str(chance.choice([1, 2, 3, 4, 9, 25])), text)
+        yield [each for word in text.split() for each in (makers[word]() if word in makers else [word])]
+
+
+async def _start_with_twin(spare) -> Spare:
+    """Returns a further server, which has no pages."""
+    await start_empty(spare)
+    await start_empty(twin := Spare(spare_machine(spare.site), spare.purpose), **IN_MEMORY, appendonly="no", hz=1)
+    return twin
+
+
+def _in_hours(reply):
+    """The two servers run a command at different times, so idle times count in whole hours."""
+    if isinstance(reply, list) and len(reply) == 4 and isinstance(reply[2], int):
+        return [*reply[:2], reply[2] // HOUR_MS if reply[2] < 999 * HOUR_MS else "released", reply[3]]
+    return [*map(_in_hours, reply)] if isinstance(reply, list) else reply
+
+
+async def deliver_again(spare) -> None:
+    """Pending entries in pages give the replies of a server without pages.  A search skips the pages that it can."""
+    chance, twin = spare.chance, await _start_with_twin(spare)
+    now_ms = spare.machine.engine.keyspace.now_ms
+    makers = {
+        "RUN": lambda: [f"1-{at}" for at in range(300)][chance.randrange(290) :][: chance.choice([3, 14, 35])],
+        "WHO": lambda: [chance.choice("abc")],
+        "PAST": lambda: [now_ms - chance.randrange(1, 6) * HOUR_MS],
+    }
+    first = [*_stream(_items(spare)), *[f"XREADGROUP GROUP g {each} COUNT 50 STREAMS s >" for each in "abcaba"]]
+    for commands in [first, *[list(_drawn(chance, DELIVERIES, 6, **makers)) for _ in range(12)]]:
+        for command, one, other in zip(
+            commands, await spare.order(*commands), await twin.order(*commands), strict=True
+        ):
+            spare.require(_in_hours(one) == _in_hours(other), f"{command!s:.99} gives {one!s:.200}, not {other!s:.200}")
+        await spare.checkpoint()
+        spare.require(not (wrong := wrong_total(spare.machine)), wrong)
+        group, rows = table_of(spare).resident(b"s").groups[b"g"], pending_pages.PAGE_ROWS
+        spare.bound(
+            "pending entries in memory", (group.hot().size() - len(group.released)) / rows, 0, 0.25 if group.cold else 1
+        )
+        for each in group.cold.ranges if group.cold else ():
+            spare.bound("the rows of a page", each.stub.stored.count, 1, min(rows, 4 * each.count - 1))
+    await spare.order(f"XCLAIM s g new 0 {' '.join(f'1-{at}' for at in range(270, 290))} TIME 1 FORCE JUSTID")
+    spare.remember()
+    await start_cold(spare)
+    await spare.order("XLEN s")
+    with measured(spare) as costs:
+        await spare.order(
+            "XPENDING s g - + 99 new", f"XPENDING s g IDLE {9 * HOUR_MS} - + 99", "XPENDING s g 1-275 1-280 99"
+        )
+    spare.bound("the pages read for one consumer", costs["cold_hits"], 0, 4)
+    await start_from_snapshot(spare)
+    spare.compare()
+    twin.discard()
+
+
 async def edit_queues(spare) -> None:
     """Each reply equals that of a server without pages, and a change brings only a few blocks into memory."""
-    chance, twin = spare.chance, Spare(spare_machine(spare.site), spare.purpose)
-    await start_empty(spare)
-    await start_empty(twin, **IN_MEMORY, appendonly="no", hz=1)
+    chance, twin = spare.chance, await _start_with_twin(spare)
     items = _items(spare, 20, 100) + _items(spare, 3, 600)
 
     async def run(*commands) -> None:
         await spare.expect(*zip(commands, await twin.machine.call_all(list(commands), (b"ERR",)), strict=True))
 
-    def drawn(word: str):
-        word = word.replace("FEW", str(chance.choice([1, 2, 3, 4, 9, 25])))
-        return (
-            chance.choice(items)
-            if word == "ITEM"
-            else word[:-1] + str(chance.randrange(250))
-            if word.lstrip("1-") == "N"
-            else word
-        )
-
     await run("DEBUG QUICKLIST-PACKED-THRESHOLD 500", ["RPUSH", "k", *chance.choices(items, k=600)])
     await run(*_stream(_items(spare)), "XREADGROUP GROUP g one COUNT 150 STREAMS s >")
-    for turn, edit in enumerate(chance.choices(EDITS.replace("\n", ";").split(";"), k=90)):
+    for turn, edit in enumerate(_drawn(chance, EDITS, 90, ITEM=lambda: [chance.choice(items)])):
         if turn % 4 == 0:
             await spare.checkpoint()
         before = sum(part.extent() is None for part in table_of(spare).resident(b"k").parts())
-        await run([drawn(word) for word in edit.split()])
+        await run(edit)
         thawed = sum(part.extent() is None for part in table_of(spare).resident(b"k").parts()) - before
         spare.bound("the blocks that a command brings into memory", thawed, -before, 7)
         spare.require(not (wrong := wrong_total(spare.machine)), wrong)
@@ -121,7 +179,8 @@ async def cache_pages(spare) -> None:
     spare.bound("the pages read for 21 places", costs["cold_hits"], 21, 21)
     spare.bound("their bytes", costs["read_bytes"] / PAGE_BYTES, 17, 26)
     spare.bound("the bytes in INFO", costs["disk_read_bytes"] - costs["read_bytes"], 0, 0)
-    spare.bound("waits for them", costs["disk_delayed_reads"] + 99 * costs["blocking_reads"], *[21 * (not share)] * 2)
+    spare.bound("waits for them", costs["disk_delayed_reads"], *[0 if share else 21] * 2)
+    spare.bound("reads that stop the reactor", costs["blocking_reads"], 0, 0)
     await rest(spare)
     spare.bound("the cache in used_memory", (number(spare, "used_memory") - used) / resident_bytes(spare), 1, 2)
     await spare.order("DUMP k", "SAVE")
@@ -170,6 +229,31 @@ async def grow_slowly(spare) -> None:
         await spare.order(f"{verb} k x")
         spare.bound("new blocks beside one with room", table_of(spare).resident(b"k").block_count() - blocks, 0, 0)
     await inspect(spare)
+
+
+async def forget_acknowledgements(spare) -> None:
+    """A long pending list leaves memory.  An XACK waits for one page, and its checkpoint writes none of them."""
+    await start_empty(spare)
+    await spare.order(*_stream(_items(spare, 1200, 10)), "XREADGROUP GROUP g one STREAMS s >")
+    await spare.checkpoint()
+    spare.bound("the memory of a pending entry", resident_bytes(spare) / 1200, 0, 25)
+    spare.require(b"pending-pages" in spare.manifest().read_bytes(), "an older release would misread the folder")
+    await spare.chance.choice([start_cold, start_from_snapshot])(spare)
+    await start_cold(spare)
+    await spare.expect(("XPENDING s g", [1200, b"1-0", b"1-1199", [[b"one", b"1200"]]]))
+    spare.disk.cached_share, last = 0, spare.store().cache.last_number
+    with measured(spare) as costs:
+        await spare.expect(*[(f"XACK s g 1-{at}", 1) for at in (100, 500, 900)])
+    spare.bound("waits for pending entries", costs["disk_delayed_reads"], 3, 3)
+    spare.bound("reads of them that stop the reactor", costs["blocking_reads"], 0, 0)
+    await inspect(spare)
+    spare.bound("new pages for three XACKs", spare.store().cache.last_number - last, 2, 2)
+    damage(spare, spare.store().cache.addresses[(lost := _stubs(spare, b"s")[-2].extent()).page.number])
+    spare.kill()
+    spare.require(check_aof.run(["--fix", str(spare.manifest())], lambda line: None) == 0, "the repair fails")
+    await spare.start()
+    left = 1197 - lost.count
+    await spare.expect(("XPENDING s g", [left, b"1-0", b"1-1199", [[b"one", b"%d" % left]]]), ("XLEN s", 1200))
 
 
 async def store_large_items(spare) -> None:
@@ -230,3 +314,4 @@ async def name_damage(spare) -> None:
 
 
 REHEARSALS = [edit_queues, consume_queues, cache_pages, grow_slowly, store_large_items, leave_pages, name_damage]
+REHEARSALS += [deliver_again, forget_acknowledgements]
