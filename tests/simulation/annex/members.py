@@ -1,5 +1,9 @@
 """A synchronous group whose members come, go, restart and fail."""
 
+import re
+from pathlib import Path
+
+from miniredis.formats.aof import position_line
 from miniredis.replication.synchronous.terms import Reign
 from simulation.annex.links import Primary
 from simulation.annex.servers import NO_PINGS, SOON_S, in_annex
@@ -202,6 +206,13 @@ async def restart_members(annex, chance) -> None:
     annex.world.require(names == [each.figure("sync_id") for each in servers], "A member has lost its ID")
 
 
+def _ranked_serials(server) -> set[int]:
+    """FORCE ranks a log by its last position.  A power cut may leave writes after that one, which cannot count."""
+    log = Path(server.service.persistence.persistence.log.path).read_bytes()
+    tail = log.rpartition(position_line(b"").strip())[2]
+    return {*server.serials()} - {*map(int, re.findall(rb"serials\r\n\$\d+\r\n(\d+)", tail))}
+
+
 @in_annex(min_sync_replicas=1, appendonly="yes")
 async def crash_members(annex, chance) -> None:
     """After a crash a synced log is trusted, and a written one only without a power cut and if all members run."""
@@ -222,7 +233,7 @@ async def crash_members(annex, chance) -> None:
         if how is End.POWER and not is_synced:
             await shows_member(primary, third, "unproven", 3)
             await primary.answers("PING", b"NOQUORUM")
-            annex.acknowledged = {serial for each in servers for serial in each.serials()}
+            annex.acknowledged = {serial for each in servers for serial in _ranked_serials(each)}
             await primary.answers("SYNCGROUP FORCE")
         await annex.is_whole(*servers, within_s=6)
 

@@ -96,6 +96,7 @@ def _of_primary(engine, primary, problems) -> dict:
     return {
         "does not feed its replicas": (jobs or late) and primary._pumping is None,
         "makes two snapshots at once": jobs and sum(not job.is_ready for job in jobs) > 1,
+        "keeps a child that has ended": jobs and any(job.is_ready and job.snapshot.child for job in jobs),
         "lists a replica twice": primary.introduced and {*primary.introduced.values()} & {*replicas},
         "does not miss its replicas": is_guarded and len(replicas) < least and "too_few_replicas" not in problems,
         "misses replicas without need": not is_guarded and "too_few_replicas" in problems,
@@ -127,6 +128,7 @@ def _of_group(group, ledger, commits, problems) -> dict:
         "takes a member for a former one": ledger.former and roster and {*ledger.former} & {*roster.addresses.values()},
         "waits for no answer": phase == "FAILED"
         or (phase in ("SURVEY", "FENCE") and not takeover._survey.is_waiting()),
+        "gives a trial no time": group.diagnosis.health._survey and group.diagnosis.health._left_ms <= 0,
         "delays its promotion": phase == "READY" and (group._on_promotion or not is_replica),
     }
 
