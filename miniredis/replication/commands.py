@@ -284,9 +284,10 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
             replication.primary_link.acknowledge()
             return NO_REPLY
         replica = replication.primary.introduce(session)
-        if option == b"member" and replication.group is not None:
-            replica.identity = value
-            return Status(RELEASED) if replication.group.admission.is_released(replica) else OK
+        if option == b"member":
+            replica.identity = value  # also without a group, since one may begin before PSYNC
+            if replication.group is not None:
+                return Status(RELEASED) if replication.group.admission.is_released(replica) else OK
         _introduce(ctx, replica, option, value)
     return OK
 

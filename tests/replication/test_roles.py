@@ -200,6 +200,16 @@ def test_a_full_sync_that_brings_a_watched_key_counts_as_a_change(world: World):
     assert client.call(b"EXEC") == b"*-1\r\n"
 
 
+def test_a_member_keeps_its_id_if_the_group_begins_within_its_handshake(world: World):
+    primary = world.add(7001).start()
+    client = primary.connect()
+    client.call(b"REPLCONF", b"capa", b"sync:000000:0:new")
+    assert client.call(b"REPLCONF", b"member", b"%b:%b:0" % (b"1" * 16, b"2" * 16)).startswith(b"-ERR Unrecognized")
+    primary.call("CONFIG", "SET", "min-sync-replicas", "1")
+    client.call(b"PSYNC", b"?", b"-1")
+    assert [each.member_id for each in primary.replication.primary.replicas] == [b"2" * 16]
+
+
 def test_a_full_sync_keeps_access_frequencies(world: World):
     options = {"maxmemory_policy": "allkeys-lfu", "repl_diskless_load": "swapdb", "maxmemory": "100mb"}
     primary, replica = pair(world, **options)
