@@ -333,9 +333,11 @@ class Stage:
         path.write_bytes(text.encode("latin-1"))
 
     def edit(self, pattern: str, old: str, new: str) -> None:
-        """Replace the first match of a regular expression in the last of these files."""
-        text = self._paths(pattern)[-1].read_bytes().decode("latin-1")
-        self.write(pattern, re.sub(old, new, text, count=1, flags=re.DOTALL))
+        """Replace the first match of a regular expression in the last of these files that has one."""
+        self.server.disk.failures += 1
+        found = re.compile(old.encode(), re.DOTALL)
+        [*_, path] = [each for each in self._paths(pattern) if found.search(each.read_bytes())]
+        path.write_bytes(found.sub(new.encode(), path.read_bytes(), count=1))
 
     def delete(self, pattern: str) -> None:
         for path in self._paths(pattern):

@@ -54,8 +54,8 @@ async def fail_any_call(spare) -> None:
     """The server recovers by itself, leaves nothing behind, and has all data in its log."""
     async with Stage(spare.site, "A call fails") as stage:
         await stage.play(f"start {SETTINGS} ; MSET <9*k# v >")
-        operation = stage.chance.choice(OPERATIONS)
-        count = await _count_calls(stage, operation)
+        for operation in stage.chance.sample(OPERATIONS, 3):  # the last one gets the faults
+            count = await _count_calls(stage, operation)
         for number in stage.chance.sample(range(1, count + 1), min(count, 6)):
             await _operate(stage, operation, lambda each, failing=number: each == failing)
             await stage.play("CONFIG SET appendonly yes ; settle ; skip 6 ; settle ; INCR n ~> not -* ; rest")
