@@ -142,7 +142,10 @@ class Replying:
         session.end_answer()
         if session.gates & GATE_TRACKING:
             self._tracking.after_reply(session, [b""])
-        session.connection.wake()
+        log, port = self.log_buffer, session.connection
+        if log is not None and port.is_held and port.ticket > log.released:
+            log.hold(port)  # this reply leaves with the held ones, so they must wait for its change too
+        port.wake()
 
     def _resume_with_failure(self, failure: Failure, session: Session, argv: list[bytes]) -> None:
         problem = failure.value

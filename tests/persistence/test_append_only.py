@@ -89,6 +89,19 @@ def test_appendfsync_always_replies_after_the_sync(start: Start) -> None:
     assert first.run("GET a") == b"$1\r\n1\r\n"
 
 
+def test_appendfsync_always_holds_a_late_reply_behind_a_held_one(start: Start) -> None:
+    server = start(appendonly="yes", appendfsync="always")
+    server.keeps_threads = True
+    worker = server.client()
+    worker.send(b"SET a 1\r\nBLPOP jobs 0\r\n")
+    server.client().run("RPUSH jobs first")
+    assert server.persistence.log is not None
+    assert worker.session.connection.ticket == server.persistence.log.appended
+    server.run_threads()
+    server.run_woken()
+    assert b"first" in worker.received()
+
+
 def test_appendfsync_everysec_replies_after_the_write_and_syncs_every_second(start: Start) -> None:
     disk = FaultyDisk()
     server = start(disk, appendonly="yes")
