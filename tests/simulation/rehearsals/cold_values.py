@@ -168,7 +168,9 @@ async def bound_patches(spare) -> None:
     await spare.order(
         ["SMOVE", "a", "b", members[-1]], "MULTI", "HINCRBYFLOAT h n 0.5", "SPOP a", "SET other x", "EXEC"
     )
-    spare.bound("bytes written for three patches", await spare.checkpoint(), 0, 8000)
+    with measured(spare) as costs:
+        await spare.checkpoint()
+    spare.bound("bytes of segments for three patches", costs["disk_written_bytes"], 1500, 4000)
     await crash(spare)
     await spare.order("DEL a b")
     await spare.rewrite()
