@@ -45,7 +45,19 @@ HARMLESS = {
     "An export that is over cannot fail again.": ["slot_senders.py: if export.is_over:  =>  if False:"],
     "It changes only a statistic, or a line of the log.": [
         "page_cache.py: self.misses += 1  =>  pass",
+        "loading.py: if file.uncovered > 0 and log.has_checksums:  =>  if False:",
         "start_files.py: if not wants_log:  =>  if False:",
+    ],
+    "A timeout grows by a thousandth.": [
+        'commits.py: patience_ms = HEARTBEAT_MS if is_full else self.engine.config.int("repl-timeout") * 1000  =>  '
+        'patience_ms = HEARTBEAT_MS if is_full else self.engine.config.int("repl-timeout") * 1001'
+    ],
+    "A negative pause is no pause.": [
+        "read_locks.py: return None if self.phase is Phase.IDLE else 0.0  =>  "
+        "return None if self.phase is Phase.IDLE else -1.0"
+    ],
+    "It changes the words of an error that only another bug can cause.": [
+        'page_cache.py: self._failures.note("the append only files", "its page is missing", may_pass=False)  =>  pass'
     ],
     "The start that it keeps is still right.": [
         "paged_list.py: self._forget(max(place - 1, 0))  =>  self._forget(max(place - 0, 0))"
