@@ -36,6 +36,12 @@ Progress
 Rehearsals
     A run ends with rare events on a spare server, which has a copy of its files and no other clients: damaged files,
     failed saves, the reserve for consumers, long work of an index.  Each reply is predicted exactly (rehearsals).
+    Dialogues (stage.py) and sweeps, which fail one call of the disk after the other, begin with empty servers.  So do
+    the trials of pages, segments and indexes, whose seeds have no rounds.
+
+Invariants
+    Between turns, running totals must equal their parts (books.py), and the fields of a state must fit each other
+    (invariants.py, and rules.py of the annex and the slot trials).
 
 Two aims have servers or slots of their own for the same reason: `annex` for replication, and `slot-trials` for moves.
 They stop or rewrite single messages, and so also stand in for Redis, Valkey and older releases.
@@ -52,7 +58,7 @@ seeds.
     handovers  a slot moves with a fault at each step
 
     aims.py        an *aim*, which couples what a rare path needs: disks, pages, patches, eviction, full queues,
-                   indexes, promotions, cold replicas, deposed primaries, moves, shards, these two; or anything
+                   indexes, promotions, cold replicas, deposed primaries, moves, shards, the annex, trials; or anything
     plan.py        the installation, some of the features, and some of the kinds of data
     directives.py  values of directives, with tiny limits, slices and segments
     calls.py       commands, from their declared syntax or from templates.py
