@@ -16,10 +16,9 @@ class FileStep:
 
     def __init__(self, work: Callable[[], None], follow: Callable[[OSError | None], None]) -> None:
         self._work: Callable[[], None] = work
-        self._follow: Callable[[OSError | None], None] = follow
+        self._follow: Callable[[OSError | None], None] | None = follow
         self._lock: Lock = Lock()
         self._has_run: bool = False
-        self._has_followed: bool = False
         self._problem: OSError | None = None
 
     def run(self) -> None:
@@ -37,9 +36,10 @@ class FileStep:
 
     def follow(self) -> None:
         """Call `follow` unless it was called already; in the server's thread, after `run`."""
-        if not self._has_followed:
-            self._has_followed = True
-            self._follow(self._problem)
+        # It often refers to this step.  Such a cycle would keep the data of `work` until the garbage collector runs.
+        follow, self._follow = self._follow, None
+        if follow is not None:
+            follow(self._problem)
 
     def complete(self) -> None:
         """Do at once what is left to do; in the server's thread."""
