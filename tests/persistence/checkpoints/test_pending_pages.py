@@ -61,7 +61,7 @@ def random_line(random, last):
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", [0, *[pytest.param(seed, marks=pytest.mark.nightly) for seed in range(1, 12)]])
 def test_replies_equal_those_of_a_server_without_pages(begin, monkeypatch, seed):
     monkeypatch.setattr(ROWS, [8, 2, 20][seed % 3])
     random, server, plain = Random(seed), begin(**LIMIT), MemoryServer()
