@@ -411,7 +411,8 @@ class Witness:
             request.on_acknowledged.append(partial(self.promises.note_synced, self.site.ledger.number))
 
     def _check_wait(self, request, offset: int) -> None:
-        if not self.site.shard_had(self.machine, OUTAGES, request.sent_s) and offset < self.machine.offset():
+        """`offset` is that before the client's last write.  If WAIT ran at the same one, that has written nothing."""
+        if not self.site.shard_had(self.machine, OUTAGES, request.sent_s) and offset < request.offset:
             holders = sum(replica.offset() > offset for replica in self.site.shard_of(self.machine)[1:])
             self.world.require(request.reply <= holders, f"WAIT on {self.machine} counts a replica without the write")
 
