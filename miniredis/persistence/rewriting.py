@@ -508,7 +508,7 @@ class Rewriter:
         child, writer, temporary = self.child, self._writer, self._temporary
         self.child, self._writer, self._temporary = None, None, ""
         if writer is not None:
-            writer.close()
+            writer.discard()
         if child is not None:
             child.kill()
         if temporary and (child is None or isinstance(child, Child)):  # the other kind deletes its file itself

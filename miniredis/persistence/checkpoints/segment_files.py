@@ -298,7 +298,11 @@ class SegmentFiles:
             segment.is_committed = self.is_listed(segment)
 
     def is_listed(self, segment: Segment) -> bool:
-        return file_of(segment).name in self._listed
+        return self.may_be_listed(file_of(segment).name)
+
+    def may_be_listed(self, name: bytes) -> bool:
+        """Whether the manifest on disk lists this file, or does so if a failed commit has replaced it all the same."""
+        return name in self._listed
 
     def take_unused(self) -> list[DiskSegment]:
         """Forget the segments that no manifest, key or snapshot needs, and return their files."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Generator, Iterator
+from contextlib import suppress
 
 from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.formats.aof import checksum_record, encode_command
@@ -45,6 +46,7 @@ class CheckpointWriter:
         self._base = RdbForm(engine.keyspace, aux, snapshots.functions.sources(), 0, form.compress, checksum=True)
         self._snapshot = forkless_snapshots(engine).begin(form)
         self.label = new_label()
+        self._swaps_name = b""
 
     def copied_bytes(self) -> int:
         return self._snapshot.peak_bytes
@@ -52,6 +54,13 @@ class CheckpointWriter:
     def close(self) -> None:
         """`write_segments` then fails, unless it has all keys already."""
         self._snapshot.close()
+
+    def discard(self) -> None:
+        """As `close`, when the checkpoint has ended.  Only its own manifest could have listed its file of swaps."""
+        self.close()
+        if self._swaps_name and not self._segments.may_be_listed(self._swaps_name):
+            with suppress(OSError):  # the next start deletes it
+                self._files.disk.unlink(self._files.path(self._swaps_name))
 
     def write_segments(self) -> Iterator[object]:
         yield None  # the work belongs in a time slice
@@ -76,7 +85,7 @@ class CheckpointWriter:
             text = other_readers.assembly([backing.database for backing in backings.values()]) + text
         if text:
             entry = self._segments.new_entry(SWAPS_SUFFIX)
-            entry.size = len(text)
+            entry.size, self._swaps_name = len(text), entry.name
             entries.append(entry)
             texts[self._files.path(entry.name)] = text
 

@@ -126,3 +126,17 @@ def test_turning_the_log_off_leaves_no_segment_that_no_manifest_lists(begin):
     assert sorted(server.folder.glob("*/*.seg.aof*")) != listed
     assert run(server, "CONFIG SET appendonly no; MGET a b") == b"*2\r\n$1\r\n1\r\n$1\r\n2\r\n"
     assert sorted(server.folder.glob("*/*.seg.aof*")) == listed
+
+
+def test_a_checkpoint_that_is_cancelled_before_its_commit_leaves_no_file_of_swaps(begin):
+    run(server := begin(), "SET a 1")
+    server.checkpoint()
+    run(server, "SWAPDB 0 1")
+    server.checkpoint()
+    [listed] = server.folder.glob("*/*.swap.aof")
+    rewriter = server.persistence.rewriter
+    rewriter.begin()
+    rewriter._task.run_while(lambda: rewriter.phase.name != "WRITTEN")
+    assert len([*server.folder.glob("*/*.swap.aof")]) == 2
+    run(server, "CONFIG SET appendonly no")
+    assert [*server.folder.glob("*/*.swap.aof")] == [listed]
