@@ -246,6 +246,20 @@ async def forget_acknowledgements(spare) -> None:
         await spare.expect(*[(f"XACK s g 1-{at}", 1) for at in (100, 500, 900)])
     spare.bound("waits for pending entries", costs["disk_delayed_reads"], 3, 3)
     spare.bound("reads of them that stop the reactor", costs["blocking_reads"], 0, 0)
+    spare.remember()
+    await spare.order("XRANGE s 1-101 1-101", "XRANGE s 1-700 1-700")
+    spare.disk.failing = {"read": 1}  # the page of the first ID is in memory, and that of the second is not
+    for command in (
+        "XACK s g",
+        "XCLAIM s g two 0",
+        "XNACK s g FAIL IDS 2",
+        "XACKDEL s g IDS 2",
+        "XDELEX s DELREF IDS 2",
+    ):
+        await spare.expect((f"{command} 1-101 1-700", ERR))
+    await spare.expect(("XGROUP DELCONSUMER s g one", ERR))
+    spare.disk.heal()
+    spare.compare()
     await inspect(spare)
     spare.bound("new pages for three XACKs", spare.store().cache.last_number - last, 2, 2)
     damage(spare, spare.store().cache.addresses[(lost := _stubs(spare, b"s")[-2].extent()).page.number])
