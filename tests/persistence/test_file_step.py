@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import weakref
 from threading import Event, Thread
 
 from miniredis.persistence.file_step import FileStep
@@ -46,3 +47,12 @@ def test_a_lack_of_memory_is_a_failure_of_the_step() -> None:
     problems: list[OSError | None] = []
     FileStep(lambda: bytes(1 << 62), problems.append).complete()
     assert "MemoryError" in str(problems[0])
+
+
+def test_a_completed_step_is_freed_without_the_garbage_collector():
+    def completed():
+        step = FileStep(bool, lambda problem: step)
+        step.complete()
+        return weakref.ref(step)
+
+    assert completed()() is None

@@ -56,12 +56,13 @@ def random_line(random, last):
         XPENDING k {group}; XPENDING k {group} IDLE {idle} {first} {pick(["+", first + 20])} {count} {consumer}
         XPENDING k {group} IDLE {idle} ({first} + {count}; XINFO CONSUMERS k {group}; XINFO GROUPS k"""
     rare = f"""XGROUP DELCONSUMER k {group} {consumer}; XGROUP SETID k {group} {first}; DUMP k; {FULL}
-        XTRIM k MINID {first // 3} {references}; COPY k twin & RENAME twin k; XGROUP DESTROY k h & XGROUP CREATE k h 0"""
+        XTRIM k MINID {first // 3} {references}; COPY k twin & RENAME twin k
+        XGROUP DESTROY k h & XGROUP CREATE k h 0"""
     return pick((usual if random.random() < 0.9 else rare).replace("\n", ";").split(";"))
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", [0, *[pytest.param(seed, marks=pytest.mark.nightly) for seed in range(1, 12)]])
 def test_replies_equal_those_of_a_server_without_pages(begin, monkeypatch, seed):
     monkeypatch.setattr(ROWS, [8, 2, 20][seed % 3])
     random, server, plain = Random(seed), begin(**LIMIT), MemoryServer()
