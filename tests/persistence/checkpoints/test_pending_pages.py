@@ -56,7 +56,8 @@ def random_line(random, last):
         XPENDING k {group}; XPENDING k {group} IDLE {idle} {first} {pick(["+", first + 20])} {count} {consumer}
         XPENDING k {group} IDLE {idle} ({first} + {count}; XINFO CONSUMERS k {group}; XINFO GROUPS k"""
     rare = f"""XGROUP DELCONSUMER k {group} {consumer}; XGROUP SETID k {group} {first}; DUMP k; {FULL}
-        XTRIM k MINID {first // 3} {references}; COPY k twin & RENAME twin k; XGROUP DESTROY k h & XGROUP CREATE k h 0"""
+        XTRIM k MINID {first // 3} {references}; COPY k twin & RENAME twin k
+        XGROUP DESTROY k h & XGROUP CREATE k h 0"""
     return pick((usual if random.random() < 0.9 else rare).replace("\n", ";").split(";"))
 
 
