@@ -110,7 +110,8 @@ def _connection_was_ended(case: Case) -> bool:
         return True
     if _was_idle(case):
         return True
-    if machine.disk.refused_s >= case.since_s and case.on_machine(Cause.DISK):  # the log lacks a write that has run
+    held_s = min(case.since_s, connection.transport.other.closed_s)  # a pushed message waits for the log too
+    if machine.disk.refused_s >= held_s and case.on_machine(Cause.DISK):  # the log lacks a write that has run
         return True
     # An error cannot take the place of a pushed message, or of a part of a long reply.
     return case.site.is_synchronous and connection.is_irreplaceable() and _message_was_not_confirmed(case)

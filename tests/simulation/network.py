@@ -123,6 +123,7 @@ class Transport:
         self.protocol = self.producer = None
         self.connected = True
         self.disconnecting = False
+        self.closed_s = float("inf")
         #: Whether a mishap has reset this connection.
         self.was_broken = False
         #: Its packets stay in the network until `release`.
@@ -266,7 +267,7 @@ class Transport:
 
     def close(self, how: str) -> None:
         if self.connected:
-            self.connected = False
+            self.connected, self.closed_s = False, self.world.now
             del self.network.transports[self]
             self._send(how)
             self.world.at(self.world.time(), self.owner.post, self._report_end)
