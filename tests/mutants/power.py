@@ -28,7 +28,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument(
         "steps",
         nargs="*",
-        default=["named", "4:20", "new"],
+        default=["named", "6:20", "new"],
         help="`named`, or the name of one such plant; SEED:COUNT for drawn plants; `new` for new seeds (%(default)s)",
     )
     parser.add_argument("--cpu-s", type=float, default=150, help="for each plant (%(default)s)")

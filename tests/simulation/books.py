@@ -30,6 +30,8 @@ def wrong_total(machine) -> str:
     store, totals = persistence.checkpoints.store, [*_of_engine(machine.engine)]
     totals += [*_of_pages(store), *_of_clients(machine.engine), *totals_of_indexes(machine.engine)]
     totals += totals_of_replication(machine)
+    for thread, reads in machine.service.persistence._readers.items():  # a finished read counts until it is reported
+        totals.append(("the reads of a thread", reads, max(reads, len(thread._queue))))
     if (barrier := machine.engine.replying.reply_barrier) is not None and machine.is_primary:
         totals.append(("the confirmed part of its stream", barrier.committed, min(barrier.committed, machine.offset())))
     if (log := persistence.log) is not None and log.held:

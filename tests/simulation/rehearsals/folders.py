@@ -170,6 +170,7 @@ def _of_store(spare):
     yield "tables", len(store.backings), len(store.current())
     yield "changed bytes", (number(spare, "hot_changed_bytes"), store.freed_page_bytes(), store.pressure()), (0, 0, 0)
     yield "reads in progress", spare.machine.engine.storage.fetching, 0
+    yield "reads of threads", any(spare.machine.service.persistence._readers.values()), False
     for _, backing in store.current():
         yield (
             "unsaved keys",
