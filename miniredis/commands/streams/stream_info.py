@@ -8,7 +8,7 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.streams.stream_arguments import entry_replies, entry_reply, read_stream
-from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, Consumer, ConsumerGroup
+from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, Consumer, ConsumerGroup, Pending
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import EVERYTHING, StreamValue
 from miniredis.resp.errors import ReplyError, no_such_key, printed, subcommand_syntax_error
@@ -98,7 +98,8 @@ def full_group(stream: StreamValue, name: bytes, shown: int) -> MapReply:
     for entry in found.pending.range(0, MAX_ID, shown):
         owner = b"" if entry.consumer is None else entry.consumer.name
         pending.append([format_id(entry.id), owner, entry.delivered_ms, entry.deliveries])
-    consumers: list[object] = [full_consumer(found.consumers[each], shown) for each in found.consumer_names()]
+    owned = found.first_of_each(shown)
+    consumers: list[object] = [full_consumer(found.consumers[each], owned[each]) for each in found.consumer_names()]
     return MapReply(
         [
             b"name", name,
@@ -113,9 +114,9 @@ def full_group(stream: StreamValue, name: bytes, shown: int) -> MapReply:
     )  # fmt: skip
 
 
-def full_consumer(consumer: Consumer, shown: int) -> MapReply:
+def full_consumer(consumer: Consumer, shown: list[Pending]) -> MapReply:
     pending: list[object] = []
-    for entry in consumer.pending.range(0, MAX_ID, shown):
+    for entry in shown:
         pending.append([format_id(entry.id), entry.delivered_ms, entry.deliveries])
     return MapReply(
         [

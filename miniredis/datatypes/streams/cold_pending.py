@@ -9,6 +9,8 @@ A method that needs rows may raise UnreadableValue, and has then changed nothing
 
 from __future__ import annotations
 
+from array import array
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from heapq import heapify, heappop, heappush
 from typing import Any, Final
@@ -17,6 +19,7 @@ from miniredis.datatypes.paging.stubs import Page, PageSource
 from miniredis.datatypes.streams.id_maps import Row, row_batches
 from miniredis.datatypes.streams.pending_pages import (
     ID_BYTES,
+    MASK_BITS,
     OWNER_AT,
     TIME_AT,
     PendingBlock,
@@ -35,6 +38,10 @@ RANGE_BYTES: Final = 300
 HOT_PART: Final = 4
 #: A page is written again when only this part of its rows is left.
 SPARSE_PART: Final = 4
+#: Decoding so many consecutive rows costs about as much as searching for one.
+ROWS_PER_SEARCH: Final = 4
+#: A range keeps so many places of its order of idle times.  Otherwise each read of its page would sort it again.
+KEPT_PLACES: Final = 64
 ANY_OWNER: Final = 0
 ANY_TIME: Final = 1 << 63
 _NOT_COLD: Final[tuple[int, Row]] = (0, (-1,))
@@ -60,6 +67,20 @@ class PendingRange:
         #: In the order of idle times, so many rows at the front are gone, and no other row is before this age.
         self.passed: int = 0
         self.least_age: Age = (max(stub.oldest_ms, 0), 0, stub.stored.first_id)
+        self._order: array[int] | None = None
+        self._order_at: int = 0
+
+    def index_by_age(self, block: PendingBlock, at: int, unranked: int) -> int:
+        """The index of the row at this place in the order of idle times."""
+        order = self._order
+        if order is None or not 0 <= at - self._order_at < len(order):
+            order = block.by_age(unranked)[at : at + KEPT_PLACES]
+            self._order, self._order_at = order, at
+        return order[at - self._order_at]
+
+    def indexes_between(self, block: PendingBlock, start: int, end: int) -> tuple[int, int]:
+        """The index of the first row with an ID from `start` to `end`, and that after the last one."""
+        return block.index_of(start), block.count if end >= self.stub.stored.last_id else block.index_of(end + 1)
 
     def has(self, index: int) -> bool:
         return len(self.gone) == 0 or self.gone[index >> 3] >> (index & 7) & 1 == 0
@@ -138,10 +159,37 @@ class ColdPending:
     def prepare(self, entry_ids: list[int], hot: Any) -> None:
         """Until the next call, `get` and `remove` read no page for these IDs.  `hot` is the map of the group."""
         self._prepared = {}
-        for entry_id in sorted(entry_ids):
-            around = self.range_around(entry_id)
-            if around is not None:
-                self._prepared[entry_id] = self._nearest(around, entry_id) if hot.get(entry_id) is None else _NOT_COLD
+        prepared = dict.fromkeys(entry_ids, _NOT_COLD)
+        for around, wanted in self._by_range(sorted([each for each in entry_ids if hot.get(each) is None])):
+            block = around.stub.read(self.key, keeps=True)
+            first, end = around.indexes_between(block, wanted[0], wanted[-1]) if len(wanted) > 2 else (0, block.count)
+            if end - first <= ROWS_PER_SEARCH * len(wanted):
+                for at, row in enumerate(block.rows(first, end)):
+                    prepared[row[0]] = (first + at, row)
+            else:
+                for entry_id in wanted:
+                    prepared[entry_id] = self._nearest(around, entry_id)
+        self._prepared = prepared
+
+    def _by_range(self, entry_ids: list[int]) -> list[tuple[PendingRange, list[int]]]:
+        """Each range that is around some of these ascending IDs, with those IDs."""
+        found: list[tuple[PendingRange, list[int]]] = []
+        at = 0
+        while at < len(entry_ids) and (place := self.place_of(entry_ids[at])) < len(self.ranges):
+            stored = self.ranges[place].stub.stored
+            first, at = bisect_left(entry_ids, stored.first_id, at), bisect_right(entry_ids, stored.last_id, at)
+            if first < at:
+                found.append((self.ranges[place], entry_ids[first:at]))
+        return found
+
+    def lacking(self, entry_ids: list[int]) -> list[int]:
+        """Those of these IDs that are not cold.  They ascend, and should be close together."""
+        cold: set[int] = set()
+        for around, wanted in self._by_range(entry_ids):
+            block = around.stub.read(self.key, keeps=True)
+            first, end = around.indexes_between(block, wanted[0], wanted[-1])
+            cold.update([each for at, each in enumerate(block.ids(first, end)) if around.has(first + at)])
+        return [each for each in entry_ids if each not in cold]
 
     def get(self, entry_id: int) -> Row | None:
         around = self.range_around(entry_id)
@@ -198,6 +246,21 @@ class ColdPending:
                 found.setdefault(column[index], []).append(ids[index * ID_BYTES : (index + 1) * ID_BYTES])
             yield found
 
+    def first_of_each(self, count: int) -> dict[int, list[Row]]:
+        """The first `count` rows of each owner, in one pass over the pages."""
+        missing = {owner: min(count, owned) for owner, owned in self.owned.items() if owned > 0}
+        found: dict[int, list[Row]] = {owner: [] for owner in missing}
+        for each in self.ranges:
+            if len(missing) < MASK_BITS and not each.owners & mask_of(missing):
+                continue
+            block = each.stub.read(self.key, keeps=False)
+            for index, owner in enumerate(block.column(OWNER_AT)):
+                if owner in missing and each.has(index):
+                    found[owner].append(row_of(block.record(index)))
+                    if len(found[owner]) == missing[owner]:
+                        del missing[owner]
+        return found
+
     def outer_id(self, is_last: bool) -> int:
         """The lowest or the highest ID."""
         outer = self.ranges[-1 if is_last else 0]
@@ -220,8 +283,8 @@ class ColdPending:
             block = each.stub.read(self.key, keeps)
             owners = None if owner == ANY_OWNER else block.column(OWNER_AT)
             times = None if latest_ms == ANY_TIME else block.column(TIME_AT)
-            after = block.count if end >= each.stub.stored.last_id else block.index_of(end + 1)
-            for index in range(block.index_of(start), after):
+            first, after = each.indexes_between(block, start, end)
+            for index in range(first, after):
                 is_wanted = (owners is None or owners[index] == owner) and (times is None or times[index] <= latest_ms)
                 if is_wanted and each.has(index):
                     found.append(row_of(block.record(index)))
@@ -240,12 +303,12 @@ class ColdPending:
             bound, place, at = heappop(heap)
             each = ranges[place]
             block = each.stub.read(self.key, keeps=True)
-            order, is_front = block.by_age(unranked), at == each.passed
-            while at < block.count and not each.has(order[at]):
+            is_front = at == each.passed
+            while at < block.count and not each.has(each.index_by_age(block, at, unranked)):
                 at += 1
             if at == block.count:
                 continue
-            row = row_of(block.record(order[at]))
+            row = row_of(block.record(each.index_by_age(block, at, unranked)))
             bound = age_of(row, unranked)
             if is_front:
                 each.passed, each.least_age = at, bound

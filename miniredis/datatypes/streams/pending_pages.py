@@ -15,12 +15,12 @@ from __future__ import annotations
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable
-from struct import Struct, unpack
+from struct import Struct, iter_unpack, unpack
 from typing import Final
 
 from miniredis.datatypes.paging.stubs import Extent, Page, PageSource, QueueBlock
 from miniredis.datatypes.streams.id_maps import Row
-from miniredis.datatypes.streams.stream_ids import format_id
+from miniredis.datatypes.streams.stream_ids import SEQ_BITS, format_id
 
 #: The most rows of a page.  A group with fewer pending entries gets no pages.
 PAGE_ROWS: int = 4096
@@ -88,12 +88,22 @@ class PendingBlock(QueueBlock):
 
     def fields(self, start: int, width: int) -> bytes:
         """These bytes of each record."""
-        found, at = bytearray(self._first[start : start + width] * self.count), self._planes_at
+        return self._fields_of(start, width, 0, self.count)
+
+    def _fields_of(self, start: int, width: int, first: int, end: int) -> bytes:
+        found, at = bytearray(self._first[start : start + width] * (end - first)), self._planes_at
         for position in self._positions:
             if start <= position < start + width:
-                found[position - start :: width] = self._data[at : at + self.count]
+                found[position - start :: width] = self._data[at + first : at + end]
             at += self.count
         return bytes(found)
+
+    def ids(self, first: int, end: int) -> list[int]:
+        """Those of the rows from the index `first` to before `end`."""
+        return [high << SEQ_BITS | low for high, low in iter_unpack(">QQ", self._fields_of(0, ID_BYTES, first, end))]
+
+    def rows(self, first: int, end: int) -> list[Row]:
+        return [row_of(each) for each in cut(self._fields_of(0, RECORD_BYTES, first, end), RECORD_BYTES)]
 
     def records(self) -> list[bytes]:
         return cut(self.fields(0, RECORD_BYTES), RECORD_BYTES)

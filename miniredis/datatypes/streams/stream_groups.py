@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from heapq import merge
+from operator import attrgetter
 from typing import Any, Final
 
 from miniredis.datatypes.paging.stubs import Page, PageSource
@@ -372,6 +373,25 @@ class ConsumerGroup:
         """Until the next call, reading or changing one of these entries cannot fail."""
         if self.cold is not None:
             self.cold.prepare(entry_ids, self._rows)
+
+    def acknowledged_among(self, entry_ids: list[int]) -> list[int]:
+        """Those IDs of one block that the group has read, and that are not pending."""
+        found = [each for each in entry_ids if each <= self.last_id]
+        if self.cold is not None:
+            found = self.cold.lacking(found)
+        return [each for each in found if self._rows.get(each) is None]
+
+    def first_of_each(self, count: int) -> dict[bytes, list[Pending]]:
+        """The first `count` entries of each consumer.  Asking them one by one would read a page for each."""
+        cold = {} if self.cold is None else self.cold.first_of_each(count)
+        found: dict[bytes, list[Pending]] = {}
+        for name, consumer in self.consumers.items():
+            entries = PendingMap(consumer.ids, self._rows, self._owners).range(0, MAX_ID, count)
+            if consumer.number in cold:
+                entries += [self.pending.entry_for(row) for row in cold[consumer.number]]
+                entries = sorted(entries, key=attrgetter("id"))[: min(count, len(entries))]
+            found[name] = entries
+        return found
 
     def _remove_cold(self, cold: ColdPending, entry_id: int) -> bool:
         memory, paged_bytes = cold.memory, cold.paged_bytes

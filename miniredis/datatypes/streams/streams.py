@@ -611,9 +611,15 @@ class StreamValue(Queue):
         """Thaw a stub's first block that is empty or has an entry to delete; return its place, or the next one."""
         for block in self._blocks_at(place, 0, last_id, EVERYTHING, backwards=False):
             is_due = references == DROP_REFERENCES or block.count == 0
-            if is_due or not all(self.is_referenced(each) for each, _ in block.living()):
+            if is_due or self._unreferenced_in(block):
                 return self._thaw(place, block.master_id)
         return place + 1
+
+    def _unreferenced_in(self, block: StreamBlock) -> list[int]:
+        entry_ids = [each for each, _ in block.living()]
+        for group in self.groups.values():
+            entry_ids = group.acknowledged_among(entry_ids)
+        return entry_ids
 
     def is_referenced(self, entry_id: int) -> bool:
         """Whether any consumer group has not read this entry yet, or not acknowledged it.  O(groups)."""

@@ -5,6 +5,7 @@ from random import Random
 
 import pytest
 
+from miniredis.datatypes.streams.pending_pages import PendingBlock
 from miniredis.formats.errors import FormatError
 from miniredis.keyspace.segments.key_list import offset_at
 from miniredis.keyspace.segments.segment import LOCATION
@@ -57,7 +58,7 @@ def random_line(random, last):
         XPENDING k {group} IDLE {idle} ({first} + {count}; XINFO CONSUMERS k {group}; XINFO GROUPS k"""
     rare = f"""XGROUP DELCONSUMER k {group} {consumer}; XGROUP SETID k {group} {first}; DUMP k; {FULL}
         XTRIM k MINID {first // 3} {references}; COPY k twin & RENAME twin k
-        XGROUP DESTROY k h & XGROUP CREATE k h 0"""
+        XGROUP DESTROY k h & XGROUP CREATE k h 0; XINFO STREAM k FULL COUNT {count}"""
     return pick((usual if random.random() < 0.9 else rare).replace("\n", ";").split(";"))
 
 
@@ -102,6 +103,25 @@ def test_a_long_list_leaves_memory_and_a_small_change_writes_little(begin, monke
     server.checkpoint()
     assert segments.written_bytes - before < 4000
     assert group_of(server).memory() < 12_000 and group_of(begin("copy", **LIMIT)).memory() < 12_000
+
+
+@pytest.mark.medium
+@pytest.mark.interpreted
+@pytest.mark.parametrize(
+    ("line", "method", "most"),
+    [
+        ("XTRIM k MAXLEN 1 ACKED", "index_of", 20),
+        ("XTRIM k MAXLEN 1 DELREF", "index_of", 20),
+        ("XINFO STREAM k FULL COUNT 0", "column", 4),
+        ("XREADGROUP GROUP g new COUNT 100 CLAIM 0 STREAMS k >", "by_age", 8),
+    ],
+)
+def test_a_command_on_many_entries_does_not_search_a_page_for_each(begin, monkeypatch, line, method, most):
+    monkeypatch.setattr(ROWS, 100)
+    server, calls, real = filled(begin(**LIMIT), 400), [], getattr(PendingBlock, method)
+    monkeypatch.setattr(PendingBlock, method, lambda *arguments: calls.append(1) or real(*arguments))
+    assert not run(server, line).startswith(b"-")
+    assert 0 < len(calls) <= most
 
 
 @pytest.mark.medium
