@@ -313,10 +313,12 @@ def _save_group(name: bytes, group: ConsumerGroup, sink: RdbSink, code: int, wit
     entries = group.pending if with_cold else group.hot()
     sink.write_length(entries.size())
     for batch in entries.batches():
+        rows = RdbSink()  # DUMP and MIGRATE keep all parts of `sink`, and each costs about 100 bytes
         for entry_id, _, delivered_ms, deliveries, _ in batch:
-            sink.write_bytes(entry_id.to_bytes(ID_SIZE, "big"))
-            sink.write_milliseconds(delivered_ms)
-            sink.write_length(deliveries)
+            rows.write_bytes(entry_id.to_bytes(ID_SIZE, "big"))
+            rows.write_milliseconds(delivered_ms)
+            rows.write_length(deliveries)
+        sink.write_bytes(rows.take())
         yield
     sink.write_length(len(group.consumers))
     consumers = list(group.consumers.values())

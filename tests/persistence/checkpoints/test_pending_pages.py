@@ -1,6 +1,7 @@
 """With hot-memory, a long pending list is in pages."""
 
 import errno
+import tracemalloc
 from random import Random
 
 import pytest
@@ -122,6 +123,17 @@ def test_a_command_on_many_entries_does_not_search_a_page_for_each(begin, monkey
     monkeypatch.setattr(PendingBlock, method, lambda *arguments: calls.append(1) or real(*arguments))
     assert not run(server, line).startswith(b"-")
     assert 0 < len(calls) <= most
+
+
+@pytest.mark.medium
+def test_a_payload_takes_little_more_memory_than_its_bytes(begin, monkeypatch):
+    monkeypatch.setattr(ROWS, 500)
+    server = filled(begin(**LIMIT), 4000)
+    run(server, "XTRIM k MAXLEN 0")
+    tracemalloc.start()
+    size, (_, peak) = len(run(server, "DUMP k")), tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert peak < 5 * size
 
 
 @pytest.mark.medium
