@@ -73,13 +73,25 @@ box_tagged(CPyTagged number)
     return CPyTagged_StealAsObject(number);
 }
 
+/* mypyc's versions of these two functions never release a long integer, such as the ID of a module's type. */
+PyObject *
+integer_string(CPyTagged number)
+{
+    return CPyTagged_CheckLong(number) ? PyObject_Str(CPyTagged_LongAsObject(number)) : CPyTagged_Str(number);
+}
+
 PyObject *
 integer_text(CPyTagged number)
 {
     char text[INTEGER_TEXT];
-    if (CPyTagged_CheckLong(number))
-        return CPyTagged_AsciiBytes(number);
-    return PyBytes_FromStringAndSize(text, put_signed(text, CPyTagged_ShortAsSsize_t(number)) - text);
+    PyObject *string, *encoded;
+    if (CPyTagged_CheckShort(number))
+        return PyBytes_FromStringAndSize(text, put_signed(text, CPyTagged_ShortAsSsize_t(number)) - text);
+    if ((string = integer_string(number)) == NULL)
+        return NULL;
+    encoded = PyUnicode_AsASCIIString(string);
+    Py_DECREF(string);
+    return encoded;
 }
 
 static inline int

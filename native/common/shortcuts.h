@@ -39,6 +39,7 @@ box_float(double number)
 bool is_less_if_long(CPyTagged left, CPyTagged right);
 PyObject *box_int64(long long number);
 PyObject *box_tagged(CPyTagged number);
+PyObject *integer_string(CPyTagged number);
 PyObject *integer_text(CPyTagged number);
 PyObject *get_item(PyObject *container, PyObject *key);
 int set_item(PyObject *container, PyObject *key, PyObject *value);
@@ -52,6 +53,7 @@ PyObject *call_method(PyObject *name, PyObject *const *args, size_t flagged_coun
 #define CPyTagged_IsLt_ is_less_if_long
 #define PyLong_FromLongLong box_int64
 #define CPyTagged_StealAsObject box_tagged
+#define CPyTagged_Str integer_string
 #define CPyTagged_AsciiBytes integer_text
 #define PyObject_GetItem get_item
 #define PyObject_SetItem set_item

@@ -70,6 +70,12 @@ text(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 }
 
 static PyObject *
+string(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return CPyTagged_Str(CPyTagged_BorrowFromObject(args[0]));
+}
+
+static PyObject *
 join(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     return CPyBytes_Join(args[0], args[1]);
@@ -114,7 +120,7 @@ pair(PyObject *module, PyObject *const *args, Py_ssize_t nargs, PyObject *names)
 
 static PyMethodDef methods[] = {
     ENTRY(call), ENTRY(method), ENTRY(items), ENTRY(item), ENTRY(append), ENTRY(is_less), ENTRY(has),
-    ENTRY(put), ENTRY(delete), ENTRY(add), ENTRY(box), ENTRY(text), ENTRY(join), ENTRY(times),
+    ENTRY(put), ENTRY(delete), ENTRY(add), ENTRY(box), ENTRY(text), ENTRY(string), ENTRY(join), ENTRY(times),
     {"pair", (PyCFunction)(void (*)(void))pair, METH_FASTCALL | METH_KEYWORDS, NULL}, {0},
 };
 static struct PyModuleDef module = {PyModuleDef_HEAD_INIT, "shortcut_calls", NULL, -1, methods};

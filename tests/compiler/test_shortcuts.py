@@ -145,6 +145,14 @@ def test_integers_become_objects(calls: ModuleType) -> None:
         assert calls.text(number) == b"%d" % number
 
 
+@pytest.mark.parametrize("number", [10**6, -(1 << 62), 1 << 62, -(1 << 63), 3 << 100])
+def test_formatting_an_integer_keeps_no_reference_to_it(calls: ModuleType, number: int) -> None:
+    before = sys.getrefcount(number)
+    assert (calls.text(number), calls.string(number)) == (b"%d" % number, str(number))
+    assert sys.getrefcount(number) == before
+    assert outcome(calls.text, 10**5000) is outcome(calls.string, 10**5000) is ValueError
+
+
 def test_items_are_found_in_containers(calls: ModuleType) -> None:
     items = [b"", b"a", b"\0", b"\xff", b"c", b"a\0", 0, 97, 255, 256, 353, -1, "a"]
     for container, item in product([b"", b"a\0b\xff", bytearray(b"a"), [b"a"]], items):

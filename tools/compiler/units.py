@@ -13,12 +13,13 @@ costs, which the units avoid:
 This relies on the form of the generated code, so pyproject.toml fixes the version of mypyc, and the build fails if a
 form is missing.  docs/benchmark.rst has the gain of each step.
 
-Two defects of mypyc are corrected:
+Three defects of mypyc are corrected:
 
 - It would write before the start of an instance of an `acyclic` class that is freed 50 levels deep in other objects.
   shortcuts.h prevents that, and tests/resp/test_replies.py fails otherwise.
 - It computes `1 << bits` in 32 bits if `bits` is an `i64`.  units.py widens such literals; without that,
   tests/oracle/datatypes/test_geo.py fails for small areas.
+- It leaks each integer of 63 bits or more that it formats.  shortcuts.h replaces those two functions.
 """
 
 from __future__ import annotations
