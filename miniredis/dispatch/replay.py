@@ -13,7 +13,7 @@ from miniredis.dispatch.own_commands import begin_replay, look_up_for
 from miniredis.formats.aof import COMMAND, END, NEED_INPUT, TORN, AofReader
 from miniredis.formats.errors import FormatError, MissingDatabase
 from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE, with_default_arguments
-from miniredis.keyspace.segments.segment import WRONG_CHECKSUM
+from miniredis.keyspace.segments.segment import WHOLE_VALUE, WRONG_CHECKSUM
 from miniredis.resp.errors import ReplyError, internal_error, no_lua
 
 #: Further failures are only counted.
@@ -117,14 +117,17 @@ class LogReplay:
         if isinstance(reply, UnavailableValue):
             raise FormatError(f"{shown} fails: {reason}. Start again when the system can read that file")
         config = self._engine.config
-        # A key with a damaged value goes on giving its error, and no other key depends on the command.
-        is_contained = command.has_one_key and reason.endswith(WRONG_CHECKSUM) and config.int("hot-memory") > 0
-        if isinstance(reply, UnreadableValue) and config.flag("aof-checksum") and not is_contained:
-            repair = "; miniredis-check-aof --fix repairs the file" if reason.endswith(WRONG_CHECKSUM) else ""
-            raise FormatError(f"{shown} fails: {reason}. With aof-checksum no, such commands are left out{repair}")
-        trim = _trim_for(command.name, argv) if isinstance(reply, UnreadableValue) else None
-        if trim is not None and not isinstance(self._engine.execute(self._session, trim), ReplyError) and is_contained:
-            return
+        if isinstance(reply, UnreadableValue):
+            trim = _trim_for(command.name, argv)
+            is_trimmed = trim is not None and not isinstance(self._engine.execute(self._session, trim), ReplyError)
+            is_contained = command.has_one_key and reason.endswith(WRONG_CHECKSUM) and config.int("hot-memory") > 0
+            if is_trimmed and is_contained:
+                return
+            # A value that is damaged as a whole goes on giving its error.  The sound pages of any other value would be
+            # served without this change, and later commands would hit other elements.
+            if config.flag("aof-checksum") and not (is_contained and reason.startswith(f"ERR {WHOLE_VALUE} ")):
+                repair = "; miniredis-check-aof --fix repairs the file" if reason.endswith(WRONG_CHECKSUM) else ""
+                raise FormatError(f"{shown} fails: {reason}. With aof-checksum no, such commands are left out{repair}")
         self.failures += 1
         if reply.message != internal_error().message:  # the engine has counted that
             self._engine.stats.counters.unexpected_errors += 1

@@ -348,9 +348,7 @@ class AofFiles:
         if entry is self.manifest.base and self.manifest.segments:
             remedy = remedies.empty_base(manifest)
         elif entry in self.manifest.segments:
-            remedy = (
-                remedies.without_log(manifest) if entry.name.endswith(SWAPS_SUFFIX) else remedies.drop_keys(manifest)
-            )
+            remedy = remedies.new_swaps(manifest) if entry.name.endswith(SWAPS_SUFFIX) else remedies.drop_keys(manifest)
         if not self.disk.exists(path):
             problem = f"{manifest}: the file {os.fsdecode(entry.name)} is in the manifest but not on the disk"
             raise LoadError(remedies.explained(problem, "Put it back if you can", remedy))
@@ -405,15 +403,26 @@ class AofFiles:
 
         return write
 
+    def with_last_size(self, size: int) -> Manifest:
+        """The manifest with this minimum size of the last increment; -1 for none."""
+        manifest = self.manifest.copy()
+        for last in manifest.increments[-1:]:
+            manifest.increments[-1] = ManifestEntry(last.name, last.sequence, last.kind, size)
+        return manifest
+
     def with_increment(self, entry: ManifestEntry, closed_size: int = -1) -> Manifest:
         """The manifest with one more increment; `closed_size` is the minimum size of the previous one."""
-        manifest = self.manifest.copy()
-        increments = manifest.increments
-        if increments and closed_size >= 0:
-            last = increments.pop()
-            increments.append(ManifestEntry(last.name, last.sequence, last.kind, closed_size))
-        increments.append(entry)
+        manifest = self.with_last_size(closed_size) if closed_size >= 0 else self.manifest.copy()
+        manifest.increments.append(entry)
         return manifest
+
+    def note_end(self, path: str, size: int) -> None:
+        """Record the synced size of the last increment at a stop, so that a start notices a loss.  Raises OSError."""
+        if not self.config.flag("aof-checksum") or self.unread_strays():  # see `may_lack_lines`
+            return
+        for last in self.manifest.increments[-1:]:
+            if self.path(last.name) == path and size > max(last.size, 0):
+                self.save(self.with_last_size(size))
 
     def with_base(
         self, base: ManifestEntry, first_increment: int, segments: list[ManifestEntry] | None = None

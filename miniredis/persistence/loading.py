@@ -7,7 +7,8 @@ power failure a file can have its new size without the data.
 When it loads an append-only file, the server
 
 - does not start if a checksum is wrong, and logs the offset;
-- does not start if a base file or a completed file is shorter than it was;
+- does not start if a base file or a completed file is shorter than it was.  The last file may be, since Redis's
+  users remove commands from its end; if a regular stop had left it longer, the start lists a problem (startup.py);
 - accepts data after the last checksum, such as writes just before the process was killed or commands that redis-server
   appended.  It logs their size, and the next checksum covers them;
 - removes an incomplete record at the end, or the zero bytes that a power failure can leave there
@@ -213,6 +214,8 @@ class Loading:
             ]
         if file.name.endswith(names.RDB_BASE) and self.files[0].is_segment():
             return [remedies.OTHER_WRITER, remedies.empty_base(file.manifest)]
+        if file.name.endswith(names.SWAPS):
+            return [remedies.new_swaps(file.manifest)]
         fault = self._log.fault if self._log is not None else aof.NO_FAULT
         if fault == aof.NO_FAULT:
             return [remedies.OTHER_WRITER, remedies.without_log(file.manifest)]
@@ -226,7 +229,7 @@ class Loading:
         assert self._log is not None
         if file.is_segment():
             is_swaps = file.name.endswith(names.SWAPS)
-            return remedies.without_log(file.manifest) if is_swaps else remedies.drop_keys(file.manifest)
+            return remedies.new_swaps(file.manifest) if is_swaps else remedies.drop_keys(file.manifest)
         kept = self._log.valid_offset if self._log.is_damaged else self._log.covered_from
         if self._place > 0 or (len(self.files) == 1 and kept > 0):
             return remedies.cut(file.manifest)

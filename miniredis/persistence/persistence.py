@@ -314,8 +314,16 @@ class Persistence:
                 self.engine.log("notice", f"{path} is out of date; the append only file has all data")
         if is_logged:
             self.checkpoints.save_uses()
+            self._note_end()
             self.close()
         return is_logged
+
+    def _note_end(self) -> None:
+        if self.log is not None and not self.checkpoints.is_passive:
+            try:
+                self.files.note_end(self.log.path, self.log.size)
+            except OSError as problem:  # the data is safe all the same
+                self.engine.log("notice", f"The manifest does not get the size of the log: {problem.strerror}")
 
     def _close_gap(self) -> bool:
         """Rewrite a log that lacks a change, unless the data is incomplete or a script runs; False if that failed."""

@@ -36,6 +36,10 @@ def empty_base(manifest: str) -> str:
     return f"{_command('--fix --force', manifest)} keeps all keys, and drops {IN_BASE}"
 
 
+def new_swaps(manifest: str) -> str:
+    return f"{_command('--fix --force', manifest)} keeps all keys, and says if it cannot tell whether SWAPDB has run"
+
+
 def renew_checksums(manifest: str) -> str:
     return f"If you have edited the file, {_command('--renew-checksums', manifest)} accepts it as it is"
 

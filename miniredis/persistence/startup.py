@@ -14,6 +14,7 @@ from miniredis.data_folder.folder import Folder
 from miniredis.data_folder.settings import demand_known_format
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
@@ -24,6 +25,11 @@ from miniredis.persistence.set_aside import SetAside
 from miniredis.persistence.start_files import StartFiles
 
 NEEDS_LOG: Final = "hot-memory and maxdisk need appendonly yes"
+SHORTENED_LOG: Final = ProblemKind(
+    "shortened_log",
+    "Unless you have removed commands on purpose, stop the server and put a complete copy of the file back.",
+    expiry_ms=24 * 3_600_000,
+)
 
 
 class Startup:
@@ -101,6 +107,7 @@ class Startup:
             engine.log("notice", f"DB loaded from {source}: {seconds:.3f} seconds")
         if loading.skipped_empty:
             engine.log("warning", f"{loading.skipped_empty} empty keys were left out")
+        self._compare_with_stop(loading.files)
         if engine.config.flag("appendonly"):
             try:
                 self._open_log(loading.files)
@@ -112,6 +119,12 @@ class Startup:
         if not self.checkpoints.is_passive:
             engine.config.follow(["aof-history-seconds", "appendonly"], self.history.warn_without_log)
             engine.config.follow(["hot-memory", "save"], self.snapshots.warn_if_not_kept)
+
+    def _compare_with_stop(self, loaded: list[LoadedFile]) -> None:
+        for entry, file in zip(self.files.manifest.increments[-1:], loaded[-1:], strict=False):
+            if file.path == self.files.path(entry.name) and file.size < entry.size:
+                cause = f"{file.path} had {entry.size} bytes when the server stopped, and has only {file.size} now"
+                self.engine.problems.enter(SHORTENED_LOG, "", f"{cause}, so the latest writes are missing")
 
     def _set_aside_unread(self) -> None:
         start = self.start_files
@@ -159,6 +172,8 @@ class Startup:
         log = self.live.new_log()
         if files.manifest.increments:
             last = loaded[-1]
+            if last.size < files.manifest.increments[-1].size and not self.checkpoints.is_passive:
+                files.save(files.with_last_size(-1))
             crc = last.uncovered_crc
             if crc < 0 and last.uncovered > 0:
                 crc = crc_of_tail(self.disk, last)

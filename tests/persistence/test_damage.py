@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from miniredis.formats.manifest import INCREMENT, ManifestEntry, parse_manifest
+from miniredis.persistence.checks import check_aof
 from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer, fill
 
@@ -120,3 +121,35 @@ def test_a_flipped_bit_never_loads_as_other_data(written: Written, count: Count)
     count("inputs", FLIPS // 2)
     assert silent == 0
     assert refused > FLIPS * 4 // 10
+
+
+@pytest.mark.parametrize("share", [0, 0.5])
+def test_a_start_says_that_the_log_is_shorter_than_at_the_stop(written: Written, share: float) -> None:
+    path, manifest = written.file(".incr."), str(written.file(".manifest"))
+    whole = written.files[path]
+    path.write_bytes(whole[: whole.index(b"*", int(share * len(whole)))] if share else b"")
+    assert check_aof.run([manifest], print) == 1
+    server = DiskServer(written.folder, None, **written.options).load()
+    (problem,) = server.engine.problems.listed()
+    assert problem.kind.name == "shortened_log"
+    assert server.said(f"{path} had {len(whole)} bytes when the server stopped")
+    server.persistence.stop(False)
+    path.write_bytes(whole)  # the remedy
+    again = DiskServer(written.folder, None, **written.options).load()
+    assert (again.digest(), again.engine.problems.listed()) == (written.digest, [])
+    again.persistence.stop(False)
+
+
+def test_the_check_accepts_a_shortened_log_when_it_is_told_to(written: Written) -> None:
+    written.file(".incr.").write_bytes(b"")
+    manifest = str(written.file(".manifest"))
+    assert [check_aof.run([*words, manifest], print) for words in ([], ["--fix"], [])] == [1, 0, 0]
+    server = DiskServer(written.folder, None, **written.options).load()
+    assert server.engine.problems.listed() == []
+    server.persistence.stop(False)
+
+
+def test_a_stop_without_new_writes_leaves_the_manifest_alone(written: Written) -> None:
+    before = written.file(".manifest").stat()
+    DiskServer(written.folder, None, **written.options).load().persistence.stop(False)
+    assert written.file(".manifest").stat().st_ino == before.st_ino

@@ -35,7 +35,11 @@ from miniredis.keyspace.segments.pages.page_format import NO_DATABASE
 from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, run_program
 from miniredis.persistence.checks.segment_repair import (
     LOST_ELEMENT,
+    SEGMENT_HEAD_BYTES,
     Repair,
+    assembly_for,
+    has_pages,
+    sound_swaps,
     without_damaged_blocks,
     without_damaged_values,
 )
@@ -56,7 +60,7 @@ removes or replaces is kept as FILE.unread-1.
 
   --fix              cut a torn record or zero bytes from the end of the last file, accept that whole commands were
                      removed or added, replace a lost or damaged manifest, and drop the damaged keys of a segment
-  --fix --force      also end the log before any other damage
+  --fix --force      also end the log before any other damage, and write a damaged *.swap.aof anew
   --renew-checksums  accept all files as they are, after you have edited them
   --truncate-to-timestamp <unix seconds>
                      bring the log back to a moment since its last rewrite, if it notes the time
@@ -225,6 +229,10 @@ class LogCheck:
             if guessed is None:
                 raise LogCheckError(f"{path}: not replaced, since the folder has not just one base and its increment")
             self._manifest = guessed
+            if guessed.segments:  # other logs may be older than the record, and a start finds that out (upgrades.py)
+                for entry in guessed.segments:
+                    entry.has_pending_pages = self._has_pages(entry)  # the next start knows better
+                guessed.record_format()
         self._write_manifest()
 
     def _write_manifest(self) -> None:
@@ -270,12 +278,36 @@ class LogCheck:
             return
         self._say(f"{path}: {report.problem or f'{entry.size} bytes were written to it'}")
         if entry.name.endswith(SWAPS_SUFFIX):
-            raise LogCheckError(f"{path}: it says which keys are in which database. Restore a backup.")
+            self._replace_swaps(entry)
+            return
         if not options.fix or not self._manifest_path:
             raise LogCheckError(
                 "--fix with the manifest drops the damaged keys, and --renew-checksums accepts any edit."
             )
         self._replace_segment(entry, self._repaired(entry))
+
+    def _head_of(self, entry: ManifestEntry) -> bytes:
+        return self._disk.read_part(self._path(entry), 0, SEGMENT_HEAD_BYTES)
+
+    def _has_pages(self, entry: ManifestEntry) -> bool:
+        return has_pages(self._head_of(entry))
+
+    def _replace_swaps(self, entry: ManifestEntry) -> None:
+        disk, old = self._disk, self._path(entry)
+        if not (self._options.fix and self._options.force and self._manifest_path):
+            raise LogCheckError("Put it back if you can. --fix --force with the manifest writes it anew.")
+        heads = [self._head_of(each) for each in self._manifest.segments if each is not entry]
+        swaps = sound_swaps(disk.read_file(old)) if disk.exists(old) else b""
+        if disk.exists(old):
+            self._say(f"{old}: it is kept in {disk.keep_rest(old, 0)}")
+        text = assembly_for(heads) + swaps
+        # The old file may have links in other folders, so it is replaced and not changed.
+        disk.replace(old, text, like=self._manifest_path)
+        entry.size = len(text)
+        self._write_manifest()
+        self._say(f"{old}: written anew")
+        if not swaps:
+            self._say("If SWAPDB has ever run here, keys may be in their earlier databases again")
 
     def _repaired(self, entry: ManifestEntry) -> Repair:
         disk, path = self._disk, self._path(entry)
@@ -343,8 +375,9 @@ class LogCheck:
         if is_renewed and not report.problem and entry in self._manifest.increments[:-1] and entry.size <= report.size:
             entry.size = -1  # a start would take the removed commands for the loss of an end that was not synced
             self._write_manifest()
-        if not report.problem and report.size < entry.size and not is_last:
-            if is_renewed:
+        if not report.problem and report.size < entry.size:
+            if is_renewed or (is_last and options.fix):
+                self._say(f"{path}: it is accepted with {report.size} of {entry.size} bytes")
                 entry.size = report.size
                 self._write_manifest()
             else:
@@ -392,6 +425,10 @@ class LogCheck:
         path = report.path
         if offset < self._disk.size_without_zeros(path, report.size):
             self._say(f"{path}: the rest is kept in {self._disk.keep_rest(path, offset)}")
+        for entry in self._manifest.files():
+            if self._path(entry) == path and entry.size > offset:
+                entry.size = -1
+                self._write_manifest()
         self._disk.truncate(path, offset)
         self._say(f"{path}: cut at offset {offset}, {where}; {report.size - offset} bytes are removed")
 

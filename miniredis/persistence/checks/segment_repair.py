@@ -18,11 +18,16 @@ from miniredis.formats.rdb_versions import RDB_VERSION
 from miniredis.keyspace.segments.key_list import IS_DELETION, Entry, KeyList
 from miniredis.keyspace.segments.pages.page_format import NO_DATABASE, PAGES_KEY, parse_stub, save_blocks, summary_of
 from miniredis.keyspace.segments.text import SegmentText, checksum_of
+from miniredis.persistence.checkpoints.other_readers import assembly
 
 _SELECT: Final = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n(\d{1,9})\r\n")
 _RECORD: Final = re.compile(rb"\*\d\r\n\$\d\r\n(?:SET|RESTORE|DEL)\r\n\$(\d{1,9})\r\n")
 _CHECKSUM: Final = re.compile(rb"\*2\r\n\$4\r\nPING\r\n\$\d\d\r\n#CRC64:[0-9a-f]{16}:(\d{1,18})\r\n")
+_PAGE: Final = b"*4\r\n$4\r\nHSET\r\n$%d\r\n%b\r\n" % (len(PAGES_KEY), PAGES_KEY)
+_SWAP: Final = b"*3\r\n$6\r\nSWAPDB\r\n"
 
+#: So many first bytes of a segment tell its database, and whether it has pages.
+SEGMENT_HEAD_BYTES: Final = 256
 #: Takes the place of each lost element of a list, because the commands in the log count positions.
 LOST_ELEMENT: Final = b"miniredis:lost"
 
@@ -83,3 +88,26 @@ def without_damaged_blocks(data: bytes) -> Repair:
     block = (b"" if first else select[0]) + b"".join(encode_command([b"DEL", key]) for key in lost)
     block += checksum_record(crc64(block), len(block)) if block else b""
     return data[:first] + block + data[last:], b"", int(select[1]), lost
+
+
+def has_pages(head: bytes) -> bool:
+    """`head`: the first bytes of a segment."""
+    select = _SELECT.match(head)
+    return select is not None and head.startswith(_PAGE, select.end())
+
+
+def assembly_for(heads: list[bytes]) -> bytes:
+    """The first part of the file of swaps, for the segments with these first bytes."""
+    selects = [_SELECT.match(head) for head in heads if not has_pages(head)]
+    databases = sorted({int(select[1]) for select in selects if select is not None})
+    return assembly(databases)
+
+
+def sound_swaps(data: bytes) -> bytes:
+    """The second part of a file of swaps, if it has one and its checksum is right."""
+    block = data[max(data.find(_SWAP), 0) :]
+    found = _CHECKSUM.search(block)
+    if found is None or not block.startswith(_SWAP):
+        return b""
+    commands = block[: found.start()]
+    return commands + found[0] if found[0] == checksum_record(crc64(commands), len(commands)) else b""

@@ -6,11 +6,13 @@ from random import Random
 
 import pytest
 
+from miniredis.data_folder.format_record import PENDING_PAGES, SEGMENTS, FormatRecord
 from miniredis.engine_commands.info import render_info
+from miniredis.formats.manifest import parse_manifest
 from miniredis.keyspace.segments.key_list import offset_at
 from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.keyspace.segments.store import resident_bytes
-from miniredis.persistence.loading import Loading
+from miniredis.persistence.loading import LoadError, Loading
 from persistence.checkpoints.test_limits import MB, OK, SmallDisk, close, figure
 from persistence.checkpoints.test_segment_repair import check
 
@@ -330,3 +332,53 @@ def test_a_short_element_that_replaces_a_large_one_joins_the_next_block_on_disk(
     client = begin(**LIMIT).client()
     assert client.run("LSET list 0 a") == OK and b"listpack" in client.run("OBJECT ENCODING list")
     assert client.run("LRANGE list 0 -1") == b"*2\r\n$1\r\na\r\n$1\r\nb\r\n"
+
+
+def test_a_start_skips_no_command_of_a_value_whose_other_pages_it_would_serve(begin, tmp_path):
+    """Without the removal, the later commands would hit other elements."""
+    server = fill(begin(**LIMIT), ["list"])
+    server.client().call(b"LREM", b"list", b"1", item(700))
+    damage(server, b"list", ["LSET list 800 edited", "LTRIM list 0 899"])
+    expected = server.client().run("LRANGE list 600 -1")
+    server.persistence.stop(False)
+    with pytest.raises(LoadError, match="--fix repairs the file"):
+        begin("copy", **LIMIT)
+    assert check(next(tmp_path.glob("data/*/*.manifest")), "--fix")[0] == 0
+    assert begin(**LIMIT).client().run("LRANGE list 600 -1") == expected
+
+
+@pytest.mark.parametrize("place", [0, 30, 400, -200, -70, -30, -1, None])
+def test_a_damaged_file_of_swaps_is_written_anew(begin, tmp_path, place):
+    server = fill(begin(**LIMIT), ["list"])
+    for line in ("SET other 1", "SWAPDB 0 1"):
+        server.checkpoint()
+        (client := server.client()).run("SELECT 2")
+        client.run(line)
+    server.checkpoint()
+    server.persistence.stop(False)
+    expected, (path,) = begin("copy", **LIMIT).digest(), tmp_path.glob("data/*/*.swap.aof")
+    data = bytearray(path.read_bytes())
+    keeps_swaps = place is not None and place % len(data) < data.index(b"*3\r\n$6\r\nSWAPDB")
+    if place is None:
+        path.unlink()
+    else:
+        data[place] ^= 1
+        path.write_bytes(data)
+    with pytest.raises(LoadError, match="--fix --force .* keeps all keys"):
+        begin("copy", **LIMIT)
+    assert check(path, "--fix")[0] == 1
+    status, text = check(path, "--fix", "--force")
+    assert (status, check(path)[0], "SWAPDB" not in text) == (0, 0, keeps_swaps)
+    for options in (LIMIT, {"aof_checkpoints": "no"}):
+        again = begin("copy", **options)
+        if not keeps_swaps:
+            again.client().run("SWAPDB 0 1")
+        assert again.digest() == expected
+
+
+def test_a_manifest_that_was_written_anew_says_what_the_files_need(begin, tmp_path):
+    fill(begin(**LIMIT), ["list"]).persistence.stop(False)
+    (path,) = tmp_path.glob("data/*/*.manifest")
+    path.unlink()
+    assert check(path, "--fix")[0] == 0
+    assert parse_manifest(path.read_bytes()).record == FormatRecord(features=frozenset([SEGMENTS, PENDING_PAGES]))
