@@ -276,10 +276,11 @@ $(TEST_VENV)/mutants: $(TEST_VENV)/installed
 	@$(call pip,$(PY),install -r build/requirements-mutants.txt)
 	@touch $@
 
-### soak: a mixed load for an hour, or SECONDS of it: flat memory, no unhandled error; then crowds of clients
+### soak: an application's steady work, then a mixed load, each for an hour or SECONDS: no process grows; then crowds
 soak: SECONDS = 3600
 soak: build/dist/installed $(TEST_VENV)/complete
-	@MINIREDIS_SOAK_SECONDS=$(SECONDS) $(PY) -P -m pytest --no-skips -q tests/system/server/test_soak.py tests/system/server/test_load.py $(ARGS)
+	@MINIREDIS_SOAK_SECONDS=$(SECONDS) $(PY) -P -m pytest --no-skips -q $(NIGHTLY_TOO) \
+	$(addprefix tests/system/server/,test_steady_work.py test_soak.py test_load.py) $(ARGS)
 
 ### long: all tests with many more examples and rounds; hours
 long: build/dist/installed $(TEST_VENV)/system

@@ -5,8 +5,8 @@ in ascending sequence, and history files (h) that will be deleted.  Lines that s
 
 The first line may be `#CRC64:<16 hex digits>:<bytes>`, the checksum of the rest.  It detects a missing line or a
 changed letter, which could turn an increment into history and load wrong data.  A line `#SIZE:<bytes>` after the line
-of a file says how many bytes it had when it was closed; the last increment grows again after a start.  A line `#FORMAT:`
-has the record of data_folder/format_record.py.  redis-server ignores all three.
+of a file says how many bytes it had when it was closed; the last increment grows again after a start.  A line
+`#FORMAT:` has the record of data_folder/format_record.py.  redis-server ignores all three.
 
 The first increments may be *segments* (persistence/checkpoints/checkpoints.py), which differ only by their names.
 """
