@@ -34,6 +34,7 @@ from miniredis.operating_system.free_memory import available_bytes
 from miniredis.operating_system.locks import LockMode, close_locked, try_lock
 from miniredis.operating_system.processes import (
     after_fork_in_child,
+    around_forks,
     can_fork,
     daemonize,
     fork,
@@ -128,6 +129,7 @@ __all__ = [
     "close_locked",
     "try_lock",
     "after_fork_in_child",
+    "around_forks",
     "boot_id",
     "can_fork",
     "daemonize",

@@ -44,6 +44,12 @@ def after_fork_in_child(call: Callable[[], object]) -> None:
         os.register_at_fork(after_in_child=call)
 
 
+def around_forks(before: Callable[[], object], after: Callable[[], object]) -> None:
+    """Call these functions at each fork from now on, `after` in both processes."""
+    if sys.platform != "win32":
+        os.register_at_fork(before=before, after_in_parent=after, after_in_child=after)
+
+
 def poll_child(pid: int) -> int | None:
     """None while a forked child runs; then its exit status, or the negative number of the signal that ended it."""
     if sys.platform == "win32":

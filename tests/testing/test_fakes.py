@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import signal
 import subprocess
 import sys
 import threading
@@ -258,3 +260,24 @@ def test_the_reply_of_an_interrupted_command_does_not_answer_the_next_one(monkey
         patch.setattr("miniredis.testing.memory.MemoryClient.run_in_turn", interrupted)
         client.echo("old")
     assert client.echo("new") == b"new"
+
+
+@pytest.mark.filterwarnings("ignore:.*multi-threaded.*fork:DeprecationWarning")
+def test_a_fork_waits_for_the_command_of_another_thread():
+    server = FakeServer()
+    client, has_begun, forks = FakeRedis(server=server), threading.Event(), threading.Event()
+
+    def work():
+        with server.stage.lock:
+            has_begun.set()
+            forks.wait()
+            client.set("finished", 1)
+
+    (thread := threading.Thread(target=work)).start()
+    has_begun.wait()
+    forks.set()
+    if (child := os.fork()) == 0:
+        signal.alarm(20)
+        os._exit(FakeRedis(server=server).get("finished") != b"1")
+    thread.join()
+    assert (os.waitpid(child, 0)[1], client.get("finished")) == (0, b"1")

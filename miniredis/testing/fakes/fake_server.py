@@ -12,6 +12,7 @@ from miniredis.config.config import Config
 from miniredis.testing.data import Databases
 from miniredis.testing.fakes.fake_replies import Variant, Version, version_numbers
 from miniredis.testing.fakes.fake_stage import FakeStage
+from miniredis.testing.forks import free_in_children
 from miniredis.testing.in_memory.memory_stage import MemoryStage, Stage
 from miniredis.testing.server import MiniRedis, as_word
 
@@ -23,7 +24,7 @@ SERVER_OPTIONS: Final = ("version", "server_type", "lua_modules", "connected", "
 #: Clients without a version share the server of their address with those of this version, as in fakeredis.
 SHARED_VERSION: Final = 7
 
-_lock = threading.Lock()
+_lock = free_in_children(threading.Lock())
 #: (address, major version, type) -> server.
 _by_address: dict[tuple[str, int, str], FakeServer] = {}
 
@@ -55,7 +56,7 @@ class FakeServer(MiniRedis):
         self.server_type = server_type
         self._is_plain = not given and not directives
         self._connected = True
-        self._starting = threading.Lock()
+        self._starting = free_in_children(threading.Lock())
 
     @property
     def connected(self) -> bool:

@@ -18,6 +18,7 @@ from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
 from miniredis.private_names import is_held_by_this_thread
+from miniredis.testing.forks import free_in_children
 from miniredis.testing.in_memory.alarms import uninterrupted
 from miniredis.testing.in_memory.memory_expiry import Expiry
 from miniredis.testing.in_memory.plain_engine import build_plain_engine
@@ -83,7 +84,7 @@ class MemoryStage(Stage):
         self._seed = seed
         self._start_s = start_s
         # Of the present module, which gevent may have patched, because greenlets have to wait for each other, too.
-        self.lock = threading.RLock()
+        self.lock = free_in_children(threading.RLock())
         self._changed = threading.Condition(self.lock)
         #: The threads that have used the server, and those of them that are waiting.
         self._users: set[int] = set()

@@ -19,6 +19,7 @@ from miniredis.dispatch.hooks import ModuleList
 from miniredis.dispatch.registry import with_subcommands
 from miniredis.testing.data import Direct
 from miniredis.testing.fakes.fake_replies import Variant
+from miniredis.testing.forks import free_in_children
 from miniredis.testing.in_memory.plain_engine import data_commands
 from miniredis.testing.memory import MemoryServer
 
@@ -43,7 +44,7 @@ RESEED: Final = [b"EVAL", b"math.randomseed(0x1234ABCD)", b"0"]
 #: all places: they save the most time.
 _spare: list[tuple[Variant, MemoryServer]] = []
 _spare_with_lua: list[tuple[Variant, MemoryServer]] = []
-_taking = threading.Lock()
+_taking = free_in_children(threading.Lock())
 
 
 @cache
