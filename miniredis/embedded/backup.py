@@ -9,7 +9,8 @@ import errno
 import os
 import shutil
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from typing import Any, Final
 
 import redis
@@ -31,14 +32,24 @@ BUSY: Final = ("Background save already in progress", "Another child process is 
 def back_up(client: Any, folder: Folder, target: str) -> None:
     """`client` decodes replies.  Raises `OSError` and the errors of redis-py."""
     client.ping()  # waits for a server that restarts
+    try:
+        with new_backup(target):
+            if not ask_for_backup(folder, target):
+                _copy_own_snapshot(client, folder, target)
+    except ConnectionError as problem:
+        raise redis.ConnectionError("the server ended during the backup") from problem
+
+
+@contextmanager
+def new_backup(target: str) -> Iterator[None]:
+    """Make the folder of a backup, or demand that it is empty.  After a failure it is as it was.  Raises `OSError`."""
     is_new = _demand_unused(target)
     if is_new:
         os.makedirs(os.path.dirname(target), exist_ok=True)
         sharing.make_private_folder(target, trusts_mount=True)
     try:
-        if not ask_for_backup(folder, target):
-            _copy_own_snapshot(client, folder, target)
-    except BaseException as problem:
+        yield
+    except BaseException:
         shutil.rmtree(Folder(target).private, ignore_errors=True)
         for suffix in (".partial", names.TEMPORARY, *INDEX_SUFFIXES):
             with suppress(OSError):
@@ -46,8 +57,6 @@ def back_up(client: Any, folder: Folder, target: str) -> None:
         if is_new:
             with suppress(OSError):
                 os.rmdir(target)
-        if isinstance(problem, ConnectionError):
-            raise redis.ConnectionError("the server ended during the backup") from problem
         raise
 
 

@@ -27,8 +27,9 @@ SUBCOMMANDS: Final = {
     "console": Subcommand("miniredis.app.programs.console", "PATH", "look into a folder with a browser"),
     "import": Subcommand("miniredis.transfer.importing", "FILE [database]", "store and index a table or JSON file"),
     "export": Subcommand("miniredis.transfer.exporting", "FILE [database]", "write hashes or JSON documents to one"),
+    "backup": Subcommand("miniredis.app.programs.backup", "SOURCE TARGET", "copy a folder or a server, and check it"),
     "history": Subcommand("miniredis.persistence.history.show", "PATH", "show the times that can be restored"),
-    "restore": Subcommand("miniredis.app.programs.restore", "PATH --to TIME NEW", "go back, in a new folder"),
+    "restore": Subcommand("miniredis.app.programs.restore", "PATH --to TIME NEW", "go back in time, in a new folder"),
     "--test": Subcommand("miniredis.testing.program", "[options]", "a server for a test suite; prints its URL"),
     "help": Subcommand("miniredis.app.programs.help_subcommand", "[topic]", "explain a subcommand or a directive"),
 }
