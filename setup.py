@@ -14,10 +14,5 @@ from setuptools import setup
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 from tools.compiler.commands import BuildExtensions, BuildPython, extensions
-from tools.compiler.requirements import install_requires
 
-setup(
-    ext_modules=extensions(),
-    install_requires=install_requires(),
-    cmdclass={"build_ext": BuildExtensions, "build_py": BuildPython},
-)
+setup(ext_modules=extensions(), cmdclass={"build_ext": BuildExtensions, "build_py": BuildPython})

@@ -6,7 +6,6 @@ build need not install them again.
 
 from __future__ import annotations
 
-import os
 import subprocess
 import sys
 import time
@@ -53,17 +52,6 @@ def pip_install(python: Path, *words: str) -> None:
         sys.exit("".join(lines[-40:]) + f"The installation failed; all output is in {LOG}")
 
 
-def install_lua(python: Path) -> None:
-    """Compile lupa if it has no wheel for this Python, and the build would require it."""
-    if subprocess.run([python, "-c", "import lupa"], capture_output=True, check=False).returncode == 0:
-        return
-    program = "from tools.compiler.requirements import install_requires; print(*install_requires(), sep='\\n')"
-    for line in subprocess.check_output([python, "-c", program], cwd=ROOT, text=True).splitlines():
-        if line.startswith("lupa") and ";" not in line:
-            say("compiling lupa for Lua scripts, which takes some minutes")
-            pip_install(python, "--no-compile", line)
-
-
 def main(folder: Path) -> None:
     if sys.version_info < (3, 11):  # noqa: UP036
         sys.exit(f"miniredis needs Python 3.11 or newer, not {sys.version.split()[0]}: make run PYTHON=python3.13")
@@ -74,10 +62,7 @@ def main(folder: Path) -> None:
     say("installing the libraries")
     # Most of their modules are never imported, so byte code is written only for those that are, below.
     pip_install(python, "--no-compile", *requirements())
-    install_lua(python)
-    say(
-        "building miniredis" + ("" if os.environ.get("MINIREDIS_COMPILE") else " (MINIREDIS_COMPILE=0 skips compiling)")
-    )
+    say("building miniredis")
     pip_install(python, "-v", "--no-build-isolation", "--no-deps", ".")
     subprocess.run([python, "-P", "-c", "import miniredis.app.process"], check=True)
     say("installed")

@@ -44,7 +44,7 @@ def lua_warning() -> str:
         return ""
     return (
         "This installation of miniredis has no Lua, so scripts, functions, Celery and the locks of redis-py fail. "
-        "Run `pip install lupa`, which may need a C compiler and make."
+        "Run `pip install lupa`."
     )
 
 

@@ -9,7 +9,7 @@ from setuptools import Distribution, Extension
 
 import miniredis
 from miniredis.app.platform import build_warning
-from tools.compiler import commands, requirements
+from tools.compiler import commands
 
 NATIVE = "miniredis.native._lzf"
 
@@ -53,14 +53,3 @@ def test_a_failed_compilation_fails_the_build_if_it_was_required(build, monkeypa
     monkeypatch.setenv("MINIREDIS_COMPILE", "1")
     with pytest.raises(SystemExit, match="MINIREDIS_COMPILE=1, but the C compiler or the linker failed"):
         build()
-
-
-@pytest.mark.parametrize("obstacle", [None, "no compiler", "no make", "plain build", "wheel of a release"])
-def test_a_build_that_can_compile_lupa_requires_it_on_every_python(monkeypatch, obstacle):
-    monkeypatch.setattr(requirements, "IS_WINDOWS", False)
-    monkeypatch.setattr(commands, "_missing_tool", lambda: obstacle if obstacle == "no compiler" else None)
-    monkeypatch.setattr("shutil.which", lambda name: None if obstacle == "no make" else name)
-    monkeypatch.setenv("MINIREDIS_COMPILE", "0" if obstacle == "plain build" else "")
-    monkeypatch.setenv("CIBUILDWHEEL", "1" if obstacle == "wheel of a release" else "")
-    (lupa,) = [line for line in requirements.install_requires() if line.startswith("lupa")]
-    assert ("python_version" in lupa) == (obstacle is not None)

@@ -8,7 +8,6 @@ The build is in `tools/compiler`:
     flags.py           the options of the C compiler on each system
     units.py           rearranges mypyc's C files, so that a change in one module compiles only a few of them again
     commands.py        the commands for setuptools, and the fallback to plain Python
-    requirements.py    requires lupa on every Python if pip can compile it
 """
 
 from __future__ import annotations
@@ -150,6 +149,7 @@ class BuildExtensions(build_ext):
             pool.shutdown(cancel_futures=True)
 
     def _build_all(self, pool: ThreadPoolExecutor) -> None:
+        say("compiling takes some minutes; with MINIREDIS_COMPILE=0, plain Python installs in under a minute")
         say("translating Python to C")
         translation = pool.submit(self._translate)
         others = [pool.submit(self._build_native, name, source) for name, source in native_modules().items()]
