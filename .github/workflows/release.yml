@@ -17,8 +17,8 @@ jobs:
     env:
       PIP_CONSTRAINT: ${{ github.workspace }}/tests/constraints.txt
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.13"
       - name: The tag is the version that the package has
@@ -32,7 +32,7 @@ jobs:
       - run: python -m build --wheel
         env:
           MINIREDIS_COMPILE: "0"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: dist-pure
           path: dist/*
@@ -47,7 +47,7 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - uses: pypa/cibuildwheel@v4.4.0
         env:
           CIBW_BUILD: ${{ matrix.python }}-*
@@ -57,7 +57,7 @@ jobs:
           CIBW_BUILD_FRONTEND: build
           CIBW_TEST_COMMAND: python {project}/tests/smoke.py "$(command -v miniredis-server)"
           CIBW_TEST_COMMAND_WINDOWS: python {project}/tests/smoke.py miniredis-server
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: dist-${{ matrix.os }}-${{ matrix.python }}
           path: wheelhouse/*.whl
@@ -72,7 +72,7 @@ jobs:
     permissions:
       id-token: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           pattern: dist-*
           path: dist
