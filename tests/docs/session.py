@@ -57,7 +57,9 @@ READY = {
     "miniredis-cluster": "The cluster is ready",
     "make": "Ready to accept connections",  # make run
 }
-ENDS_BY_ITSELF = re.compile(r"--(help|version|check|test)\b|--daemonize yes|miniredis (shell|restore|import|export)")
+ENDS_BY_ITSELF = re.compile(
+    r"--(help|version|check|test)\b|--daemonize yes|miniredis (shell|backup|restore|import|export)"
+)
 PROMPT = re.compile(r"127\.0\.0\.1:6379(\(TX\))?> ")
 
 
