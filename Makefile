@@ -48,7 +48,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 .SUFFIXES:
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets counts
 .PHONY: clients serial waiting computing nightly
-.PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
+.PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs pages dist news newest lowest latest-python pins clean
 .PHONY: latest-compiled arm64 image mutants plants on-disk simulate help help-all format-c
 .PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked nightly-simulations
 
@@ -328,6 +328,10 @@ docs: $(TEST_VENV)/installed
 	@$(call pip,$(PY),install -r build/requirements-docs.txt)
 	@$(PY) -m sphinx -q -W docs docs/_build
 	@$(PY) docs/check_html.py docs docs/_build
+
+### pages: write the committed pages that come from the program's tables
+pages: $(CLIENT_METHODS)
+	@PYTHONPATH=.:tests $(PY) docs/differences.py && PYTHONPATH=.:tests $(PY) docs/pages.py docs/reference
 
 ### dist: sdist, compiled wheel and pure wheel in dist/, each tried in an empty environment
 dist: $(TEST_VENV)/installed

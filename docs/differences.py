@@ -28,7 +28,7 @@ from oracle.gaps import (
 )
 
 PAGE = ROOT / "docs" / "differences.rst"
-COMMAND = "PYTHONPATH=.:tests python docs/differences.py"
+COMMAND = "make pages"
 INTRODUCTION = (
     "Commands and directives behave as in Redis 8.8 or, if Redis does not have them, as in Valkey 9.1.  This page lists"
     " the known exceptions.  Tests send the same commands to these servers and to miniredis, and fail if a reply"

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import importlib
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from types import ModuleType
 
 import pytest
 
 from docs.blocks import ROOT
 from docs.differences import COMMAND, PAGE, differences_page, escaped
+from docs.pages import commands_page
+from miniredis.config.reference import reference_text
 
 from oracle.differences import DIFFERENCES
 from oracle.gaps import DIFFERENT, DIFFERENT_DIRECTIVES, WITHOUT_EFFECT
@@ -26,6 +28,11 @@ def figures(monkeypatch: pytest.MonkeyPatch) -> Iterator[ModuleType]:
 
 def test_the_page_of_differences_is_current() -> None:
     assert PAGE.read_text() == differences_page(), f"run: {COMMAND}"
+
+
+@pytest.mark.parametrize(("name", "write"), [("commands.rst", commands_page), ("directives.rst", reference_text)])
+def test_the_lists_can_be_read_in_a_checkout(name: str, write: Callable[[], str]) -> None:
+    assert (ROOT / "docs" / "reference" / name).read_text() == write(), "run: make pages"
 
 
 def test_the_page_of_differences_has_every_reason() -> None:
