@@ -313,7 +313,7 @@ LOGS: Final = DirectiveGroup(
             "hide-user-data-from-log",
             YES_NO,
             "yes",
-            "Do not log data of users: always so here.",
+            "The log never has values, but it names damaged keys.",
             "accepted valkey",
         ),
         Directive("syslog-enabled", YES_NO, "no", "Also log to syslog.", "fixed"),

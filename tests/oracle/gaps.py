@@ -198,7 +198,10 @@ WITHOUT_EFFECT: Final[dict[str, str]] = {
     "Files of full synchronisations are removed as soon as they are open.": "rdb-del-sync-files",
     "The server always behaves as with ``yes``.": (
         "replica-lazy-flush lazyfree-lazy-eviction lazyfree-lazy-expire lazyfree-lazy-server-del lazyfree-lazy-user-del"
-        " hide-user-data-from-log sanitize-dump-payload"
+        " sanitize-dump-payload"
+    ),
+    "The log has no values.  It names a key only if that is damaged, or a logged command of it fails.": (
+        "hide-user-data-from-log"
     ),
     "Twisted supports neither RDMA nor multipath TCP.": (
         "rdma-bind rdma-port rdma-rx-size rdma-completion-vector mptcp repl-mptcp"
@@ -209,7 +212,7 @@ WITHOUT_EFFECT: Final[dict[str, str]] = {
     "The process keeps the title and the OOM score that its supervisor has set.": (
         "set-proc-title proc-title-template oom-score-adj oom-score-adj-values"
     ),
-    "A defect causes an error reply and a traceback in the log, not a crash.": (
+    "A defect gives an error reply and a traceback in the log.  Between a change and its log, it ends the server.": (
         "crash-log-enabled crash-memcheck-enabled use-exit-on-panic debug-context enable-debug-assert watchdog-period"
         " propagation-error-behavior"
     ),
