@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import argparse
 import os
-import socket
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import closing
@@ -108,13 +107,14 @@ def _back_up_server(options: argparse.Namespace, target: str) -> None:
     place, disk = ServerPlace(url), Disk()
     with closing(place.connect()) as connected:
         connected.settimeout(SILENCE_S)
+        client = BlockingClient(connected)
         try:
-            databases = _prepare(BlockingClient(connected), place.login())
+            databases = _prepare(client, place.login())
         except (ProtocolError, ValueError):
             raise ConnectionError(f"{place.name} does not speak the protocol of Redis") from None
         if databases > DEFAULT_DATABASES:
             pass_on_settings(disk, {"databases": [[str(databases)]]}, target)
-        disk.replace(os.path.join(target, SNAPSHOT), _snapshot(connected), is_private=True)
+        disk.replace(os.path.join(target, SNAPSHOT), _snapshot(client), is_private=True)
 
 
 def _prepare(client: BlockingClient, login: list[bytes]) -> int:
@@ -128,10 +128,10 @@ def _prepare(client: BlockingClient, login: list[bytes]) -> int:
     return int(setting[1]) if isinstance(setting, list) and setting else DEFAULT_DATABASES
 
 
-def _snapshot(connected: socket.socket) -> Iterator[bytes]:
+def _snapshot(client: BlockingClient) -> Iterator[bytes]:
     """The pieces of the reply to SYNC, which states either its size or a mark that ends it."""
-    connected.sendall(b"*1\r\n$4\r\nSYNC\r\n")
-    with connected.makefile("rb") as stream:
+    client.send([[b"SYNC"]])
+    with client.socket.makefile("rb") as stream:
         while (line := stream.readline(CHUNK)) == b"\n":
             pass
         if line.startswith(b"$EOF:"):
