@@ -1,10 +1,13 @@
-"""Lets four job queues fill a server until it refuses them, and then work off every job that it has accepted.
+"""Lets five job queues fill a server until it refuses them, and then work off every job that it has accepted.
 
     full_queue.py --server 'miniredis-server --port {port} --dir {dir} --save ""' [--only WORD ...] [--megabytes 100]
 
 Each library meets a disk of that size, `maxdisk` of that size, and `maxmemory`.  The disk is a tmpfs in a mount
 namespace of the server's own, which needs `unshare`.  The workers start only when the server is full.  They have their
 default settings, except that finished jobs are not kept.  The producer keeps trying until half of the jobs are done.
+
+The server finds the workers by its guess, or by the rule `use-reserve`.  Every other job of Sidekiq is delayed, which
+needs the rule.  Sidekiq must be installed, as by Debian's package ruby-sidekiq.
 """
 
 from __future__ import annotations
@@ -20,13 +23,14 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from itertools import product
 from pathlib import Path
 
 import figures
 from servers import ROOT, Server, environment, grid, started
 
 PROGRAMS = Path(__file__).resolve().parent / "queues"
-LIBRARIES = ("Celery", "RQ", "BullMQ", "Dramatiq")
+LIBRARIES = ("Celery", "RQ", "BullMQ", "Dramatiq", "Sidekiq")
 PACKAGES = {"pip": ["celery", "rq", "dramatiq", "redis", "packaging"], "npm": ["bullmq", "ioredis"]}
 #: The server counts as full when it has accepted no job for this long, and the workers as stuck after STUCK_S.
 FULL_S = 3
@@ -42,14 +46,17 @@ def install(folder: Path) -> None:
 
 
 @contextmanager
-def running(library: str, role: str, libraries: Path, server: Server, notes: Path, job_bytes: int) -> Iterator[None]:
+def running(library: str, role: str, url: str, libraries: Path, notes: Path, job_bytes: int) -> Iterator[None]:
     """The programs append the number of each job to a file in `notes`: `accepted`, `refused` or `done`."""
-    python = [libraries / "venv/bin/python", "-B", PROGRAMS / "jobs.py", library]
-    words = ["node", PROGRAMS / "jobs.js"] if library == "BullMQ" else python
-    settings = {"PORT": server.port, "NOTES": notes, "JOB_BYTES": job_bytes, "NODE_PATH": libraries / "node_modules"}
+    words = [libraries / "venv/bin/python", "-B", PROGRAMS / "jobs.py", library, role]
+    if library == "BullMQ":
+        words = ["node", PROGRAMS / "jobs.js", role]
+    elif library == "Sidekiq":
+        words = ["sidekiq", "-r", PROGRAMS / "jobs.rb"] if role == "work" else ["ruby", PROGRAMS / "jobs.rb"]
+    settings = {"REDIS_URL": url, "NOTES": notes, "JOB_BYTES": job_bytes, "NODE_PATH": libraries / "node_modules"}
     variables = environment() | {name: str(value) for name, value in settings.items()} | {"LIBRARY": library}
     with open(notes / f"{role}.log", "wb") as log:
-        process = subprocess.Popen([*words, role], env=variables, stdout=log, stderr=log, start_new_session=True)
+        process = subprocess.Popen(words, env=variables, stdout=log, stderr=log, start_new_session=True)
     try:
         yield
     finally:
@@ -83,17 +90,21 @@ def limited(command: str, disk: Path, megabytes: int, limit: str) -> str:
     return f"unshare --map-root-user --mount sh -c {shlex.quote(mount)} sh {command}"
 
 
-def measure(library: str, limit: str, options: argparse.Namespace) -> tuple[list[str], bool]:
+def measure(library: str, limit: str, by: str, options: argparse.Namespace) -> tuple[list[str], bool]:
     """The row of one library, and whether each accepted job was done once."""
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryDirectory() as disk:
         notes = Path(folder)
         with started("queue", limited(options.server, Path(disk), options.megabytes, limit)) as server:
-            empty, arguments = server.resident_bytes(), (options.libraries, server, notes, options.job_bytes)
-            with running(library, "produce", *arguments):
+            empty, arguments = server.resident_bytes(), (options.libraries, notes, options.job_bytes)
+            url = worker_url = f"redis://127.0.0.1:{server.port}"
+            if by == "rule":
+                server.command("ACL SETUSER worker on >secret ~* &* +@all use-reserve")
+                worker_url = url.replace("//", "//worker:secret@")
+            with running(library, "produce", url, *arguments):
                 wait_for(notes, "refused", 1, 10 * STUCK_S)
                 wait_for(notes, "accepted", sys.maxsize, FULL_S)
                 backlog = len(noted(notes, "accepted"))
-                with running(library, "work", *arguments):
+                with running(library, "work", worker_url, *arguments):
                     wait_for(notes, "done", backlog // 2, STUCK_S)
                     (notes / "stop").touch()
                     wait_for(notes, "stopped", 1, STUCK_S)
@@ -110,7 +121,7 @@ def measure(library: str, limit: str, options: argparse.Namespace) -> tuple[list
         reached = next((name for name in ("maxdisk", "maxmemory", "disk") if name in error), error)
         once = sum(done[number] == 1 for number in accepted)
         problems = log.count("Problem data_limit has passed") + is_listed
-        row = [library, reached, f"{backlog * options.job_bytes / 2**20:.0f}", f"{once} of {len(accepted)}"]
+        row = [library, by, reached, f"{backlog * options.job_bytes / 2**20:.0f}", f"{once} of {len(accepted)}"]
         return [*row, str(problems), f"{growth:.2f}"], is_right
 
 
@@ -119,6 +130,7 @@ def main() -> int:
     parser.add_argument("--server", required=True, help="command of the server to measure")
     parser.add_argument("--only", nargs="+", default=LIBRARIES, choices=LIBRARIES)
     parser.add_argument("--limits", nargs="+", default=["disk", "maxdisk"], choices=["disk", "maxdisk"])
+    parser.add_argument("--by", nargs="+", default=["guess", "rule"], choices=["guess", "rule"])
     parser.add_argument("--megabytes", type=int, default=100, help="of the disk or maxdisk; maxmemory is half of it")
     parser.add_argument("--job-bytes", type=int, default=200_000)
     parser.add_argument("--libraries", type=Path, default=ROOT / "build" / "queues", help="where they are installed")
@@ -126,13 +138,14 @@ def main() -> int:
     options = figures.parse_options(parser, limits=["disk"])
     install(options.libraries)
     rows, is_right = [], True
-    for library in options.only:
-        for limit in options.limits:
-            row, is_done = measure(library, limit, options)
+    for library, by, limit in product(options.only, options.by, options.limits):
+        if (library, by) != ("Sidekiq", "guess"):
+            row, is_done = measure(library, limit, by, options)
             rows.append(row)
             is_right = is_right and is_done
             print(*row, sep="  ", file=sys.stderr)
-    table = grid(["library", "stopped by", "backlog, MB", "jobs done once", "times listed", "memory"], rows)
+    titles = ["library", "workers by", "stopped by", "backlog, MB", "jobs done once", "times listed", "memory"]
+    table = grid(titles, rows)
     method = f"a disk or maxdisk of {options.megabytes} MB, jobs of {options.job_bytes:,} bytes"
     figures.report(options.write, "full queue", method, table)
     return 0 if is_right else 1

@@ -3,8 +3,9 @@ const crypto = require("crypto");
 const fs = require("fs");
 const { Queue, Worker } = require("bullmq");
 
-const { NOTES, PORT, JOB_BYTES } = process.env;
-const connection = { host: "127.0.0.1", port: Number(PORT) };
+const { NOTES, REDIS_URL, JOB_BYTES } = process.env;
+const { hostname, port, username, password } = new URL(REDIS_URL);
+const connection = { host: hostname, port: Number(port), username, password };
 const note = (name, number) => fs.appendFileSync(`${NOTES}/${name}`, `${number}\n`);
 
 async function produce() {

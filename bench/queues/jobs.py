@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 LIBRARY, NOTES = os.environ["LIBRARY"], Path(os.environ["NOTES"])
-URL = f"redis://127.0.0.1:{os.environ['PORT']}"
+URL = os.environ["REDIS_URL"]
 
 
 def note(name, number):
@@ -61,7 +61,7 @@ def produce():
         try:
             send(number, base64.b64encode(os.urandom(int(os.environ["JOB_BYTES"]) * 3 // 4)).decode())
         except Exception as error:  # each library has its own
-            (NOTES / "error").write_text(str(error)[-200:])
+            note("error", str(error)[-200:])
             note("refused", number)
             time.sleep(0.02)
         else:

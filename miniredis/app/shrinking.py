@@ -12,6 +12,7 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.memory_limit import DATA_LIMIT
+from miniredis.resp.errors import out_of_memory
 
 PAUSE_SECONDS: Final = 0.001
 #: Keys removed from the tracking table before the clock is read again.
@@ -31,9 +32,9 @@ class Shrinking:
         if self._is_too_much():
             self._job.start(self._slice)
         limit = self.engine.memory_limit
-        is_reported = limit.room is not None and limit.room.report()
+        is_reported = limit.refusals is not None and limit.refusals.report()
         if not is_reported and limit.was_full and self._is_over_memory():
-            refusal = limit.refusal().message.decode()
+            refusal = out_of_memory().message.decode()
             self.engine.problems.enter(DATA_LIMIT, "", f"Commands that add data are refused: {refusal}")
 
     def _slice(self, end_ns: int) -> float | None:

@@ -81,8 +81,6 @@ class Server:
         self.keyspace = keyspace
         self.config = config
         self.random = random
-        #: If set, it gets each element that is popped from a list alone, as workers take their jobs.
-        self.on_take: Callable[[bytes], None] | None = None
 
     def wall_us(self) -> int:
         """Unix time in microseconds, read from the clock at each call."""

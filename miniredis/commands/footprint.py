@@ -85,8 +85,6 @@ class Footprint:
         migrates: bool = False,
         stores_any_type: bool = False,
         pushes: bool = False,
-        trims: CallTest = never,
-        ranks: bool = False,
         cut: Cut | None = None,
         is_common: CallTest | None = None,
     ) -> None:
@@ -119,11 +117,8 @@ class Footprint:
         # The values that the command stores.
         #: Whether it may store a value of another type than that of its group, as RENAME does.
         self.stores_any_type = stores_any_type
-        #: Whether it lengthens a list or a stream; and whether a call also limits that length.
+        #: Whether it lengthens a list or a stream.
         self.pushes = pushes
-        self.trims = trims
-        #: Whether its last argument gets a score in the sorted set that is its key.
-        self.ranks = ranks
 
         # Its logged form.
         #: By default a call is stored as a patch only as a whole, and only if it has one key.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from miniredis.commands.declaration import MAY_REPLICATE, SCRIPT_RUNNER, WRITE, Command
 from miniredis.dispatch.clients.exec_conditions import condition_keys
 from miniredis.dispatch.clients.session import QueuedCommand, Session
+from miniredis.formats.crc64 import crc64
 from miniredis.keyspace.database import Database
 from miniredis.resp.numbers import parse_int64
 
@@ -18,6 +19,19 @@ def positions(command: Command, argv: list[bytes]) -> list[int]:
         return [1]
     is_routed = command.footprint.is_routed
     return command.key_positions(argv, with_channels=True) if is_routed is None or is_routed(argv) else []
+
+
+def has_key_flags(command: Command, flag: str, other: str = "") -> bool:
+    """Whether one of a command's keys has these flags."""
+    for spec in command.key_specs:  # noqa: SIM110 (a generator would slow each write under a limit)
+        if flag in spec.flags and (not other or other in spec.flags):
+            return True
+    return False
+
+
+def script_id(argv: list[bytes]) -> int:
+    """Equal for the calls of one script or function that have the same number of arguments."""
+    return crc64(argv[1], len(argv))
 
 
 class Call:

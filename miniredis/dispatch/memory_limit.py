@@ -14,7 +14,7 @@ count falls as soon as a key is deleted.  app/defrag.py keeps the process near t
 5. If the policy finds no key, commands with the flag DENYOOM get an OOM error, and the others run.
 
 A server with segments has a `RoomPolicy`, which says what counts.  The data's excess over maxdisk then counts as an
-excess over the limit of memory.  That policy also stops producers early, and lets moves pass the limit.
+excess over the limit of memory.  Its `Refusals` replace step 5.
 
 app/shrinking.py calls `make_room` in the background too, so that a lowered limit applies without any command.
 app/wiring.py passes the directives on.
@@ -29,19 +29,16 @@ from miniredis.commands.declaration import DENYOOM, Command
 from miniredis.config.config import Config
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.admission import Admission
-from miniredis.dispatch.calls import Call
 from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
 from miniredis.dispatch.problems import ProblemKind
-from miniredis.dispatch.producers import Producers, is_move
 from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import WriteListener
 from miniredis.dispatch.stats.memory_usage import MemoryUsage
 from miniredis.dispatch.stats.statistics import ServerStatistics
-from miniredis.keyspace.database import Database
 from miniredis.keyspace.eviction import Candidate, Eviction
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.write_record import ChangeKind, WriteRecord
@@ -62,11 +59,14 @@ DATA_LIMIT: Final = ProblemKind(
 #: The same problem with data on disk, where room comes and goes with each checkpoint.
 DATA_LIMIT_ON_DISK: Final = ProblemKind(
     DATA_LIMIT.name,
-    "Run the consumers, delete keys, or provide more of the room that the cause names.",
+    "Run the workers of your queues, and let them use the reserve: ACL SETUSER <their user> use-reserve, or "
+    "db.worker_url for a folder. Or delete keys, or provide more of the room that the cause names.",
     expiry_ms=10_000,
 )
-#: A script that consumes may pass a limit by this part of it.
-GROWTH_PART: Final = 32
+#: The share of a request that may use all eighths of the reserve beyond a limit.
+WHOLE_RESERVE: Final = 8
+#: The share of a request that is neither a worker's nor a new job.  It stops at a limit, and at a disk that is full.
+NO_CLAIM: Final = -1
 
 
 class RoomPolicy:
@@ -80,28 +80,44 @@ class RoomPolicy:
         """The bytes of data above maxdisk; at most 0 within it."""
         raise NotImplementedError
 
-    def refuse_unfit(self, database: Database, command: Command, argv: list[bytes]) -> None:
-        """Raise an error reply if no eviction could make room for the value that this command writes."""
-        raise NotImplementedError
-
     def unfit_key(self) -> Candidate | None:
         """A key that passes a limit alone, so that evicting others is of no use."""
         raise NotImplementedError
 
-    def spares_consumers(self) -> bool:
-        """False while maxmemory is exceeded without hot-memory: that limit works as in Redis."""
+
+class Refusals:
+    """Decides what a server with segments refuses; see persistence/checkpoints/refusals.py."""
+
+    def check_size(self, session: Session, command: Command, argv: list[bytes]) -> None:
+        """Raise an error reply if no eviction could make room for the value that this command writes."""
         raise NotImplementedError
 
-    def shortage(self, eighths: int) -> bytes:
-        """The error for a producer that may use so many eighths of the reserve for consumers; empty if it has room."""
+    def check_limits(self, session: Session, command: Command, argv: list[bytes]) -> None:
+        """A request has arrived while a limit is exceeded.  May raise an error reply."""
         raise NotImplementedError
 
-    def disk_refusal(self) -> bytes:
-        """The error for commands that add data while the disk takes none; otherwise empty."""
+    def admit(self, session: Session, command: Command, argv: list[bytes]) -> None:
+        """A write, a script or an EXEC is about to run, and waits no more.  May raise an error reply."""
         raise NotImplementedError
 
-    def count_request(self, size: int) -> None:
-        """Raise an error reply if the disk has no room for the log of a request with so many bytes."""
+    def is_at_limit(self) -> bool:
+        """Whether maxmemory or maxdisk stops the running request."""
+        raise NotImplementedError
+
+    def denial(self, allows_oom: bool) -> bytes:
+        """The error that the running request gets for adding data; empty if it has room."""
+        raise NotImplementedError
+
+    def lets_pass(self, command: Command) -> bool:
+        """Whether a command with the flag DENYOOM may run without room."""
+        raise NotImplementedError
+
+    def refusal(self, error: bytes) -> ReplyError:
+        """The reply for a `denial`."""
+        raise NotImplementedError
+
+    def note_overdraft(self, script: list[bytes]) -> None:
+        """A script without room adds data, since it has written already."""
         raise NotImplementedError
 
     def report(self) -> bool:
@@ -136,6 +152,7 @@ class MemoryLimit(Rule):
         self._session = session
         self.eviction = Eviction(keyspace)
         self.room: RoomPolicy | None = None
+        self.refusals: Refusals | None = None
         self.limit: int = 0
         self._disk_limit: int = 0
         #: `limit`, or with only maxdisk a number that the memory does not reach.
@@ -144,7 +161,6 @@ class MemoryLimit(Rule):
         self._ceiling: int = ANY_BYTES
         #: Whether memory was short before the running request.  Scripts go by that, since they must not evict.
         self.was_full = False
-        self.producers = Producers(clients)
         self._modifications = ModifiedKeys(keyspace)
 
     def set_limit(self, limit: int) -> None:
@@ -174,16 +190,6 @@ class MemoryLimit(Rule):
     def is_exceeded(self) -> bool:
         return 0 < self._bound < self._counted()
 
-    def keeps_adding(self, calls: list[Call]) -> bool:
-        """At the limit: whether these calls have a script that passes as a consumer, but only makes the data grow."""
-        allowance = min(self._bound, self._disk_limit or self._bound) // GROWTH_PART
-        return self.producers.keeps_adding(calls, self._counted() - self._bound, allowance)
-
-    def refusal(self) -> ReplyError:
-        if self._disk_limit > 0 and self.room is not None and self.room.disk_excess() > 0:
-            return ReplyError(b"OOM command not allowed when the data > 'maxdisk'.")
-        return out_of_memory()
-
     def note_modifications(self, wanted: bool) -> None:
         """Record modification times if the eviction policy needs them."""
         self._delivery.set_listening(self._modifications, wanted)
@@ -192,32 +198,41 @@ class MemoryLimit(Rule):
         """Evict keys until memory is below the limit; if that fails, refuse commands that need memory."""
         if session.buffer_bytes > 0:
             session.count_buffers(0)  # its requests run again; what still waits after its turn is counted then
-        if self.room is not None and command.flags & DENYOOM and not (session.is_replaying or self._delivery.nesting):
-            self.room.refuse_unfit(session.context.db, command, argv)
+        refusals = self.refusals
+        if refusals is not None and command.flags & DENYOOM and not (session.is_replaying or self._delivery.nesting):
+            refusals.check_size(session, command, argv)
         self.was_full = not self.make_room()
         if not self.was_full:
             return None
         admission = self._admission
-        if admission.flags_to_check(session, command, argv) & DENYOOM and not self.lets_pass(command):
-            raise self.refusal()
-        if command.name == b"exec" and any(
-            admission.flags_of(each.command, each.argv) & DENYOOM and not self.lets_pass(each.command)
-            for each in session.queued
+        if refusals is not None:
+            refusals.check_limits(session, command, argv)
+        elif admission.flags_to_check(session, command, argv) & DENYOOM or (
+            command.name == b"exec"
+            and any(admission.flags_of(each.command, each.argv) & DENYOOM for each in session.queued)
         ):
-            raise self.refusal()
+            raise out_of_memory()
         return None
 
-    def lets_pass(self, command: Command) -> bool:
-        """Whether a command with the flag DENYOOM may run at the limit."""
-        return self.room is not None and is_move(command) and self.room.spares_consumers()
+    def is_at_limit(self) -> bool:
+        """Whether maxmemory or maxdisk stops the running request."""
+        return self.was_full and (self.refusals is None or self.refusals.is_at_limit())
 
-    def demand_room(self, command: Command) -> None:
-        """Raise an error reply if the running request must not begin its changes with this command."""
-        if command.flags & DENYOOM and not self.lets_pass(command):
-            if self.was_full:
-                raise self.refusal()
-            if self.room is not None and self.room.disk_refusal():
-                raise ReplyError(self.room.disk_refusal())
+    def denial(self, allows_oom: bool) -> bytes:
+        """The error that the running request gets for adding data; empty if it has room."""
+        if self.refusals is not None:
+            return self.refusals.denial(allows_oom)
+        return out_of_memory().message if self.was_full and not allows_oom else b""
+
+    def demand_room(self, command: Command, denial: bytes, begun_script: list[bytes] | None = None) -> None:
+        """Raise `denial` if a script or a module adds data with this command.  A script that has written goes on."""
+        refusals = self.refusals
+        if not denial or not command.flags & DENYOOM or (refusals is not None and refusals.lets_pass(command)):
+            return
+        if begun_script is None:
+            raise ReplyError(denial) if refusals is None else refusals.refusal(denial)
+        if refusals is not None:
+            refusals.note_overdraft(begun_script)
 
     def make_room(self) -> bool:
         """Evict keys as the policy allows; return whether commands that need memory may run."""

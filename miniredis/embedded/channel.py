@@ -42,6 +42,8 @@ LOCKED: Final = b"locked"
 READY: Final = b"ready"
 #: Begins the lines before it that the application must see: what was not loaded, or was repaired.
 WARNING: Final = b"warning: "
+#: `db.worker_url` appends this to the password.  A user name would be lost with libraries that take only a password.
+WORKER_SUFFIX: Final = ".use-reserve"
 NO_DIRECTIVES: Final[Directives] = {}
 
 
@@ -90,6 +92,8 @@ class Greeting(NamedTuple):
     console_secret: str = ""
     #: 0 for any port.
     console_port: int = 0
+    #: Whether the process has handed out `db.worker_url`.
+    has_workers: bool = False
 
 
 class Welcome(NamedTuple):
@@ -109,6 +113,8 @@ class Welcome(NamedTuple):
     tcp_port: int = 0
     tcp_secret: str = ""
     console_port: int = 0
+    #: Whether the server knows `db.worker_url`; those of release 0.7 and older do not.
+    knows_workers: bool = False
 
 
 Message = TypeVar("Message", Launch, Greeting, Welcome)

@@ -13,6 +13,7 @@ from weakref import WeakSet, finalize
 
 from miniredis.data_folder.folder import Folder, Purpose
 from miniredis.embedded import places
+from miniredis.embedded.channel import WORKER_SUFFIX
 from miniredis.embedded.errors import OpenError
 from miniredis.embedded.handles import Handle
 from miniredis.embedded.keywords import NO_SNAPSHOT, directives_of, opens_port
@@ -136,6 +137,16 @@ class Database:
             return self.url
         self._detach_finalizer()
         return handle.tcp_url()
+
+    @property
+    def worker_url(self) -> str:
+        """As `tcp_url`, for the workers of a job queue: its clients may use the reserve beyond maxdisk and maxmemory.
+
+        From its first use until the last close, clients of the other URLs stop at the limit.  Raises `OpenError`.
+        """
+        login, _, address = self.tcp_url.rpartition("@")
+        self._open_handle().name_workers()
+        return f"{login}{WORKER_SUFFIX}@{address}"
 
     @property
     def url(self) -> str:

@@ -102,6 +102,8 @@ class Membership:
         #: The keywords of a server that has stepped down, until the next one runs.
         self._inherited: Directives = {}
         self._was_served = False
+        #: Whether this process has handed out `db.worker_url`.
+        self.has_workers = False
 
     @property
     def sockets(self) -> Sockets | None:
@@ -182,6 +184,10 @@ class Membership:
     def open_port(self) -> TcpPort | None:
         """Open the TCP port; None if another process has it and has not given it to the server.  Raises `OpenError`."""
         return self._change(self._open_port)
+
+    def name_workers(self) -> None:
+        """Tell this server and all later ones that `db.worker_url` is in use.  Raises `OpenError`."""
+        self._change(self._name_workers)
 
     def leave_at_exit(self) -> None:
         """As the last `leave`, when Python has frozen all other threads.  One of them may hold the lock."""
@@ -338,6 +344,19 @@ class Membership:
             raise OpenError(failure.path, failure.cause)
         return port
 
+    def _name_workers(self) -> None:
+        self._check_folder()
+        if self.state is State.CLOSED:
+            raise OpenError(self.folder.path, "it is closed")
+        if self.state is not State.LOST:
+            self.has_workers = True
+            self._reconnect()
+        if (failure := self.failure) is not None:
+            self.has_workers = False
+            if self.state is State.FAILED:
+                self._reconnect()  # an older server still serves the other URLs
+            raise OpenError(failure.path, failure.cause)
+
     def _check_folder(self) -> None:
         if self._users_lock.is_held() and not self._users_lock.is_in_folder():
             self._lose(OpenError(self.folder.path, "it was deleted or moved while it was open"))
@@ -418,13 +437,15 @@ class Membership:
             for claim in self._claims.unknown_to_server():
                 self._demand(greet(greeting._replace(directives=claim.keywords), self._launch(), meanwhile)[0])
                 claim.connect(self._greeter.take())
-            greeting = greeting._replace(linger_s=self._linger_s, takes_news=True)
+            greeting = greeting._replace(linger_s=self._linger_s, takes_news=True, has_workers=self.has_workers)
             self._follow(*greet(greeting, self._launch(), meanwhile, self._tcp_port))
-            if self._tcp_port is None or self.welcome.tcp_port:
+            if self.has_workers and not self.welcome.knows_workers:
+                self._replace_older_server("db.worker_url")
+            elif self._tcp_port is None or self.welcome.tcp_port:
                 if not self._claims.unknown_to_server():
                     return
             elif not self.welcome.server_id:  # else it does not know yet of the port that the server before it had sent
-                self._replace_older_server()
+                self._replace_older_server("db.tcp_url")
         raise OpenError(self.folder.path, f"its servers keep ending; see {LOG_FILE}")
 
     def _follow(self, welcome: Welcome, port: TcpPort | None) -> None:
@@ -448,11 +469,11 @@ class Membership:
                     return port
         return None
 
-    def _replace_older_server(self) -> None:
-        if (launch := self._launch()) is None:
+    def _replace_older_server(self, needed: str) -> None:
+        if (launch := self._launch()) is None or self.sockets is None:
             raise OpenError(self.folder.path, OLDER_SERVER)
         if start_server(self.folder, launch._replace(older_password=self.welcome.password), older=self._connection):
-            warn_later(f"{self.folder.path}: db.tcp_url needs a newer server, so the running one was replaced.")
+            warn_later(f"{self.folder.path}: {needed} needs a newer server, so the running one was replaced.")
 
     def _launch(self, use: Use | None = None, is_restart: bool = False) -> Launch | None:
         """What the next server gets; None if there must be none.  `use` has no claim yet."""

@@ -170,7 +170,7 @@ class Database:
         """As `lookup_write`, for a command that replaces the value: a value on disk has a stand-in of its type."""
         if self.table.backing is None:
             return self.lookup_write(key)
-        return self._typed(key) if self.exists_for_write(key) else None
+        return self.stored_type(key) if self.exists_for_write(key) else None
 
     def fetch(self, requests: list[list[bytes]]) -> None:
         """Prefetch what these requests will read: keys, or the contents of the key that they seem to share."""
@@ -208,9 +208,10 @@ class Database:
         """As `peek`, for a caller that needs only the type: a value on disk is not read, and has a stand-in."""
         if self.table.backing is None:
             return self.peek(key)
-        return None if self._expire_if_due(key) else self._typed(key)
+        return None if self._expire_if_due(key) else self.stored_type(key)
 
-    def _typed(self, key: bytes) -> object:
+    def stored_type(self, key: bytes) -> object:
+        """As `glance`, but an expired key counts and stays."""
         value, backing = self.table.resident(key), self.table.backing
         return backing.stand_in(value.address) if backing is not None and isinstance(value, ColdValue) else value
 
@@ -349,7 +350,7 @@ class Database:
 
     def notify_overwriting(self, key: bytes, value: object) -> None:
         """Report that `value` will overwrite another one; call only while `notifies_overwriting`."""
-        self.notify_overwritten(key, self._typed(key), value)
+        self.notify_overwritten(key, self.stored_type(key), value)
 
     def notify_overwritten(self, key: bytes, old: object, value: object) -> None:
         """Report that `value` has taken the place of `old`, unless that is None."""

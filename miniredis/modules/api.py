@@ -331,7 +331,7 @@ def _call_command(engine: Engine, session: Session, argv: list[bytes], needs_roo
         if command.flags & NOSCRIPT or command.code is None:
             raise error(b"This command is not allowed from a module")
         if needs_room:
-            engine.memory_limit.demand_room(command)
+            engine.memory_limit.demand_room(command, engine.memory_limit.denial(allows_oom=False))
     except ReplyError as refusal:
         return refusal
     reply = engine.call_queued(session, QueuedCommand(command, argv))

@@ -32,7 +32,6 @@ def _call(ctx: Context, argv: list[bytes], read_only: bool) -> object:
     keys, arguments = split_keys(argv, count)
     flags = function.flags
     run = Run(session_of(ctx), argv, function.name, flags, read_only or flags & NO_WRITES != 0)
-    run.source = function.library.code
     return runner.call_function(ctx, function.id, run, keys, arguments, read_only)
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.commands.declaration import DENYOOM, MAY_REPLICATE, NOSCRIPT, STALE, WRITE, Command
-from miniredis.dispatch.calls import Call, positions
+from miniredis.commands.declaration import MAY_REPLICATE, NOSCRIPT, STALE, WRITE, Command
+from miniredis.dispatch.calls import positions
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import (
@@ -19,7 +19,6 @@ from miniredis.dispatch.gates import (
     GATE_WRITES_REFUSED,
 )
 from miniredis.dispatch.own_commands import find_for
-from miniredis.dispatch.producers import ScriptWatch, is_move
 from miniredis.dispatch.routing import Routing, ask_once, read_from_replica, refusal_in_script
 from miniredis.keyspace.slots import COMING, key_slot
 from miniredis.keyspace.write_record import FOR_ALL
@@ -45,14 +44,9 @@ class Run:
         self.flags = flags
         self.is_read_only = is_read_only
         self.is_function = False
-        #: The text of a script, or of a function's library.
-        self.source: bytes = b""
         self.has_written = False
-        #: Whether its only writes so far were heartbeats at a limit.
-        self._only_beats = False
-        self.is_out_of_memory = False
-        #: Set while room on disk, or with hot-memory, is short.
-        self._watch: ScriptWatch | None = None
+        #: The error for adding data, if the server had no room for the script at its start.
+        self._denial: bytes = b""
         self.repl_flags = FOR_ALL
         self.outer_context = b""
         self.resp = 2
@@ -67,12 +61,8 @@ class Run:
             if read_only and not flags & (UNDECLARED | NO_WRITES):
                 raise error(b"Can not execute a script with write flag using *_ro command.")
             return
-        if gates & GATE_MEMORY and engine.memory_limit.was_full:
-            self.is_out_of_memory = True
-        if gates & GATE_DISK and engine.memory_limit.producers.is_short and not self.caller.is_replaying:
-            producers = engine.memory_limit.producers
-            if not flags & ALLOW_OOM or producers.disk_refusal:
-                self._watch = ScriptWatch(producers, self.argv)
+        if gates & (GATE_MEMORY | GATE_DISK):
+            self._denial = engine.memory_limit.denial(allows_oom=flags & ALLOW_OOM != 0)
         if flags & UNDECLARED:
             if gates & GATE_STALE:
                 raise ReplyError(engine.admission.stale_refusal)
@@ -93,7 +83,7 @@ class Run:
                 engine.admission.rules[GATE_WRITES_REFUSED].apply(
                     self.caller, engine.commands.declared(b"set"), [b"set"]
                 )
-        if self.is_out_of_memory and not flags & (ALLOW_OOM | NO_WRITES):
+        if gates & GATE_MEMORY and engine.memory_limit.is_at_limit() and not flags & (ALLOW_OOM | NO_WRITES):
             raise ReplyError(
                 b"OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
             )
@@ -124,34 +114,12 @@ class Run:
             if gates & GATE_REPLICA:
                 raise ReplyError(READ_ONLY_REPLICA)
             engine.admission.rules[GATE_WRITES_REFUSED].apply(self.caller, command, argv)
-        if flags & WRITE and self._watch is not None:
-            self._admit_while_short(engine, self._watch, Call(command, argv, session.context.db))
-        else:
-            self._demand_room(engine, command)
-            self.has_written = self.has_written or flags & WRITE != 0
+        if self._denial:
+            engine.memory_limit.demand_room(command, self._denial, self.argv if self.has_written else None)
+        self.has_written = self.has_written or flags & WRITE != 0
         if gates & GATE_CLUSTER and not gates & GATE_PRIMARY_LINK:
             self._admit_slots(engine, session, command, argv)
         return command
-
-    def _has_begun(self) -> bool:
-        return self.has_written and not self._only_beats
-
-    def _demand_room(self, engine: Engine, command: Command) -> None:
-        is_stopped = self.is_out_of_memory and not self.flags & ALLOW_OOM and not self._has_begun()
-        if is_stopped and command.flags & DENYOOM and not engine.memory_limit.lets_pass(command):
-            raise engine.memory_limit.refusal()
-
-    def _admit_while_short(self, engine: Engine, watch: ScriptWatch, call: Call) -> None:
-        """At the limit a heartbeat passes, but it does not count as the first write, after which all others would."""
-        command, producers = call.command, engine.memory_limit.producers
-        may_stop = not self._has_begun() and (self.is_out_of_memory or len(producers.disk_refusal) > 0)
-        is_heartbeat = may_stop and producers.is_heartbeat(call, self.source, engine.commands)
-        if may_stop and not is_heartbeat:
-            self._demand_room(engine, command)
-            if producers.disk_refusal and command.flags & DENYOOM and not is_move(command):
-                raise ReplyError(producers.disk_refusal)
-        watch.note(call)
-        self.has_written, self._only_beats = True, is_heartbeat
 
     def _admit_slots(self, engine: Engine, session: Session, command: Command, argv: list[bytes]) -> None:
         """Check the slots of a command's keys in cluster mode.

@@ -146,7 +146,6 @@ class ScriptRunner(ScriptHost):
     ) -> object:
         """Run a script for a client."""
         run = Run(session_of(ctx), argv, script.sha, script.flags, read_only or script.flags & NO_WRITES != 0)
-        run.source = script.source
         self._begin(ctx, run, read_only)
         sandbox = self.sandbox
         try:

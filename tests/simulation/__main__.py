@@ -25,9 +25,9 @@ Data
     replica must have applied all that it has received.
 
 Limits
-    Limits hold, and a server neither evicts nor refuses while it has room (room.py).  Producers are refused before
-    consumers.  The memory that a server counts must fit the sizes of its values (weights.py).  The bytes written stay
-    in proportion to the changes.
+    Limits hold, and a server neither evicts nor refuses while it has room (room.py).  Only users with the rule
+    use-reserve pass a limit.  The memory that a server counts must fit the sizes of its values (weights.py), and its
+    account must add up (books.py).  The bytes written stay in proportion to the changes.
 
 Progress
     After the mishaps every client is answered, every slot is served, and every job and standing problem ends.  The

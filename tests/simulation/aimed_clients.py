@@ -24,6 +24,13 @@ class Drill(Worker):
             await self.follow(self.primary(), self.pipeline(self.plan.aim.calls))
 
 
+class Consumer(Drill):
+    """Its user has the rule use-reserve."""
+
+    def greeting(self) -> list:
+        return [f"HELLO {self.resp} AUTH worker secret", *super().greeting()[1:]]
+
+
 class Producer(Drill):
     """Only adds jobs, and faster than the others take them."""
 
@@ -80,7 +87,8 @@ def clients_of(site) -> list[Client]:
     classes += [Flood] * ("flood" in features) + [Hoarder] * ("hoard" in features)
     classes += [Librarian] * 3 * (site.plan.kinds.count("doc") > 1 and not aimed)
     classes += [Visitor] * ("visits" in features)
-    named = {each.__name__: each for each in (Drill, Producer, Onlooker, Loyalist, Settler, Librarian, Visitor)}
+    kinds = Drill, Consumer, Producer, Onlooker, Loyalist, Settler, Librarian, Visitor
+    named = {each.__name__: each for each in kinds}
     classes += [named[site.chance.choice(name.split("|"))] for name in aimed or ["Settler"] * site.is_cluster]
     return [
         each(site, f"{each.__name__.lower()}{number}", *[visits_of(site)] * (each is Visitor))

@@ -162,7 +162,7 @@ AIMS = {
         settings="""hot-memory=20000; maxmemory=80000|80000|0; maxdisk=0|40000; maxmemory-policy=noeviction
             aof-history-seconds=0; rdbcompression=no""",
         constants=SMALL_PAGES,
-        clients="Drill Drill Drill|Producer",
+        clients="Drill Consumer Drill|Producer",
         calls="""RPUSH <queue> <job> <job>; RPUSH <queue> <job>; XADD <stream> * f <job>; LPOP <queue>
             EVAL & HSET {a}jobs <serial> <job> & RPUSH <queue> <serial>
             EVAL & HSET {a}jobs <serial> <job> <serial> <job>

@@ -37,7 +37,7 @@ def wrong_total(machine) -> str:
     if (log := persistence.log) is not None and log.held:
         totals.append(("the part of its log whose replies may leave", log.released, max(log.released, log.durable())))
     if not persistence.rewriter.is_running():  # a new segment is adopted in steps
-        totals += _of_segments(store)
+        totals += [*_of_segments(store), *_of_account(store)]
     return next((f"{machine} counts {kept} for {name}, not {due}" for name, kept, due in totals if kept != due), "")
 
 
@@ -152,6 +152,30 @@ def _of_segments(store):
         name, states = Path(segment.file.path).name, segment.states
         yield f"the records of {name}", len(states) - states.count(DEAD) - states.count(DELETION), records[segment]
         yield f"the waste of {name}", segment.dead_bytes, segment.total_bytes - segment.deletion_bytes - sizes[segment]
+
+
+def _of_account(store):
+    """Each byte of a key in memory is dirty or clean, and each byte on disk belongs to a record or a page."""
+    if not store.backings:
+        return
+    store.measure()
+    account, resident, records, outdated, pages = store.account, 0, 0, 0, 0
+    for database in store.keyspace.databases:
+        table = database.table
+        resident += table.contents_memory() - table.cold_memory() if table.size() else 0
+    for database, backing in store.current():
+        table, warm = database.table, [address for _, address in backing.warm.items()]
+        addresses = [*filter(None, map(table.address, table.keys())), *warm]
+        records += sum(store.segments[slot_of(each)].bytes_of(each) for each in addresses)
+        last = [address for _, address in backing.changed.items() if address]
+        outdated += sum(store.segments[slot_of(each)].bytes_of(each) for each in last)
+        pages += sum(each.stored_bytes for each in backing.paged.by_key.values())
+    yield "dirty and clean bytes", account.dirty + account.clean(), resident
+    yield "the bytes in memory", account.in_memory(), resident + account.overhead()
+    yield "the least figure", min(account.dirty, account.clean(), account.overhead(), account.growth(), 0), 0
+    yield "pinned bytes", account.pinned(), min(account.pinned(), 2 * resident)  # a pin is resized when it has halved
+    on_disk = account.on_disk()
+    yield "the bytes on disk", on_disk, min(max(on_disk, records + pages), records + pages + outdated)
 
 
 def check_values(machine) -> None:

@@ -275,7 +275,8 @@ def _owner_was_undecided(case: Case) -> bool:
 def _room_was_short(case: Case) -> bool:
     machines = [each for each in case.site.machines if each.witness] if case.asks_shards() else []
     rooms = [case.witness.room, *[each.witness.room for each in machines]]
-    return any(room.may_refuse(case.error, case.words, case.since_s) for room in rooms)
+    is_worker = b"worker" in case.connection.requests[0].argv
+    return any(room.may_refuse(case.error, case.words, case.since_s, is_worker) for room in rooms)
 
 
 @proves(b"|".join([b"^MISCONF", *DISK_TEXTS]))

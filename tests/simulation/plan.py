@@ -38,7 +38,11 @@ FEATURES = {
 }
 #: The memory of clients, scripts and empty indexes.
 IDLE_BYTES = 60_000
-USERS = ["user operator on >secret ~* &* +@all", "user guest on >secret ~{a}* %R~{b}* &* +@all -@dangerous -@sortedset"]
+USERS = [
+    "user operator on >secret ~* &* +@all",
+    "user guest on >secret ~{a}* %R~{b}* &* +@all -@dangerous -@sortedset",
+    "user worker on >secret ~* &* +@all use-reserve",
+]
 
 
 class Plan:

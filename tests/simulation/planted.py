@@ -169,7 +169,7 @@ CHANGES = {
     "forgotten-scripts": [
         Change("scripting/commands.py", "if len(argv[1]) != 40:", "if len(argv[1]) != 40 or ctx.client.id % 2:")
     ],
-    "unchecked-producers": [Change("room.py", "return SHORT_MAXDISK", 'return b""')],
+    "unchecked-producers": [Change("refusals.py", "if session.uses_reserve() else 0", "")],
     "uncounted-fields": [
         Change("hashes.py", "def memory(self) -> int:", "def memory(self) -> int:\n        return 100")
     ],

@@ -16,8 +16,6 @@ NAME_BYTES = 128
 LATE_BYTES = 1 << 16
 #: A shortage that was proved is not looked at again for this time.
 PROOF_S = 0.05
-#: These lengthen a queue.  Only requests with one, or with a ZADD, may be refused while the reserve is left.
-PRODUCERS = {b"LPUSH", b"RPUSH", b"LPUSHX", b"RPUSHX", b"LINSERT", b"XADD"}
 #: These work a queue off, and are never refused for lack of room.  With hot-memory neither are moves.
 CONSUMERS = set(b"LPOP RPOP BLPOP BRPOP LMPOP BLMPOP LREM LTRIM XREADGROUP XACK XDEL XTRIM HDEL DEL UNLINK".split())
 MOVES = {b"LMOVE", b"BLMOVE", b"RPOPLPUSH", b"BRPOPLPUSH"}
@@ -32,39 +30,44 @@ def _is_move(command) -> bool:
 class Room:
     def __init__(self, machine, plain) -> None:
         self.machine, self.world, self.engine, self.plain = machine, machine.world, machine.engine, plain
-        #: When it last refused a request without room for producers, and without room for anybody.
+        #: When it last refused a request at a limit, and beyond the reserve of workers.
         self.short_s = self._full_s = -1.0
         #: When it last evicted each key.
         self.evicted_s: dict[bytes, float] = {}
         #: The values that have grown although each was above maxmemory alone.
         self._oversized: Counter = Counter()
-        self._is_adding = False
+        self._is_adding = self._is_worker = False
         self._refusals = 0
         self._client_bytes = 0
 
     def _store(self):
         return self.machine.service.persistence.persistence.checkpoints.store
 
-    def _is_short(self, extra_bytes: int, for_producers: bool = False) -> bool:
+    def _limit(self, name: str, for_worker: bool) -> int:
+        """Workers have an eighth more; of maxmemory only with hot-memory."""
+        limit = self.engine.config.int(name)
+        return (
+            limit + limit // 8 if for_worker and (name == "maxdisk" or self.engine.config.int("hot-memory")) else limit
+        )
+
+    def _is_short(self, extra_bytes: int, for_worker: bool = False) -> bool:
         """Whether the data would pass a limit with so many more bytes, even if all values had left memory."""
         config, figures = self.engine.config, self.machine.info("persistence")
         memory = self.engine.memory.counted() + KEY_BYTES
         if config.int("hot-memory"):  # an eighth is kept for values, and clients take their room from those
-            largest = self._store().largest.weight(even_if_cold=True) * (2 if for_producers else 1)
+            largest = self._store().largest.weight(even_if_cold=True)
             memory += max(config.int("maxmemory") // 8, largest) - self.engine.clients.memory.total
-            memory += config.int("maxmemory") // 8 if for_producers else 0
             # hot_bytes counts the list of changed keys twice, since a checkpoint will copy it.  It also counts that of
             # an empty database, which used_memory does not.
             counted = self.engine.keyspace.keys_memory() + self._store().reported_page_bytes()
-            memory -= min(int(figures["hot_bytes"]) - self._store().lists // 2, counted)
+            memory -= min(int(figures["hot_bytes"]) - self._store().account.dirty_overhead // 2, counted)
             memory += ADDRESS_BYTES * self.plain.engine.keyspace.total_keys()
             tables = [database.table for database in self.engine.keyspace.databases]
             memory += NAME_BYTES * sum([*map(table.address, table.keys())].count(None) for table in tables)
         else:
             memory += self._client_bytes + extra_bytes
         disk = int(figures.get("disk_data_bytes", 0)) + extra_bytes + KEY_BYTES
-        disk += config.int("maxdisk") // 8 if for_producers else 0
-        return 0 < config.int("maxmemory") < memory or 0 < config.int("maxdisk") < disk
+        return 0 < self._limit("maxmemory", for_worker) < memory or 0 < self._limit("maxdisk", for_worker) < disk
 
     def watch(self) -> None:
         """Call this before each command and after each turn."""
@@ -72,33 +75,29 @@ class Room:
         self._is_adding = False
         errors = self.engine.stats.error_counts
         refusals = errors.get(b"OOM", 0) + errors.get(b"EXECABORT", 0)
-        if (
-            refusals != self._refusals
-            and self.world.now > self._full_s + PROOF_S
-            and self._is_short(0, for_producers=True)
-        ):
+        if refusals != self._refusals and self.world.now > self._full_s + PROOF_S and self._is_short(0):
             self.short_s = self.world.now
-            self._full_s = self.world.now if self._is_short(0) else self._full_s
+            self._full_s = self.world.now if self._is_short(0, for_worker=True) else self._full_s
         self._refusals = refusals
 
-    def may_refuse(self, error: bytes, words: list[bytes], since_s: float) -> bool:
+    def may_refuse(self, error: bytes, words: list[bytes], since_s: float, is_worker: bool) -> bool:
         """Whether a request with these words may have got this OOM since that time."""
-        disk, config, is_for_producers = self.machine.disk, self.engine.config, b"reserve for consumers" in error
+        disk, config, is_for_others = self.machine.disk, self.engine.config, b"reserve for consumers" in error
         if words[0] in CONSUMERS or (
             words[0] in MOVES and "hot-memory" in self.machine.site.plan.features and b"disk" in error
         ):
             return False
-        if is_for_producers and not {*PRODUCERS, b"ZADD"} & {*words}:
+        if is_for_others and is_worker:
             return False
         if b"disk is full" in error:
-            is_short = is_for_producers and disk.free_bytes() < DISK_MARGIN_BYTES + 3 * disk.used_bytes()
+            is_short = is_for_others and disk.free_bytes() < DISK_MARGIN_BYTES + 3 * disk.used_bytes()
             return is_short or self.machine.had([Cause.DISK], since_s)
         if b"its value >" in error:
             limit = config.int("maxdisk" if b"maxdisk" in error else "maxmemory")
             tables = [database.table for database in self.plain.engine.keyspace.databases]
             stored = max(table.memory_of(words[1]) if table.contains(words[1]) else 0 for table in tables)
             return 2 * stored + sum(map(len, words)) > limit or self.machine.site.configured_s >= since_s
-        return (self.short_s if is_for_producers else self._full_s) >= since_s - PROOF_S or not self.machine.is_up
+        return (self._full_s if is_worker else self.short_s) >= since_s - PROOF_S or not self.machine.is_up
 
     def check_evicted(self, places: list) -> None:
         """The plain engine still has these keys."""
@@ -114,14 +113,14 @@ class Room:
         if not self._is_short(3 * largest):
             self.world.fail(f"{self.machine} evicts more than it must: {len(places)} keys, {places[:3]}", places[0][1])
 
-    def check_script(self, earlier: list, command) -> None:
+    def check_script(self, earlier: list, command, session) -> None:
         """A script is about to run a command after the earlier calls.  As in Redis, only its first write is refused."""
         if not any(self.engine.commands.look_up(each.argv).flags & WRITE for each in earlier):
-            self.check_growth([command])
+            self._check_growth([command], session)
 
-    def check_growth(self, commands: list) -> None:
-        """These commands are about to run."""
-        config = self.engine.config
+    def _check_growth(self, commands: list, session) -> None:
+        """A rehearsal may take the rule away, and then checks the server's guess itself."""
+        config, self._is_worker = self.engine.config, session.user_name == b"worker" or self.machine.is_spare
         self._is_adding = any(
             each.flags & DENYOOM and not (config.int("hot-memory") and _is_move(each)) for each in commands
         )
@@ -131,24 +130,24 @@ class Room:
             figures = self.machine.info("persistence")
             slack = LATE_BYTES + self._client_bytes + int(figures["hot_bytes"]) if "hot_bytes" in figures else 0
             slack -= self._store().largest.weight(even_if_cold=False) if config.int("hot-memory") else 0
-            is_within = self.engine.memory.counted() <= config.int("maxmemory") + KEY_BYTES + slack
+            is_within = self.engine.memory.counted() <= self._limit("maxmemory", self._is_worker) + KEY_BYTES + slack
             self.world.require(is_within, f"{self.machine} adds data above maxmemory")
 
-    def check_producer(self, argv: list[bytes], session) -> None:
-        """A command is about to run alone.  A known producer must leave the reserve, and a worker a quarter of it."""
+    def check_request(self, commands: list, session) -> None:
+        """A command or a transaction is about to run."""
         config = self.engine.config
-        is_producer = argv[0] in PRODUCERS and session.context.db.table.contains(argv[1])
-        if is_producer and config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction":
+        self._check_growth(commands, session)
+        is_limited = config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction"
+        if self._is_adding and is_limited and not all(map(_is_move, [c for c in commands if c.flags & DENYOOM])):
             data = int(self.machine.info("persistence").get("disk_data_bytes", 0))
-            is_known = self.engine.memory_limit.producers.workers.is_producer(session.id)
-            is_within = data <= config.int("maxdisk") * (28 if is_known else 31) // 32 + KEY_BYTES // 4
-            self.world.require(is_within, f"{self.machine} lets a producer use the reserve for consumers")
+            is_within = data <= self._limit("maxdisk", self._is_worker) + KEY_BYTES // 4
+            self.world.require(is_within, f"{self.machine} lets a producer use the reserve, or a worker pass it")
 
     def check_value(self, place, old: frozenset, new: frozenset) -> None:
         """A value that changes is all in memory, whatever the server counts.  It may learn its size by one change."""
         config = self.engine.config
         if self._is_adding and config.int("maxmemory") and config.string("maxmemory-policy") == "noeviction":
-            if max(config.int("maxmemory"), LATE_BYTES) < bounds_of(old)[0] < bounds_of(new)[0]:
+            if max(self._limit("maxmemory", self._is_worker), LATE_BYTES) < bounds_of(old)[0] < bounds_of(new)[0]:
                 self._oversized[place] += 1
             if self._oversized[place] > 1:
                 self.world.fail(f"{self.machine} lets {place[1]} grow above maxmemory", place[1])
@@ -163,6 +162,6 @@ class Room:
         late = LATE_BYTES if "aof_segments" in figures else 0
         slack = {"hot-memory": KEY_BYTES, "maxdisk": late, "maxmemory": KEY_BYTES + late + self._client_bytes}
         for name in ("hot-memory", "maxmemory"):  # large values that have returned stay for minutes
-            slack[name] += self._store().pinned.weight(of_guest=False)
+            slack[name] += self._store().account.pinned()
         passed = [f"{name}: {size}" for name, size in used.items() if 0 < config.int(name) < size - slack[name]]
         return f"{self.machine} stays above {passed[0]}" if passed else ""

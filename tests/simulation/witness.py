@@ -122,7 +122,7 @@ class Witness:
             finish = self._checking(self._prepare, command, session, call)
         elif calls[-1] is not None:
             if len(calls) == 1 and calls[0].argv[0].lower() != b"exec" and self.machine.is_primary:
-                self._checking(self.room.check_script, list(calls[0].inner), command)
+                self._checking(self.room.check_script, list(calls[0].inner), command, session)
             calls[-1].inner.append(call)
             self.world.tell(f"{self.machine} within", argv)
         if self.engine.storage.is_torn and command.flags & READONLY and command.full_name not in RUNNERS:
@@ -238,7 +238,7 @@ class Witness:
         if command.name == b"exec":
             if session.queue_is_bad or not session.gates & GATE_MULTI:
                 return None
-            self.room.check_growth([each.command for each in session.queued])
+            self.room.check_request([each.command for each in session.queued], session)
             queued = [each.argv for each in connection.transaction_of(request)]
             words = [word for argv in queued for word in argv]
         self._bring_up_to_date(self._places(words), command)
@@ -284,15 +284,14 @@ class Witness:
             self.world.fail(f"{self.machine} runs {shown(argv)} in a pause, or without being its primary")
         if reason := self.duties.reason_to_refuse():
             self.world.fail(f"{self.machine} runs {shown(argv)} although {reason}")
-        self.room.check_growth([command])
-        self.room.check_producer(argv, session)
+        self.room.check_request([command], session)
 
     def _session_of(self, connection, session):
         """The same client in the plain engine."""
         if connection not in self._sessions:
             self._sessions[connection] = self.plain.new_session()
         own = self._sessions[connection]
-        if session.user_name in (b"guest", b"operator") and session.user_name != own.user_name:
+        if session.user_name in (b"guest", b"operator", b"worker") and session.user_name != own.user_name:
             self.plain.execute(own, [b"AUTH", session.user_name, b"secret"])
         own.context.resp = session.context.resp
         own.context.db = self.plain.engine.keyspace.databases[session.context.db.index]

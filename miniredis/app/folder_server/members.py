@@ -157,6 +157,8 @@ class Members:
 
     def _welcome(self, connection: socket.socket, greeting: Greeting) -> None:
         self._installs[connection] = greeting.install
+        if greeting.has_workers:
+            self._secret_ports.expect_workers()
         with self._news_lock:
             welcome = self._present_welcome()
             for other in [each for each, known in self._known_secrets.items() if known != welcome.secrets]:
@@ -171,7 +173,8 @@ class Members:
 
     def _present_welcome(self) -> Welcome:
         password = self._settings.config.string("requirepass") if self._settings.has_password() else ""
-        return Welcome("", password, self._port, self._settings.secrets(), warning=self._warning, server_id=self._id)
+        secrets = self._settings.secrets()
+        return Welcome("", password, self._port, secrets, warning=self._warning, server_id=self._id, knows_workers=True)
 
     def _adopt(self, port: TcpPort) -> str:
         """Serve the TCP port, and give all processes a copy.  Return the reason if that fails."""

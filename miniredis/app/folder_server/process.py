@@ -27,7 +27,7 @@ from miniredis.data_folder.copying import keep_line_ends
 from miniredis.data_folder.folder import LOG_FILE, SLOW_CLOSE_NOTE, Directives, Purpose
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.write_refusals import refuse_writes
-from miniredis.embedded.channel import READY, WARNING, Launch
+from miniredis.embedded.channel import READY, WARNING, WORKER_SUFFIX, Launch
 from miniredis.embedded.errors import cause_of
 from miniredis.embedded.sockets import Sockets
 from miniredis.embedded.tcp_port import LOOPBACK, LOOPBACK_PORTS, PORT_ATTEMPTS
@@ -86,6 +86,7 @@ class EmbeddedProcess(ServerProcess):
         self.log.leave_deleted()  # a warning about the missing files would make `rm -r` of the folder fail
         self._observer = cast(ILogObserver, self._note_warning)
         globalLogPublisher.addObserver(self._observer)
+        self.server.engine.acl.worker_suffix = WORKER_SUFFIX.encode()
         self.server.on_ready.insert(0, self._ready)
         # First, so that persistence does not write to a folder that was replaced.
         self.server.upkeep.rounds.insert(0, self._stop_if_unused)

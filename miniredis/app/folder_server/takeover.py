@@ -1,4 +1,4 @@
-"""Replaces a server of release 0.6 or older, which cannot serve `db.tcp_url`.
+"""Replaces a server of an older release, which cannot serve `db.tcp_url` or `db.worker_url`.
 
 Such a server outlives an upgrade if the application's workers are replaced one by one.  When it ends, all processes
 compete for the server's lock, and one of the old release would start an old server again.  So the new server first puts

@@ -41,9 +41,6 @@ def pop_one(ctx: Context, key: bytes, value: ListValue, left: bool) -> bytes:
     """Pop an element of a list that is not empty."""
     element = value.pop_left() if left else value.pop_right()
     popped(ctx, key, value, left, 1)
-    on_take = ctx.server.on_take
-    if on_take is not None:
-        on_take(element)
     return element
 
 

@@ -130,7 +130,7 @@ def _cut_additions(argv: list[bytes], key: bytes, value: object) -> list[list[by
     summary="Adds members to a sorted set, or changes their scores.",
     syntax="key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
     reply="int; incr: float?",
-    footprint=Footprint(ranks=True, cut=_cut_additions),
+    footprint=Footprint(cut=_cut_additions),
 )
 def zadd(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) == 4:

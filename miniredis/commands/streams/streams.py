@@ -28,7 +28,7 @@ from miniredis.datatypes.streams.streams import EVERYTHING, KEEP_REFERENCES, TRI
 from miniredis.formats.xxh3 import digest_fields
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.effects import NOTIFY_STREAM
-from miniredis.resp.errors import ReplyError, error, no_such_key, syntax_error, wrong_number_of_arguments
+from miniredis.resp.errors import error, no_such_key, syntax_error, wrong_number_of_arguments
 from miniredis.resp.replies import EMPTY_ARRAY, NULL_ARRAY, OK, EncodedItems
 
 group = CommandGroup("stream")
@@ -95,13 +95,6 @@ class Addition:
         self.entry_id = parse_strict_id(argument)
 
 
-def _adds_and_trims(argv: list[bytes]) -> bool:
-    try:
-        return Addition(argv, is_replayed=False).trimming.strategy != TRIM_NOT
-    except ReplyError:
-        return False
-
-
 @group.command(
     "XADD",
     flags="write denyoom fast",
@@ -115,7 +108,6 @@ def _adds_and_trims(argv: list[bytes]) -> bool:
     footprint=Footprint(
         first_item=lambda argv, key, value: cast(StreamValue, value).last_id,
         pushes=True,
-        trims=_adds_and_trims,
         is_common=WithoutOptions("KEEPREF DELREF ACKED IDMP IDMPAUTO").test,
     ),
 )

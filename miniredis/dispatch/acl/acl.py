@@ -103,6 +103,12 @@ class AccessControl(Rule):
         self.private_addresses: set[bytes] = set()
         #: Local addresses whose clients must first give a secret, whatever the users allow -> that secret.
         self.port_secrets: dict[bytes, bytes] = {}
+        #: In the server of a folder, what `db.worker_url` appends to the default user's password; otherwise empty.
+        self.worker_suffix = b""
+        #: Set once that URL is in use.
+        self.has_worker_url = False
+        #: Whether any user has the rule use-reserve; None after a change of users.
+        self._has_worker_user: bool | None = None
         self.default: User = self._new_default()
         self.users[DEFAULT] = self.default
 
@@ -110,6 +116,12 @@ class AccessControl(Rule):
         user = User(DEFAULT, self._commands, all_channels=True)
         apply_rules(user, EVERYTHING, all_channels=True)
         return user
+
+    def has_workers(self) -> bool:
+        """Whether the operator has said who may use the reserve."""
+        if self._has_worker_user is None:
+            self._has_worker_user = any(user.uses_reserve for user in self.users.values())
+        return self._has_worker_user or self.has_worker_url
 
     # -- authentication
 
@@ -124,6 +136,7 @@ class AccessControl(Rule):
     def begin(self, session: Session) -> None:
         """Assign the default user to a new client, which is authenticated unless that user needs a password."""
         session.user = self.default
+        session.has_worker_url = False
         session.user_name = DEFAULT
         session.is_authenticated = not self.must_log_in(session) or self._is_owner(session)
         self._set_gates(session)
@@ -141,12 +154,23 @@ class AccessControl(Rule):
     def log_in(self, session: Session, user: User) -> None:
         """Make the client an authenticated session of `user`."""
         session.user = user
+        session.has_worker_url = False
         session.user_name = user.name
         session.is_authenticated = True
         self._set_gates(session)
 
     def authenticate(self, session: Session, name: bytes, password: bytes) -> bool:
         """Log the client in as user `name` if the password is right; return whether it was.  Failures go to ACL LOG."""
+        suffix = self.worker_suffix
+        has_suffix = len(suffix) > 0 and name in (DEFAULT, b"") and password.endswith(suffix)
+        if not has_suffix or hash_password(password) in self.default.passwords:
+            return self._authenticate(session, name, password)
+        if not self._authenticate(session, name, password[: -len(suffix)]):
+            return False
+        session.has_worker_url = self.has_worker_url = True
+        return True
+
+    def _authenticate(self, session: Session, name: bytes, password: bytes) -> bool:
         secret = self.port_secrets.get(session.connection.local)
         if secret is not None and name in (DEFAULT, b"") and compare_digest(secret, password):
             name = DEFAULT  # redis-cli 7.0 sends the empty name of a URL
@@ -301,6 +325,7 @@ class AccessControl(Rule):
         known = self.users.get(name)
         changed = known.copy() if known is not None else User(name, self._commands, self.all_channels)
         apply_rules(changed, words, self.all_channels, self.roles)
+        self._has_worker_user = None
         if known is None:
             self.users[name] = changed
         else:
@@ -333,6 +358,7 @@ class AccessControl(Rule):
         user = self.users.pop(name, None)
         if user is None:
             return False
+        self._has_worker_user = None
         for session in list(self._clients.sessions.values()):
             if session.user is user:
                 self._disconnect(session)
@@ -444,6 +470,7 @@ class AccessControl(Rule):
     def load_lines(self, lines: list[list[bytes]]) -> None:
         """Apply the `user` lines of a configuration file, each a name and its rules.  Raises `AclError`."""
         seen: set[bytes] = set()
+        self._has_worker_user = None
         for at, words in enumerate(lines):
             name = words[0]
             if has_blanks(name):
@@ -519,6 +546,7 @@ class AccessControl(Rule):
     def _replace_users(self, loaded: dict[bytes, User]) -> None:
         """Replace all users.  Clients keep their user by name; clients of deleted users are disconnected."""
         loaded.setdefault(DEFAULT, self._new_default())
+        self._has_worker_user = None
         for name in list(self.users):
             if name not in loaded:
                 self.delete_user(name)

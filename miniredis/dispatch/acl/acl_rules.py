@@ -5,7 +5,7 @@
     db=0,1 alldbs resetdbs
     +command -command +container|sub +@category -@category allcommands nocommands
     (rules of a selector) clearselectors reset
-    role=name,name resetroles
+    role=name,name resetroles  use-reserve no-reserve
 
 A rule that cannot be applied raises RuleError.  To apply several rules or none, apply them to a copy of the user and
 keep the copy only if all succeed.  Error messages do not contain passwords.
@@ -120,6 +120,8 @@ def apply_rule(user: User, rule: bytes, all_channels: bool) -> None:
         user.enabled = word == b"on"
     elif word in (b"sanitize-payload", b"skip-sanitize-payload"):
         user.sanitizing = word
+    elif word in (b"use-reserve", b"no-reserve"):
+        user.uses_reserve = word == b"use-reserve"
     elif word in (b"nopass", b"resetpass"):
         user.no_password = word == b"nopass"
         user.passwords = []

@@ -311,6 +311,8 @@ class User:
         self.table = table
         self.enabled = False
         self.no_password = False
+        #: The rule use-reserve: its clients are workers, which may write beyond maxdisk and maxmemory.
+        self.uses_reserve = False
         #: sanitize-payload or skip-sanitize-payload; shown only, since this server always checks payloads.
         self.sanitizing = b"sanitize-payload"
         self.passwords: list[bytes] = []  # hashes
@@ -331,6 +333,7 @@ class User:
         """Copy all settings of `other` into this user; its logged-in clients keep it."""
         self.enabled = other.enabled
         self.no_password = other.no_password
+        self.uses_reserve = other.uses_reserve
         self.sanitizing = other.sanitizing
         self.passwords = list(other.passwords)
         self.selectors = [selector.copy() for selector in other.selectors]
@@ -398,6 +401,8 @@ class User:
         if self.no_password:
             words.append(b"nopass")
         words.append(self.sanitizing)
+        if self.uses_reserve:
+            words.append(b"use-reserve")
         return words
 
     def describe(self) -> bytes:

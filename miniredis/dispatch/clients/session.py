@@ -88,6 +88,8 @@ class Session(Client):
         self.out: list[bytes] = []
         #: The ACL user; None for the server itself, which has all permissions.
         self.user: User | None = None
+        #: Whether it has logged in with the password of `db.worker_url`.
+        self.has_worker_url = False
         #: Whether the client has authenticated, or did not need to when it connected.
         self.is_authenticated = True
         #: Where the current command comes from, for the ACL log: b"multi" in EXEC, b"lua" in a script, empty for the
@@ -196,6 +198,10 @@ class Session(Client):
         self.user = caller.user
         self.tracking = caller.tracking
         self.gates = caller.gates & BORROWED_GATES
+
+    def uses_reserve(self) -> bool:
+        """Whether the operator has named it as a worker."""
+        return self.has_worker_url or (self.user is not None and self.user.uses_reserve)
 
     def may_wait(self) -> bool:
         """Whether a rule may postpone the present request: it is a client's, and no part of another command."""

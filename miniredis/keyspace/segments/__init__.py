@@ -11,5 +11,6 @@ to keep its order, and a change in the middle would end the chain.
     keyspace/segments/pages/paged_form.py  writes pages and heads
     persistence/checkpoints/patches.py     collects the commands on other large types, and runs them at a load
     keyspace/segments/expiries.py          expiries that differ from the records of their values
+    keyspace/segments/account.py           the bytes in memory and on disk
     keyspace/segments/pinned.py            large values that stay in memory while they are in use
 """

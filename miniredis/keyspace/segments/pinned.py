@@ -2,7 +2,7 @@
 
 Loading such a value stops the server for a noticeable time, so it must not happen for each command.
 
-- One *guest* of more than a quarter of the limit stays until it has been idle for GUEST_MS.
+- The largest value of more than a quarter of the limit stays until it has been idle for BRIEF_MS.
 - A value that is loaded again soon after it has left is pinned for longer.  A pass over many values pins none.
 """
 
@@ -15,7 +15,7 @@ from miniredis.keyspace.segments.backing import TableBacking
 #: A value is large from this size on, and from this part of the limit.
 LARGE_BYTES: int = 1 << 20
 LARGE_PART: Final = 16
-GUEST_MS: Final = 5000
+BRIEF_MS: Final = 5000
 #: A value counts as returning if it is among the last REMEMBERED large ones, and was there within MAX_IDLE_MS.
 REMEMBERED: Final = 32
 #: It may then be idle for IDLE_FACTOR times as long as it was away, within these bounds.
@@ -34,8 +34,8 @@ class Pin:
         self.used_ms = now_ms
         self.idle_ms = idle_ms
 
-    def is_guest(self) -> bool:
-        return self.idle_ms == GUEST_MS
+    def is_brief(self) -> bool:
+        return self.idle_ms == BRIEF_MS
 
 
 def _last_use(pin: Pin) -> int:
@@ -58,13 +58,13 @@ class PinnedValues:
                 return pin
         return None
 
-    def weight(self, of_guest: bool) -> int:
+    def weight(self) -> int:
         total = 0
         for pin in self.pins:
-            total += pin.weight if pin.is_guest() == of_guest else 0
+            total += pin.weight
         return total
 
-    def warm_weight(self) -> int:
+    def clean_weight(self) -> int:
         """The weight of the pinned values that are unchanged."""
         return sum([pin.weight for pin in self.pins if pin.backing.warm.contains(pin.key)])
 
@@ -77,16 +77,17 @@ class PinnedValues:
             pin.weight = weight
             return
         away_ms = now_ms - self._remember(backing, key, now_ms) if is_load else MAX_IDLE_MS
+        lasting = [each for each in self.pins if not each.is_brief()]
+        brief_weight = self.weight() - sum([each.weight for each in lasting])
         if away_ms < MAX_IDLE_MS:
-            total = self.weight(of_guest=False) + weight
+            total = self.weight() - brief_weight + weight
             if (len(self.pins) < MIN_PINNED or total <= 2 * limit) and not 0 < self.max_bytes < total:
                 idle_ms = min(max(IDLE_FACTOR * away_ms, MIN_IDLE_MS), MAX_IDLE_MS)
                 self.pins.append(Pin(backing, key, weight, now_ms, idle_ms))
                 return
             self.refused = [key] if limit > 0 else []
-        if weight > max(limit // 4, self.weight(of_guest=True)):
-            self.pins = [each for each in self.pins if not each.is_guest()]
-            self.pins.append(Pin(backing, key, weight, now_ms, GUEST_MS))
+        if weight > max(limit // 4, brief_weight):
+            self.pins = [*lasting, Pin(backing, key, weight, now_ms, BRIEF_MS)]
 
     def _remember(self, backing: TableBacking, key: bytes, now_ms: int) -> int:
         """Returns the time that was remembered before."""
@@ -105,7 +106,7 @@ class PinnedValues:
 
     def release_beyond(self, most_bytes: int) -> None:
         """Let the least recently used values go until the others fit.  The last one would only be loaded again."""
-        while len(self.pins) > 1 and sum([pin.weight for pin in self.pins]) > most_bytes:
+        while len(self.pins) > 1 and self.weight() > most_bytes:
             self.pins.remove(min(self.pins, key=_last_use))
 
     def release_idle(self, now_ms: int) -> None:

@@ -11,6 +11,7 @@ from miniredis.datatypes.table import Table
 from miniredis.formats.codecs.long_pending import PagingLoader
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.segments.account import Account
 from miniredis.keyspace.segments.backing import Backings, TableBacking
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.largest import LargestValue
@@ -26,8 +27,6 @@ SAMPLE: Final = 48
 CHOSEN: Final = 8
 #: The keys that are remembered as loaded by a pass.
 MAX_PASSING: Final = 1024
-#: The maximum number of changed keys that are measured one by one.
-MEASURED_KEYS: Final = 256
 #: The size from which a value that changes is stored as pages.
 PAGED_BYTES: Final = 1 << 16
 #: A page of blocks has from that size to MAX_PAGE_BYTES, and where that allows at most this part of the limit.
@@ -45,16 +44,6 @@ def backing_of(database: Database) -> TableBacking | None:
     return cast("TableBacking | None", database.table.backing)
 
 
-def resident_bytes(keyspace: Keyspace) -> int:
-    """The memory of the keys that are not cold.  Not within a command, whose values are still open."""
-    total = 0
-    for index in range(keyspace.statistics.used_databases):
-        table = keyspace.databases[index].table
-        if table.size() > 0:
-            total += table.contents_memory() - table.cold_memory()
-    return total
-
-
 class SegmentStore(Backings):
     """A table gets its backing at its first checkpoint; until then all its keys count as changed."""
 
@@ -69,16 +58,9 @@ class SegmentStore(Backings):
         #: The keys that leave next unless their stamp changes: those that a pass has loaded, then those of a sample.
         self._passing: deque[tuple[TableBacking, bytes, int]] = deque(maxlen=MAX_PASSING)
         self._chosen: list[tuple[TableBacking, bytes, int]] = []
-        #: As of `measure`: the memory of the changed keys; that of their lists, patches and unwritten pages; and what
-        #: the warm keys take beyond their weights.
-        self.unsaved: int = 0
-        self.lists: int = 0
-        self._drift: int = 0
-        #: The part of `unsaved` that pages already hold, and the bytes of it that make no checkpoint urgent.
-        self._clean: int = 0
-        self._credit: int = 0
         self.pinned = PinnedValues()
         self.largest = LargestValue(keyspace)
+        self.account = Account(self, self.pinned, self.largest)
         self.pages = PageSegments(self.segments, keyspace.values, self.cache)
         self.paged_bytes: int = PAGED_BYTES
         self._reports_pages = False
@@ -159,55 +141,11 @@ class SegmentStore(Backings):
 
     # -- sizes
 
-    def _warm_weight(self) -> int:
-        total = 0
-        for backing in self.backings:
-            if not backing.is_abandoned:
-                total += int(backing.warm_weight)
-        return total
-
     def measure(self) -> None:
-        """Measure the changed keys, as the rest beside the warm ones.  Not within a command."""
-        rest = resident_bytes(self.keyspace) - self._warm_weight()
-        self._drift = min(self._drift, rest)
-        self.unsaved = rest - self._drift
-        self.lists = self._clean = self._credit = 0
-        for backing in self.backings:
-            if not backing.is_abandoned:
-                self.lists += 2 * backing.changed.contents_memory() + backing.amendments_memory()
-        if self.keyspace.has_pages:
-            self._measure_pages()
-        if self.pinned.pins or self._clean > 0:
-            self._measure_pinned()
-
-    def _measure_pages(self) -> None:
-        if self.cache.dropped:
+        """Bring `account` up to date.  Not within a command."""
+        if self.keyspace.has_pages and self.cache.dropped:
             self.pages.collect(is_all_committed=False)
-        self.lists += self.cache.unwritten_bytes
-        for index in range(self.keyspace.statistics.used_databases):
-            table = self.keyspace.databases[index].table
-            if isinstance(table.backing, TableBacking):
-                table.backing.paged.measure(table, table.backing.changed)
-                self._clean += table.backing.paged.clean_bytes
-
-    def _measure_pinned(self) -> None:
-        """A value that a checkpoint would write whole lets other changes of half its size collect first."""
-        room = max(self.unsaved_limit, self.limit - self.shortfall) // 2  # saved parts add nothing to the disk
-        for pin in self.pinned.pins:
-            weight = 0
-            for index in range(self.keyspace.statistics.used_databases):
-                if self.keyspace.databases[index].table.backing is pin.backing:
-                    weight = self.keyspace.databases[index].table.last_memory_of(pin.key)
-            self.pinned.resize(pin, weight)
-            if pin.backing.changed.contains(pin.key):
-                self.largest.note(pin.backing, pin.key, weight)
-            paged = pin.backing.paged.by_key.get(pin.key)
-            if paged is None or paged.recorded is None:
-                self._credit += 3 * pin.weight // 2
-            else:
-                room += paged.clean_bytes
-                self._credit += paged.clean_bytes // 2 if paged.commands is None else 0
-        self._credit += min(self._clean, room)
+        self.account.measure()
 
     def reported_page_bytes(self) -> int:
         """The part of used_memory for pages that can leave memory."""
@@ -218,7 +156,7 @@ class SegmentStore(Backings):
         if self.keyspace.has_pages and not self._reports_pages:
             self._reports_pages = True
             self.keyspace.memory.reporters.append(cache.memory)
-        free = limit - self.hot_bytes() + cache.cached_bytes
+        free = limit - self.account.in_memory() + cache.cached_bytes
         cache.capacity = max(free, limit // CACHE_PART) if self.limit > 0 else UNLIMITED_CACHE_BYTES
         cache.limit_reads()
 
@@ -230,17 +168,7 @@ class SegmentStore(Backings):
             self.failures.lacks_memory, self.pinned.pins = False, []
         self.measure()
         self._review_pages()
-        unsaved = 0
-        for database in self.keyspace.databases:
-            backing = backing_of(database)
-            if backing is None:
-                unsaved += database.table.contents_memory()
-            elif backing.changed.size() <= MEASURED_KEYS:
-                unsaved += sum([database.table.memory_of(key) for key in backing.changed.keys_with_prefix(b"")])
-            else:
-                return
-        self._drift += self.unsaved - unsaved
-        self.unsaved = unsaved
+        self.account.correct()
 
     def note_size(self, backing: TableBacking, key: bytes, weight: int, is_load: bool) -> None:
         if not is_load and weight >= self.paged_bytes:
@@ -257,30 +185,9 @@ class SegmentStore(Backings):
         return self.pinned.find(backing, key) is not None
 
     def allowed_bytes(self) -> int:
-        """The limit for `hot_bytes`.  Pinned values raise it, so that the others keep half of hot-memory."""
+        """The limit for `Account.in_memory`.  Pinned values raise it, so that the others keep half of hot-memory."""
         limit = self.limit - self.shortfall
-        if not self.pinned.pins:
-            return limit
-        return limit + self.pinned.weight(of_guest=True) + max(self.pinned.weight(of_guest=False) - limit // 2, 0)
-
-    def hot_bytes(self) -> int:
-        """The bytes that hot-memory limits: the changed and the warm keys, the lists of both, and pages."""
-        total = self.unsaved + self.lists + self._drift + self.cache.cached_bytes
-        for backing in self.backings:
-            if not backing.is_abandoned:
-                total += int(backing.warm_weight) + backing.warm.contents_memory()
-        return total
-
-    def data_bytes(self) -> int:
-        """The live records, and the changed keys by their memory."""
-        total = self._new_bytes()
-        for backing in self.backings:
-            if not backing.is_abandoned:
-                total += int(backing.live_bytes) + backing.paged.stored_bytes
-        return total
-
-    def _new_bytes(self) -> int:
-        return max(self.unsaved - self._clean, 0) + self.cache.unwritten_bytes
+        return limit + max(self.account.pinned() - limit // 2, 0)
 
     def freed_page_bytes(self) -> int:
         """The bytes of pages that the next checkpoint sets free."""
@@ -294,30 +201,19 @@ class SegmentStore(Backings):
         found = [pin.backing.paged.by_key.get(pin.key) for pin in self.pinned.pins]
         return sum([paged.clean_bytes for paged in found if paged is not None and paged.commands is None])
 
-    def _outdated_bytes(self) -> int:
-        """The last records of the changed keys that still exist, unless these have become smaller."""
-        total = 0
-        for backing in self.backings:
-            if not backing.is_abandoned:
-                total += int(backing.changed_bytes) - backing.deleted_bytes
-        return min(total, self._new_bytes())
-
-    def recorded_bytes(self) -> int:
-        """The size of the data on disk, as far as its records tell."""
-        return self.data_bytes() - self._new_bytes() + self._outdated_bytes()
-
     def unrecorded_bytes(self) -> int:
-        """An estimate of what the next checkpoint adds to that.  Values may compress, so it has a bound."""
-        growth = self._new_bytes() - max(self._outdated_bytes(), self.pinned.weight(of_guest=True) - self._clean)
-        return min(max(growth, 0), max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES))
+        """The growth that counts for maxdisk.  Values may compress, so it has a bound."""
+        return min(self.account.growth(), max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES))
 
     def pressure(self) -> int:
         """How many quarters of `unsaved_limit` the changed keys take."""
-        unsaved = self.unsaved + self.lists - self._credit
-        return max(unsaved, 0) // max(self.unsaved_limit // 4, MIN_UNSAVED_BYTES // 2) if self.unsaved_limit else 0
+        if self.unsaved_limit == 0:
+            return 0
+        urgent = self.account.urgent(paged_room=max(self.unsaved_limit, self.limit - self.shortfall) // 2)
+        return urgent // max(self.unsaved_limit // 4, MIN_UNSAVED_BYTES // 2)
 
     def is_over_limit(self, more: int = 0) -> bool:
-        return self.limit > 0 and self.hot_bytes() + more > self.allowed_bytes()
+        return self.limit > 0 and self.account.in_memory() + more > self.allowed_bytes()
 
     # -- cooling
 
@@ -329,9 +225,9 @@ class SegmentStore(Backings):
 
     def make_room(self, more: int, most: int) -> bool:
         """Cool values until `more` bytes fit, but not much more than `most` bytes; True if further ones could leave."""
-        least = self._warm_weight() - 2 * most
+        least = self.account.clean() - 2 * most
         while self.is_over_limit(more):
-            if self._warm_weight() < least:
+            if self.account.clean() < least:
                 return True
             if not self.cool_one():
                 break

@@ -52,7 +52,7 @@ After a crash, files that the manifest does not list are deleted; there is no ot
 
 A folder with less than MIN_DATA_BYTES, or with small keys (small_keys.py), is rewritten whole, unless hot-memory or
 maxdisk is set.  A table that was loaded from an RDB file has only changed keys, so its first checkpoint converts it.
-room.py weighs the limits.
+room.py weighs the limits, and refusals.py decides what they refuse.
 """
 
 from __future__ import annotations
@@ -72,15 +72,17 @@ from miniredis.formats.manifest import SWAPS_SUFFIX, ManifestEntry
 from miniredis.formats.rdb_versions import FORMS, VALKEY_RDB_VERSION
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments import merging, uses
+from miniredis.keyspace.segments.account import resident_bytes
 from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
 from miniredis.keyspace.segments.output import Output, segment_bytes
 from miniredis.keyspace.segments.pages.paged_form import PagedForm
 from miniredis.keyspace.segments.segment import Segment
 from miniredis.keyspace.segments.segment_set import SegmentSet
-from miniredis.keyspace.segments.store import PAGED_BYTES, SegmentStore, resident_bytes
+from miniredis.keyspace.segments.store import PAGED_BYTES, SegmentStore
 from miniredis.keyspace.view import KeyspaceView
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.checkpoints.damage import Damage
+from miniredis.persistence.checkpoints.refusals import SegmentRefusals
 from miniredis.persistence.checkpoints.reserve import Reserve
 from miniredis.persistence.checkpoints.room import Room
 from miniredis.persistence.checkpoints.segment_files import SegmentFiles, append, entry_of, file_of
@@ -131,6 +133,7 @@ class Checkpoints:
         self.store.monotonic_ns = engine.time.monotonic_ns
         reserve = Reserve(engine, files, lambda work, done: snapshots.writers.in_thread(work, done))
         self.room = Room(engine, self.store, reserve, self.wake, lambda: self.spill(engine.keyspace))
+        self.room.refusals = SegmentRefusals(engine, self.store, self.room)
         self.segments = SegmentFiles(engine, files, self.store, reserve, self.room.may_keep_open)
         snapshots.has_room = self.room.has_room_for_snapshot
         snapshots.writers.before_write = reserve.before_snapshot_write
@@ -210,7 +213,7 @@ class Checkpoints:
         if self.is_closing:
             self.room.evict_excess()
         self.segments.open_more()
-        self.room.review(is_busy, self.is_closing, self.failure, segment_bytes(store.data_bytes()))
+        self.room.review(is_busy, self.is_closing, self.failure, segment_bytes(store.account.data()))
 
     def _move_values(self, is_busy: bool) -> None:
         """Cool values; or, if the keys have become small, load them all and give the segments up."""
@@ -269,7 +272,7 @@ class Checkpoints:
         held = max(tail, sum(each.dead_bytes for each in self.store.segments.values() if not each.is_committed))
         most = config.int("maxdisk")
         if most == 0 and self.store.limit > 0 and self._starts_without_rewrites:
-            most = max(self.store.data_bytes(), config.int("auto-aof-rewrite-min-size"))
+            most = max(self.store.account.data(), config.int("auto-aof-rewrite-min-size"))
         if (self.room.reserve.is_spent or self.room.is_disk_short() or 0 < most < held) and not self._overrides_hold:
             self._overrides_hold = True
             self._engine.log("warning", HOLD_OVERRIDDEN)
@@ -297,7 +300,7 @@ class Checkpoints:
             return True  # only a merge deletes it
         if config.int("auto-aof-rewrite-percentage") == 0 and not self.room.has_limits():
             return False
-        if now_ms - self._tail_ms >= IDLE_MS and store.lists > 0 and self.room.excess_of_lists() > 0:
+        if now_ms - self._tail_ms >= IDLE_MS and store.account.dirty_overhead > 0 and self.room.excess_of_lists() > 0:
             return True
         replaced = sum(backing.changed_bytes for backing in backings)
         flushed = sum(
@@ -308,9 +311,9 @@ class Checkpoints:
             if segment.is_committed
         )
         # The bytes that a checkpoint frees, and those that it writes again: without pages, all of a changed value.
-        gain, cost = tail + flushed + max(replaced - store.unsaved, 0), min(replaced, store.unsaved)
+        gain, cost = tail + flushed + max(replaced - store.account.dirty, 0), min(replaced, store.account.dirty)
         gain, cost = gain + store.freed_page_bytes(), cost + store.rewritten_page_bytes()
-        data = store.data_bytes()
+        data = store.account.data()
         if self.is_closing or self.room.reserve.is_spent:
             return gain >= max(CLOSING_TAIL_BYTES, cost // 2) or (not store.backings and data > MIN_DATA_BYTES)
         least = max(config.int("auto-aof-rewrite-min-size"), segment_bytes(data))
@@ -322,7 +325,7 @@ class Checkpoints:
 
     def _form(self, keyspace: Keyspace) -> CheckpointForm:
         self.room.begin()
-        output = Output(segment_bytes(self.store.data_bytes()))
+        output = Output(segment_bytes(self.store.account.data()))
         form = PagedForm(self.store, keyspace, output, self._engine.config.flag("rdbcompression"))
         form.is_for_valkey = FORMS[self._engine.config.text("rdb-format")] >= VALKEY_RDB_VERSION
         return form
@@ -434,7 +437,7 @@ class Checkpoints:
                 for segment in self.store.segments.values():
                     segment.unreadable_at = -1
             is_short = self.room.wants_no_waste(self.is_closing)
-            size = min(segment_bytes(self.store.data_bytes()), self.room.reserve.room_for_merge())
+            size = min(segment_bytes(self.store.account.data()), self.room.reserve.room_for_merge())
             for table, backing in self.store.sets():
                 if merged := merging.choose(backing, size, is_short, self._compacts_up_to):
                     return self._merge_steps(table, backing, merged)
@@ -446,7 +449,7 @@ class Checkpoints:
         return None
 
     def _merge_steps(self, table: Table, backing: SegmentSet, merged: list[Segment]) -> Merge:
-        output, before = Output(2 * segment_bytes(self.store.data_bytes())), len(backing.segments)
+        output, before = Output(2 * segment_bytes(self.store.account.data())), len(backing.segments)
         yield from self.segments.write(
             merging.copy_needed(table, backing, merged, output), output, is_merge=True, cools=False
         )

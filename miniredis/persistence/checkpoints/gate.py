@@ -1,7 +1,7 @@
 """Lets a command wait for the disk without delaying others: for its cold values, or for room for its changes.
 
 No result depends on this gate.  A command that cannot wait, or uses a key that it does not name, reads in its lookup.
-While room is short, the gate also refuses requests before they begin; room.py has the rules.
+A write that need not wait is shown to refusals.py.
 """
 
 from __future__ import annotations
@@ -21,7 +21,6 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.dispatch.postponing.queues import WaitQueue
-from miniredis.dispatch.producers import is_move
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.segments.backing import TableBacking
@@ -45,8 +44,6 @@ CACHED_BYTES: Final = 1 << 20
 #: only one value in FUTILE_LOOKS.
 LOOKS: Final = 6
 FUTILE_LOOKS: Final = 16
-#: The bytes that the log adds to an argument, about.
-FRAME_BYTES: Final = 8
 
 
 class _Fetch:
@@ -70,7 +67,7 @@ class _Fetch:
 
 
 class DiskGate(Rule):
-    """`wake` asks for a checkpoint, `spill` writes the changed keys at once, and `refusal` is why none may be added."""
+    """`wake` asks for a checkpoint, and `spill` writes the changed keys at once."""
 
     def __init__(
         self, engine: Engine, store: SegmentStore, wake: Callable[[], None], spill: Callable[[], None]
@@ -79,7 +76,8 @@ class DiskGate(Rule):
         self._store = store
         self._wake = wake
         self._spill = spill
-        self.refusal: bytes = b""
+        #: Set while the disk takes no data, so that writers would wait in vain.
+        self.is_stuck = False
         #: Set while the log takes so much of a nearly full disk that writers must wait for a checkpoint.
         self.is_log_long = False
         self._failed_looks: int = 0
@@ -116,15 +114,15 @@ class DiskGate(Rule):
             store.settle(is_between_commands=True)
         flags = command.flags
         store.may_convert = flags & WRITE != 0
-        may_add = flags & (DENYOOM | SCRIPT_RUNNER) != 0 or command.name == b"exec"
-        if (may_add or flags & WRITE) and not session.gates & GATE_PRIMARY_LINK and not engine.delivery.nesting:
-            if may_add:
-                self._refuse_without_room(session, command, argv)
-            producers = engine.memory_limit.producers
-            if producers.is_watching and session.retried is None:
-                producers.note_request(session.id, calls_of(session, command, argv))
-        if store.unsaved_limit == 0:
-            return None
+        queue = self._obstacle(session, command, argv) if store.unsaved_limit > 0 else None
+        refusals = engine.memory_limit.refusals
+        may_write = flags & (WRITE | DENYOOM | SCRIPT_RUNNER) != 0 or command.name == b"exec"
+        if may_write and queue is None and refusals is not None and not session.gates & GATE_PRIMARY_LINK:
+            refusals.admit(session, command, argv)
+        return queue
+
+    def _obstacle(self, session: Session, command: Command, argv: list[bytes]) -> object:
+        store, engine = self._store, self._engine
         if self._dirty != engine.effects.dirty:
             self._note_changes()
         if command.has_one_key and self._pressure < WAITING_PRESSURE:
@@ -135,59 +133,12 @@ class DiskGate(Rule):
                 return None
         return self._wait_if_needed(session, command, argv)
 
-    def _refuse_without_room(self, session: Session, command: Command, argv: list[bytes]) -> None:
-        limit = self._engine.memory_limit
-        room, producers = limit.room, limit.producers
-        if self.refusal and command.flags & DENYOOM and not is_move(command):
-            raise ReplyError(self.refusal)
-        if room is None or session.is_replaying or (self._store.unsaved_limit == 0 and not self.refusal):
-            producers.is_short = False
-            return
-        if not command.flags & DENYOOM or command.footprint.pushes:
-            is_full = limit.was_full and room.spares_consumers()
-            shortage = self.refusal or (limit.refusal().message if is_full else room.shortage(eighths=0))
-            producers.note_shortage(len(shortage) > 0)
-            producers.disk_refusal = self.refusal
-            if not is_full:
-                producers.note_room()
-            if shortage:
-                calls = calls_of(session, command, argv)
-                if is_full or self.refusal:
-                    is_stopped = producers.is_producer(calls, of_any_queue=False) or producers.has_adding_script(calls)
-                    is_stopped = is_stopped or (is_full and limit.keeps_adding(calls))
-                else:
-                    eighths = producers.share_of(session.id, calls, session.retried is None)
-                    is_stopped = eighths is not None and len(room.shortage(eighths)) > 0
-                    if eighths is not None and not is_stopped:
-                        producers.workers.note_accepted(session.id)
-                if is_stopped:
-                    # rare: a producer is refused
-                    producers.unreported = shortage
-                    self._keep_scripts(calls)
-                    raise ReplyError(shortage)
-                if self.refusal and _needs_room(calls):
-                    self._keep_scripts(calls)
-                    raise ReplyError(self.refusal)
-        if session.retried is None:
-            size = _size_of(argv)
-            if command.name == b"exec":
-                for queued in session.queued:
-                    size += _size_of(queued.argv) if queued.command.flags & (DENYOOM | SCRIPT_RUNNER) else 0
-            room.count_request(size)
-
-    def _keep_scripts(self, calls: list[Call]) -> None:
-        """ioredis sends the text of a script only once on a connection, whatever the reply is."""
-        keep = self._engine.scripting.keep_script
-        for call in calls:
-            if keep is not None and call.command.name in (b"eval", b"eval_ro"):
-                keep(call.argv[1])
-
     def _note_changes(self) -> None:
         store = self._store
         self._dirty = self._engine.effects.dirty
-        before = store.unsaved
+        before = store.account.dirty
         store.measure()
-        store.make_room(0, max(store.unsaved - before, 0) + COOLED_BYTES)
+        store.make_room(0, max(store.account.dirty - before, 0) + COOLED_BYTES)
         pressure = max(store.pressure(), WAITING_PRESSURE if self.is_log_long else 0)
         if pressure > self._pressure:
             self._wake()
@@ -224,7 +175,7 @@ class DiskGate(Rule):
 
     def is_behind(self) -> bool:
         """Whether writers should wait for a checkpoint."""
-        return self._pressure >= WAITING_PRESSURE and not self.refusal
+        return self._pressure >= WAITING_PRESSURE and not self.is_stuck
 
     def _fetch(self, client_id: int, calls: list[Call]) -> _Fetch:
         """Load the request's cold keys that the system has in its cache, and return reads for the others."""
@@ -354,22 +305,6 @@ def _first_pages(table: Table, key: bytes, command: Command, argv: list[bytes]) 
 
 def _may_write(calls: list[Call]) -> bool:
     return any(call.command.flags & WRITE or (call.is_script() and call.may_write()) for call in calls)
-
-
-def _needs_room(calls: list[Call]) -> bool:
-    """A script checks its own writes.  That is too late within a transaction, whose other commands would run."""
-    return any(
-        (call.command.flags & DENYOOM and not is_move(call.command))
-        or (len(calls) > 1 and call.is_script() and call.may_write())
-        for call in calls
-    )
-
-
-def _size_of(argv: list[bytes]) -> int:
-    size = 0
-    for word in argv:
-        size += len(word) + FRAME_BYTES
-    return size
 
 
 def _warm_up(table: Table, key: bytes, address: bytes, data: bytes | None) -> None:

@@ -1,7 +1,7 @@
 """Holds room on the disk in a file, so that deleting keys still works when the disk is full.
 
 A deletion needs room itself: for its command in the log, for a checkpoint, and for the merge that then frees its bytes.
-The free space is watched too, so that room.py can stop producers before that file is needed.
+The free space is watched too, so that refusals.py can stop all but workers before that file is needed.
 
 A command cannot be refused once its log fails.  So no other file of the server takes the last room, not even for a
 moment: the reserve, segments, snapshots and saved indexes each ask before they grow.

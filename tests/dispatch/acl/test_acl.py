@@ -422,6 +422,30 @@ def test_config_rewrite_keeps_the_users() -> None:
     assert server.engine.acl.config_lines() == []
 
 
+def test_use_reserve_is_shown_stored_and_loaded() -> None:
+    server, _ = restricted(b"USE-RESERVE", b"+get")
+    acl, admin, saved = server.engine.acl, server.connect(), []
+    flags = b"*3\r\n$2\r\non\r\n$16\r\nsanitize-payload\r\n$11\r\nuse-reserve\r\n"
+    assert admin.call(b"ACL", b"GETUSER", b"u").startswith(b"*12\r\n$5\r\nflags\r\n" + flags)
+    assert admin.call(b"ACL", b"LIST").count(b"use-reserve") == 1
+    restarted = MemoryServer(with_lines(*map(b" ".join, acl.config_lines()))).engine.acl
+    assert restarted.has_workers() and restarted.describe() == acl.describe()
+    acl.read_file, acl.write_file = lambda: saved[0], saved.append
+    assert admin.call(b"ACL", b"SAVE") == b"+OK\r\n"
+    for rule in (b"no-reserve", b"reset"):
+        set_user(server, rule)
+        assert not acl.has_workers() and b"reserve" not in admin.call(b"ACL", b"LIST")
+        assert admin.call(b"ACL", b"LOAD") == b"+OK\r\n" and acl.has_workers()
+    assert admin.call(b"ACL", b"SETUSER", b"u", b"(use-reserve)").startswith(b"-ERR")
+
+
+def test_config_rewrite_keeps_use_reserve_of_the_default_user() -> None:
+    set_user(server := MemoryServer(), b"use-reserve", name=b"default")
+    assert [b" ".join(line) for line in server.engine.acl.config_lines()] == [
+        b"default on nopass sanitize-payload use-reserve ~* &* +@all"
+    ]
+
+
 def test_acl_load_replaces_all_users_and_keeps_clients_of_those_that_remain() -> None:
     server, client = restricted(b"+get", b"~k")
     set_user(server, b"on", b">secret", b"+@all", name=b"gone")

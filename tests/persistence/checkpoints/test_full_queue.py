@@ -1,4 +1,4 @@
-"""Limits hold for every way to write, and stop the producers of a queue before its consumers."""
+"""Limits hold for every way to write, and the reserve beyond them is for the workers of a queue."""
 
 import errno
 import tracemalloc
@@ -8,7 +8,7 @@ from itertools import count, takewhile
 import pytest
 
 from miniredis.commands.declaration import DENYOOM, NOSCRIPT, WRITE
-from miniredis.dispatch.producers import is_move
+from miniredis.persistence.checkpoints.refusals import is_move
 from persistence.checkpoints.test_changes import run
 from persistence.checkpoints.test_limits import MB, OK, VALUE, SmallDisk, figure, store
 from persistence.checkpoints.test_problems import listed as all_listed
@@ -92,6 +92,15 @@ def send(server, client, requests):
             reply = client.received()
         replies += reply
     return replies
+
+
+def name_workers(server):
+    assert run(server, "ACL SETUSER worker on >secret ~* &* +@all use-reserve") == OK
+
+
+def worker_of(server):
+    assert (client := server.client()).run("AUTH worker secret") == OK
+    return client
 
 
 def extend(server):
@@ -224,26 +233,28 @@ QUEUES = {
     "schedule of scripts": (lambda name: [[b"EVAL", SCHEDULE, b"1", name, VALUE]], take_when_due),
     "script": (
         lambda name: [[b"EVAL", BROKER, b"0", b"put", name, VALUE]],
-        lambda _: [[b"EVAL", BROKER, b"0", b"take", b"j0", b"00"]],
+        lambda _: [[b"EVAL", BROKER, b"0", b"take"]],
     ),
 }
 
 
 @pytest.mark.parametrize(
-    ("queue", "limit"),
+    ("queue", "limit", "by"),
     [
-        ("list", "disk"),
-        ("list", "maxdisk"),
-        ("keys", "disk"),
-        ("script", "maxmemory"),
-        ("schedule", "maxdisk"),
-        ("schedule of scripts", "maxdisk"),
+        ("list", "disk", "guess"),
+        ("list", "maxdisk", "guess"),
+        ("keys", "disk", "guess"),
+        ("script", "maxmemory", "guess"),
+        ("schedule", "disk", "rule"),
+        ("schedule of scripts", "maxdisk", "rule"),
     ],
 )
-def test_a_full_queue_is_worked_off_while_its_producer_keeps_trying(begin, tmp_path, queue, limit):
+def test_a_full_queue_is_worked_off_while_its_producer_keeps_trying(begin, tmp_path, queue, limit, by):
     disk, (put, take) = SmallDisk(tmp_path), QUEUES[queue]
     server = begin(disk=disk, **PLAIN, **({} if limit == "disk" else {limit: "3mb"}))
     disk.room = 6 * MB if limit == "disk" else 0
+    if by == "rule":
+        name_workers(server)
     names, waiting = (b"job%d" % number for number in count()), []
 
     def try_to_put():
@@ -262,7 +273,7 @@ def test_a_full_queue_is_worked_off_while_its_producer_keeps_trying(begin, tmp_p
     for number in count():
         if not waiting:
             break
-        worker = server.client()
+        worker = worker_of(server) if by == "rule" else server.client()
         assert b"OOM" not in send(server, worker, take(waiting.pop(0)))
         worker.disconnect()
         if number < 20:
@@ -348,13 +359,14 @@ def test_workers_add_jobs_while_the_producer_is_refused(begin):
 
     while puts(producer):
         server.poll(0.01)
+    assert b"OOM" not in send(server, worker, [[b"RPOP", b"jobs"], [b"SET", b"held", VALUE * 3]])
     for _ in range(5):  # each fails, and a further connection retries it
         send(server, worker, [[b"RPOP", b"jobs"]])
         assert not puts(producer) and puts(helper)
     assert all(puts(worker) for _ in range(4))  # delayed jobs are due
     assert not puts(producer, b"new") and puts(helper, b"result")
     assert not all(puts(worker) for _ in range(14))
-    assert figure(server, "disk_data_bytes") < 3 * MB * 31 / 32 + len(VALUE)
+    assert figure(server, "disk_data_bytes") < 3 * MB * 35 / 32 + len(VALUE)
 
 
 def test_producers_that_connect_again_leave_room_for_retries(begin):
@@ -384,49 +396,52 @@ def test_a_retry_on_a_new_connection_passes_producers_that_connect_again(begin, 
 
     assert puts(next(numbers)) and puts(next(numbers))
     taken = [take()] if is_taken_early else []
-    assert fills() > 100 and not any(puts(next(numbers)) for _ in range(10))
+    assert fills() + fills() > 100 and not any(puts(next(numbers)) for _ in range(10))
     for _ in range(8):
         taken.append(take())
         fills()
         assert puts(job := taken.pop(0)) and not puts(job)
-    assert figure(server, "disk_data_bytes") < MB * 7 / 8 + 6 * 7000
+    assert figure(server, "disk_data_bytes") < MB + (10 if is_taken_early else 6) * 7000
 
 
-def test_a_broker_that_begins_with_a_heartbeat_consumes_beyond_the_limit_after_a_restart(begin):
+@pytest.mark.parametrize("keys", [0, 1500])
+def test_a_broker_that_begins_with_a_heartbeat_consumes_in_the_reserve_after_a_restart(begin, keys):
     client = (server := begin(**PLAIN)).client()
-    for number in range(9):
+    send(server, client, [[b"SET", b"other%d" % number, b"1"] for number in range(keys)])
+    for number in range(30):
         send(server, client, QUEUES["script"][0](b"job%d" % number))
     server.checkpoint()
-    client = (server := begin("copy", maxdisk="100kb", **PLAIN)).client()
-    assert b"OOM" in send(server, client, QUEUES["script"][0](b"late")) and run(server, "HLEN texts") == b":9\r\n"
-    assert b"OOM" in send(server, client, [[b"EVAL", CALL, b"0", b"ZADD", b"alive", b"1", b"other"]])
-    assert [send(server, client, QUEUES["script"][1](b"")) for _ in range(9)] == [b":1\r\n"] * 9
+    server = begin("copy", maxdisk=str(figure(server, "disk_data_bytes") * 15 // 16), **PLAIN)
+    assert b"OOM" in send(server, server.client(), QUEUES["script"][0](b"late"))
+    assert run(server, "HLEN texts") == b":30\r\n"
+    client = server.client()
+    assert [send(server, client, QUEUES["script"][1](b"")) for _ in range(30)] == [b":1\r\n"] * 30
 
 
-def test_a_function_that_begins_with_a_heartbeat_consumes_on_a_full_disk(begin):
+def test_on_a_full_disk_only_a_function_that_begins_by_taking_runs(begin):
     client = (server := begin(**PLAIN)).client()
-    function = b"{function_name='broker', flags={'allow-oom'}, callback=function(_, ARGV) %b end}" % BROKER
+    code = BROKER.replace(b"redis.call('ZADD', 'alive', 1, 'client')", b"")
+    function = b"{function_name='broker', flags={'allow-oom'}, callback=function(_, ARGV) %b end}" % code
     client.call(b"FUNCTION", b"LOAD", b"#!lua name=own\nredis.register_function" + function)
     put = [b"FCALL", b"broker", b"0", b"put"]
     assert send(server, client, [[*put, b"one", VALUE], [*put, b"two", VALUE]]) == b":1\r\n:2\r\n"
     server.poll(2)
     server.persistence.checkpoints.room.on_write_error(OSError(errno.ENOSPC, "No space left on device"))
     assert b"disk is full" in client.call(*put, b"late", VALUE)
-    assert client.call(b"FCALL", b"broker", b"0", b"take") == b":1\r\n"
+    assert [client.call(b"FCALL", b"broker", b"0", b"take") for _ in range(2)] == [b":1\r\n"] * 2
 
 
-def test_a_worker_passes_on_delayed_jobs_although_their_hash_grows_beyond_half_of_maxmemory(begin):
-    server = begin(maxmemory="6mb", **PLAIN)
+def test_a_worker_passes_on_delayed_jobs_although_their_hash_has_reached_maxmemory(begin):
+    server = begin(maxmemory="3mb", **PLAIN)
     producer, worker = server.client(), server.client()
 
     def put(client, name):
         return send(server, client, [[b"EVAL", BROKER, b"0", b"put", name, VALUE]])
 
-    assert 100 < len([*takewhile(lambda number: b"OOM" not in put(producer, b"j%d" % number), range(300))]) < 150
-    assert b"OOM" in [put(producer, b"m1") for _ in range(4)][-1]
+    assert 140 < len([*takewhile(lambda number: b"OOM" not in put(producer, b"j%d" % number), range(300))]) < 160
     assert send(server, worker, [[b"LPOP", b"jobs"]]).startswith(b"$")
-    assert not any(b"OOM" in put(worker, b"d%d" % number) for number in range(90))
-    assert b"OOM" in put(producer, b"m2")
+    assert not any(b"OOM" in put(worker, b"d%d" % number) for number in range(10))
+    assert b"OOM" in [put(producer, b"m1") for _ in range(4)][-1]
 
 
 def test_a_producer_whose_script_tidies_up_now_and_then_stays_a_producer(begin):
@@ -435,8 +450,7 @@ def test_a_producer_whose_script_tidies_up_now_and_then_stays_a_producer(begin):
     run(server, "ZADD alive 1 dead 2 living")
     while b"OOM" not in send(server, client, [put, put, put, put])[:9]:
         pass
-    assert all(b"OOM" in send(server, client, [tidy, put]) for _ in range(5))
-    assert b"OOM" not in send(server, client, [tidy, tidy, tidy, put])
+    assert all(b"OOM" in send(server, client, [tidy, tidy, tidy, put]) for _ in range(5))
 
 
 def test_a_refused_transaction_leaves_its_scripts_in_the_cache(begin):
@@ -449,8 +463,9 @@ def test_a_refused_transaction_leaves_its_scripts_in_the_cache(begin):
 
 
 def test_jobs_that_leave_a_large_hash_free_their_room_in_the_reserve(begin):
-    client = (server := begin(maxdisk="3mb", **PLAIN)).client()
-    for number in range(MB * 3 * 29 // 32 // len(VALUE)):
+    name_workers(server := begin(maxdisk="3mb", **PLAIN))
+    client = worker_of(server)
+    for number in range(MB * 3 * 33 // 32 // len(VALUE)):
         send(server, client, [[b"HSET", b"texts", b"%d" % number, VALUE]])
     for number in range(40):  # each is retried
         replies = send(
@@ -458,7 +473,7 @@ def test_jobs_that_leave_a_large_hash_free_their_room_in_the_reserve(begin):
         )
         assert replies == b":1\r\n:1\r\n"
         server.poll(0.2)
-    assert figure(server, "disk_data_bytes") < 3 * MB * 31 / 32
+    assert figure(server, "disk_data_bytes") < 3 * MB * 35 / 32
 
 
 def test_small_changes_of_two_large_hashes_that_fit_hot_memory_wait_for_no_checkpoint(begin):
@@ -496,3 +511,88 @@ def test_a_value_that_is_too_large_to_grow_is_a_standing_problem(begin):
     assert send(server, client, [[b"HSET", b"k", b"a", VALUE * 20]]) == b":1\r\n"
     assert b"its value >" in send(server, client, [[b"HSET", b"k", b"b", VALUE * 35]])
     assert listed(server) == ["data_limit"]
+
+
+def fill(server, client):
+    """Store values until one is refused; returns that reply."""
+    for number in count():
+        if (reply := send(server, client, [[b"SET", b"value%d.%d" % (client.session.id, number), VALUE]])) != OK:
+            return reply
+        server.poll(0.01)
+
+
+def test_below_maxdisk_nothing_is_refused(begin):
+    server = begin(maxdisk="1mb", **PLAIN)
+    store(server, range(50))
+    client = server.client()
+    lines = ["XADD log MAXLEN 20 * event 1", "RPUSH jobs 1", "ZADD later 1 job"] * 30
+    assert not any(b"OOM" in send(server, client, [line.encode().split()]) for line in lines)
+    assert MB * 0.95 < figure(server, "disk_data_bytes") < MB and listed(server) == []
+
+
+def test_a_hash_of_half_of_maxmemory_stops_no_push(begin):
+    client = (server := begin(maxmemory="3mb", **PLAIN)).client()
+    send(server, client, [[b"HSET", b"catalogue", b"%d" % number, VALUE] for number in range(78)])
+    server.checkpoint()
+    assert send(server, client, [[b"RPUSH", b"mails", b"text"]] * 9) == b"".join(b":%d\r\n" % n for n in range(1, 10))
+
+
+def test_a_server_without_queues_stops_at_its_limit(begin):
+    server = begin(maxdisk="1mb", **PLAIN)
+    assert fill(server, server.client()) == b"-OOM command not allowed when the data > 'maxdisk'.\r\n"
+    assert run(server, "SET small 1").startswith(b"-OOM") and run(server, "ZREM none 1") == b":0\r\n"
+    client = server.client()
+    assert [client.run(line)[:4] for line in ("MULTI", "SET small 1", "EXEC")] == [b"+OK\r", b"-OOM", b"-EXE"]
+    assert MB < figure(server, "disk_data_bytes") < MB + 2 * len(VALUE)
+
+
+def test_until_a_worker_is_seen_each_connection_can_only_register(begin):
+    run(server := begin(maxdisk="1mb", **PLAIN), "RPUSH jobs 1")
+    fill(server, server.client())
+    client = server.client()
+    replies = [send(server, client, [[b"SADD", b"workers", b"%d" % number]]) for number in range(200)]
+    assert replies[0] == b":1\r\n" and replies[-1].startswith(b"-OOM")
+    assert figure(server, "disk_data_bytes") < MB + 3 * len(VALUE)
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_only_users_with_the_rule_write_beyond_the_limit(begin, way):
+    other = extend(server := begin(maxdisk="1mb", enable_module_command="yes", **PLAIN))
+    name_workers(server)
+    run(server, "RPUSH jobs 1 2")
+    fill(server, other)
+    worker, requests = worker_of(server), WAYS[way]([b"SET", b"small", b"1"])
+    assert other.run("LPOP jobs") == b"$1\r\n1\r\n"  # the guess would now take it for a worker
+    assert b"OOM" not in send(server, worker, requests) and b"OOM" in send(server, other, requests)
+    assert fill(server, worker).startswith(b"-OOM") and b"OOM" in send(server, worker, requests)
+    assert MB * 9 / 8 < figure(server, "disk_data_bytes") < MB * 9 / 8 + 2 * len(VALUE)
+
+
+def test_the_remedy_of_the_standing_problem_lets_a_schedule_be_worked_off(begin):
+    server = begin(maxdisk="1mb", **PLAIN)
+    run(server, "ACL SETUSER worker on >secret ~* &* +@all")
+    worker, producer = worker_of(server), server.client()
+    names = (b"job%d" % number for number in count())
+    jobs = [*takewhile(lambda name: b"OOM" not in send(server, producer, put_in_schedule(name)), names)]
+    assert worker.run("SET lock 1").startswith(b"-OOM") and listed(server) == ["data_limit"]
+    assert b"ACL SETUSER <their user> use-reserve" in run(server, "INFO problems")
+    assert run(server, "ACL SETUSER worker use-reserve") == OK
+    assert not any(b"OOM" in send(server, worker, take_from_schedule(name)) for name in jobs)
+    assert run(server, "ZCARD later") == b":0\r\n" and [listed(server, 6) for _ in range(3)][-1] == []
+
+
+@pytest.mark.parametrize("line", ["ACL SETUSER worker no-reserve", "ACL SETUSER worker reset", "ACL DELUSER worker"])
+def test_the_guess_returns_when_no_user_has_the_rule(begin, line):
+    name_workers(server := begin(maxdisk="200kb", **PLAIN))
+    run(server, "RPUSH jobs 1")
+    fill(server, server.client())
+    assert run(server, "SET registered 1").startswith(b"-OOM")
+    run(server, line)
+    assert run(server, "SET registered 1") == OK
+
+
+def test_without_hot_memory_maxmemory_has_no_reserve(begin):
+    name_workers(server := begin(maxmemory="1mb", maxdisk="100mb"))
+    assert fill(server, server.client()) == b"-OOM command not allowed when used memory > 'maxmemory'.\r\n"
+    run(server, f"CONFIG SET maxmemory {MB * 31 // 32}")
+    assert worker_of(server).run("SET small 1").startswith(b"-OOM")

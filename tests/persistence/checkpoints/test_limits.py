@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from miniredis.data_folder.disk import Disk
-from miniredis.keyspace.segments.store import resident_bytes
+from miniredis.keyspace.segments.account import resident_bytes
 from miniredis.persistence.loading import LoadError
 from miniredis.web.figures import ProcessFigures
 from miniredis.web.metrics import ServerCollector

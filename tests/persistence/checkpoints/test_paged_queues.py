@@ -7,9 +7,9 @@ from random import Random
 import pytest
 
 from miniredis.engine_commands.info import render_info
+from miniredis.keyspace.segments.account import resident_bytes
 from miniredis.keyspace.segments.key_list import offset_at
 from miniredis.keyspace.segments.segment import LOCATION
-from miniredis.keyspace.segments.store import resident_bytes
 from miniredis.persistence.loading import Loading
 from persistence.checkpoints.test_limits import MB, OK, SmallDisk, close, figure
 from persistence.checkpoints.test_segment_repair import check

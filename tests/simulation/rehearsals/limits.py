@@ -6,16 +6,13 @@ from simulation.spare import OK
 from simulation.visitor import ANY
 from simulation.wire import Error, fields_of
 
-OOM, QUEUED = Error(b"OOM"), b"QUEUED"
+OOM = Error(b"OOM")
 #: So much that the jobs of a rehearsal move the data by far less than an eighth of the reserve.
 BALLAST_BYTES = 600_000
 #: Notes that it is alive before it knows what to do, and keeps its jobs in a hash.
 BROKER = """redis.call('ZADD', 'alive', 1, 'client')
 if ARGV[1] == 'put' then redis.call('HSET', 'texts', ARGV[2], 'text') return redis.call('RPUSH', 'jobs', ARGV[2]) end
-redis.call('HDEL', 'texts', redis.call('LPOP', 'jobs')) return redis.call('SADD', 'taken', ARGV[2])"""
-#: Gives a job that is due a later time, and passes it to the workers.
-PROMOTER = "redis.call('ZADD', 'due', ARGV[1], ARGV[2]) return redis.call('RPUSH', 'jobs', ARGV[2])"
-SCHEDULER = "redis.call('SET', 'job:' .. ARGV[1], 'text') return redis.call('ZADD', 'due', 1, ARGV[1])"
+redis.call('HDEL', 'texts', redis.call('LPOP', 'jobs')) return redis.call('SADD', 'taken', ARGV[1])"""
 HOARDER = "redis.call('LPOP', 'jobs') return redis.call('SET', ARGV[1], ARGV[2])"
 #: Begins with a write that needs no room.
 SNEAK = "redis.call('DEL', 'none') return redis.call('SET', ARGV[1], 'text')"
@@ -35,53 +32,54 @@ async def _fill_to(spare, share: float) -> None:
 
 async def _start_with_queues(spare, jobs: list) -> None:
     await _start_empty(spare)
-    due = [word for number in range(40) for word in (1, f"n{number}")]
-    await spare.order(["SET", "ballast", bytes(BALLAST_BYTES)], ["RPUSH", "jobs", *jobs], ["ZADD", "due", *due])
-    await spare.order("ZADD alive 1 client", "XADD log * f v")
+    await spare.order(["SET", "ballast", bytes(BALLAST_BYTES)], ["RPUSH", "jobs", *jobs], "XADD log * f v")
 
 
-async def share_reserve(spare) -> None:
-    """The likelier a connection belongs to a worker, the more of the reserve its jobs may use."""
+async def keep_reserve(spare) -> None:
+    """Nothing is refused below the limit, and only users with the rule write beyond it."""
+    await _start_with_queues(spare, ["one", "two"])
+    worker = await spare.connect("AUTH worker secret")
+    writes = ["RPUSH jobs x", "XADD log * f v", "SET body x", ["EVAL", BROKER, 0, "put", "x"]]
+    for share, of_others, of_worker in [(0.99, ANY, ANY), (1.01, OOM, ANY), (1.12, OOM, ANY), (1.13, OOM, OOM)]:
+        await _fill_to(spare, share)
+        await spare.expect(("LMOVE jobs active LEFT RIGHT", ANY), *[(each, of_others) for each in writes])
+        await spare.expect(*[(each, of_worker) for each in writes], on=worker)
+    await spare.until(lambda: spare.has_problem("data_limit"), "it does not list the limit")
+    await _fill_to(spare, 0.5)
+    await spare.until(lambda: not spare.has_problem("data_limit"), "it goes on listing the limit")
+
+
+async def guess_workers(spare) -> None:
+    """Without the rule: the likelier a connection belongs to a worker, the more of the reserve its jobs may use."""
     ids = [str(UUID(int=spare.chance.getrandbits(128))) for _ in range(12)]
     await _start_with_queues(spare, [f"id={each}" for each in ids[:8]])
+    await spare.order("ACL SETUSER worker no-reserve")
     producer, worker = await spare.connect(), await spare.connect()
-    await _fill_to(spare, 0.85)
-    await spare.expect(*[("RPUSH jobs plain", ANY)] * 4, on=producer)
-    await _fill_to(spare, 0.915)  # only the last five eighths of the reserve are left
+    await _fill_to(spare, 1.04)  # three eighths of the reserve are used
     await spare.expect(*[(f"RPUSH jobs from={ids[-1]}", OOM)] * 6, ("XADD log * f v", OOM), on=producer)
-    await spare.expect(("RPUSH jobs plain", OOM), ("RPUSH result x", 1), ("HSET results a b", 1))
-    await spare.until(lambda: spare.has_problem("data_limit"), "it does not list the limit")
+    await spare.expect(("RPUSH result x", 1), ("HSET results a b", 1), ("RPUSH jobs plain", OOM))
     await spare.expect(*[("LPOP jobs", ANY)] * 4, on=worker)
-    await spare.expect(("RPUSH jobs plain", ANY))
-    await spare.expect((f"RPUSH jobs from={ids[-1]}", OOM))
+    await spare.expect(("RPUSH jobs plain", ANY), on=await spare.connect())
     await spare.expect(("RPUSH jobs plain", OOM), on=producer)
-    await _fill_to(spare, 0.953)  # three eighths
+    await _fill_to(spare, 1.08)  # more than five
     await spare.expect(("RPUSH jobs plain", ANY), on=worker)
     await spare.expect((f"RPUSH jobs id={ids[-2]}", OOM))
     await spare.expect((f"RPUSH jobs id={ids[0]}", ANY))
     await spare.expect((f"RPUSH jobs id={ids[0]}", OOM))
-    await _fill_to(spare, 0.985)
+    await _fill_to(spare, 1.11)
     await spare.expect(("RPUSH jobs plain", OOM), ("LMOVE jobs active LEFT RIGHT", ANY), ("SET done x", OK), on=worker)
-    await _fill_to(spare, 0.5)
-    await spare.expect(("RPUSH jobs plain", ANY), on=producer)
-    await spare.until(lambda: not spare.has_problem("data_limit"), "it goes on listing the limit")
+    await spare.expect((["EVAL", BROKER, 0, "put", "n1"], ANY), (["EVAL", BROKER, 0, "put", "n2"], OOM), on=producer)
+    await spare.expect((["EVAL", BROKER, 0, "take"], 1))
 
 
-async def judge_scripts(spare) -> None:
-    """A script is judged by its earlier call.  Beyond the limit only one that consumes may add anything."""
+async def overdraw(spare) -> None:
+    """A script that adds data after another write passes the limit once; that of a worker a little more often."""
     await _start_with_queues(spare, [f"j{number}" for number in range(40)])
-    await _fill_to(spare, 0.98)
-    for script, words in [(BROKER, ["put"]), (SCHEDULER, [])]:
-        await spare.expect((["EVAL", script, 0, *words, "n91"], ANY), (["EVAL", script, 0, *words, "n92"], OOM))
-    steps = ("MULTI", OK), ("SET job:n93 text", QUEUED), ("ZADD due 1 n93", QUEUED), ("EXEC", Error(b""))
-    await spare.expect(*steps, ("EXISTS job:n92 job:n93", 0), ("ZADD due 2 n1", 0), ("ZADD due 2 other", 1))
-    await spare.expect(*[(["EVAL", PROMOTER, 0, 50 + number, "n2"], ANY) for number in range(3)])
     await _fill_to(spare, 1.2)
-    await spare.expect(("SET done x", OOM), *[(["EVAL", BROKER, 0, "take", f"n{each}"], 1) for each in range(10, 14)])
     await spare.expect((["EVAL", SNEAK, 0, "k1"], OK), (["EVAL", SNEAK, 0, "k2"], OOM), ("EXISTS k2", 0))
-    await spare.expect((["EVAL", BROKER, 0, "take", "9" * 5000], OOM), ("LMOVE jobs active LEFT RIGHT", ANY))
+    worker = await spare.connect("AUTH worker secret")
     for number in range(20):  # it takes a job, but stores more than that has freed
-        [reply] = await spare.machine.call_all([["EVAL", HOARDER, 0, f"k{number}", "9" * 3000]], (OOM,))
+        [reply] = await worker.ask([["EVAL", HOARDER, 0, f"k{number}", "9" * 3000]], (OOM,))
         if reply != OK:
             break
     spare.require(2 < number < 12, f"a script that only seems to consume runs {number} times beyond the limit")
@@ -141,4 +139,4 @@ async def bound_events(spare) -> None:
     spare.require(not spare.has_problem("keyspace_events_dropped"), "it goes on listing dropped events")
 
 
-REHEARSALS = [share_reserve, judge_scripts, refuse_unfit, run_out_of_disk, bound_events]
+REHEARSALS = [keep_reserve, guess_workers, overdraw, refuse_unfit, run_out_of_disk, bound_events]

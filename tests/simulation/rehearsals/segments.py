@@ -141,11 +141,12 @@ async def fill_disk_with_jobs(spare) -> None:
     spare.bound("the jobs that fit", accepted, 30, 60)
     await rest(spare)
     spare.bound("the reserve", reserve.stat().st_size, 250_000, 900_000)
-    await spare.order(*[["SET", "result", job]] * 100)  # more than is free, so checkpoints must shorten the log
+    worker, result = await spare.connect("AUTH worker secret"), (["SET", "result", job], OK)
+    await spare.expect(*[result] * 100, on=worker)  # more than is free, so checkpoints must shorten the log
     spare.require(disk.refused_s < 0 and spare.figure("disk_full") == "0", "the log of the workers fills the disk")
     await rest(spare)
     disk.capacity = disk.used_bytes()
-    await spare.order(["SET", "result", job])
+    await spare.expect(result, on=worker)
     await rest(spare, 70)
     is_reported = spare.figure("disk_full") == "1" and b"No space left" in spare.machine.peek("INFO problems")
     spare.require(is_reported and not reserve.exists(), "it hides a full disk, or keeps its reserve")

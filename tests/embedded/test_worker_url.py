@@ -1,0 +1,56 @@
+"""`db.worker_url`: its clients alone may use the reserve, also after the folder's server was replaced."""
+
+from __future__ import annotations
+
+import json
+import os
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+import redis
+
+import miniredis
+from embedded.processes import has_ended, kill_server, server_pid
+from miniredis.embedded import channel
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("keywords", [{}, {"requirepass": "word.use-reserve"}])
+def test_only_its_clients_pass_the_limit(tmp_path: Path, keywords: dict[str, str]) -> None:
+    with miniredis.open(tmp_path, maxdisk="1mb", **keywords) as db:
+        url, other = db.worker_url, db.client()
+        assert urlsplit(url).port == urlsplit(db.tcp_url).port and not urlsplit(url).username
+        other.rpush("jobs", "one")  # so the guess would let any client register
+        with pytest.raises(redis.ResponseError, match="maxdisk"):
+            for number in range(100):
+                other.set(f"body:{number}", os.urandom(20_000))
+        other.config_set("maxdisk", other.info("persistence")["disk_data_bytes"] * 31 // 32)
+        for protocol in (2, 3):
+            with redis.from_url(db.tcp_url) as producer, pytest.raises(redis.ResponseError, match="maxdisk"):
+                producer.set("small", 1)
+            with redis.from_url(url, protocol=protocol, socket_timeout=60) as worker:
+                assert worker.set("lock", 1) and worker.acl_whoami() in ("default", b"default")
+                worker.execute_command("AUTH", urlsplit(db.tcp_url).password)
+                with pytest.raises(redis.ResponseError, match="maxdisk"):
+                    worker.set("lock", 2)
+            if protocol == 2:
+                kill_server(db)
+                assert db.worker_url == url and other.config_set("maxdisk", 1_000_000)
+        with redis.from_url(url.replace("//:", "//:x")) as stranger, pytest.raises(redis.AuthenticationError):
+            stranger.ping()
+
+
+def test_a_server_that_does_not_know_the_url_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    decode = channel.decode
+
+    def decode_old(kind: type, text: bytes) -> object:
+        return decode(kind, json.dumps(json.loads(text) | ({} if has_ended(pid) else {"knows_workers": False})))
+
+    with miniredis.open(tmp_path) as db:
+        db.client().set("key", "kept")
+        pid = server_pid(db)
+        monkeypatch.setattr(channel, "decode", decode_old)
+        with redis.from_url(db.worker_url) as worker:
+            assert worker.get("key") == b"kept" and has_ended(pid)
