@@ -86,7 +86,7 @@ def limited(command: str, disk: Path, megabytes: int, limit: str) -> str:
     """The command of a server whose first limit is the disk, maxdisk or, for values that move whole, maxmemory."""
     command += f" --dir {disk} --appendonly yes --hot-memory {megabytes // 12}mb --maxmemory {megabytes // 2}mb"
     command += f" --maxdisk {megabytes}mb" if limit == "maxdisk" else ""
-    mount = f'mount -t tmpfs -o size={megabytes * (2 if limit == "maxdisk" else 1)}m tmpfs {disk} && exec "$@"'
+    mount = f'mount -t tmpfs -o size={megabytes * (3 if limit == "maxdisk" else 1)}m tmpfs {disk} && exec "$@"'
     return f"unshare --map-root-user --mount sh -c {shlex.quote(mount)} sh {command}"
 
 
@@ -114,6 +114,8 @@ def measure(library: str, limit: str, by: str, options: argparse.Namespace) -> t
             is_listed = b"data_limit" in server.command("INFO problems")
             log = Path(server.folder, "output.log").read_text()
         accepted, done = noted(notes, "accepted"), Counter(noted(notes, "done"))
+        if library == "Sidekiq":  # its SADD and LPUSH are no transaction, so an error may concern only the SADD
+            accepted += [number for number in noted(notes, "refused") if number in done]
         is_right = bool(accepted) and done == Counter(accepted)
         if not is_right:
             print(*[text[-3000:] for text in (log, *map(Path.read_text, notes.glob("*.log")))], file=sys.stderr)

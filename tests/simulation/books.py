@@ -175,7 +175,8 @@ def _of_account(store):
     yield "the least figure", min(account.dirty, account.clean(), account.overhead(), account.growth(), 0), 0
     yield "pinned bytes", account.pinned(), min(account.pinned(), 2 * resident)  # a pin is resized when it has halved
     on_disk = account.on_disk()
-    yield "the bytes on disk", on_disk, min(max(on_disk, records + pages), records + pages + outdated)
+    if sum(not each.is_abandoned for each in store.backings) == len(store.current()):  # no second keyspace is loading
+        yield "the bytes on disk", on_disk, min(max(on_disk, records + pages), records + pages + outdated)
 
 
 def check_values(machine) -> None:

@@ -55,9 +55,10 @@ class Account:
     def measure(self) -> None:
         """Set `dirty` to the resident bytes minus those of clean keys.  Not within a command."""
         shared, keyspace = self._shared, self._shared.keyspace
-        rest = resident_bytes(keyspace) - (self.clean() - self._unweighed)
-        self._unweighed = min(self._unweighed, rest)
-        self.dirty = rest - self._unweighed
+        resident, counted = resident_bytes(keyspace), self.clean()
+        clean = min(max(counted, 0), resident)
+        self._unweighed += clean - counted
+        self.dirty = resident - clean
         self.dirty_overhead = self._dirty_in_pages = 0
         for backing in shared.backings:
             if not backing.is_abandoned:  # a checkpoint will copy the list
@@ -140,7 +141,7 @@ class Account:
         for backing in self._shared.backings:
             if not backing.is_abandoned:
                 total += int(backing.changed_bytes) - backing.deleted_bytes
-        return min(total, self._to_write())
+        return min(max(total, 0), self._to_write())
 
     def on_disk(self) -> int:
         total = self._outdated()
