@@ -9,9 +9,9 @@ import pytest
 from miniredis.data_folder.format_record import PENDING_PAGES, SEGMENTS, FormatRecord
 from miniredis.engine_commands.info import render_info
 from miniredis.formats.manifest import parse_manifest
+from miniredis.keyspace.segments.account import resident_bytes
 from miniredis.keyspace.segments.key_list import offset_at
 from miniredis.keyspace.segments.segment import LOCATION
-from miniredis.keyspace.segments.store import resident_bytes
 from miniredis.persistence.loading import LoadError, Loading
 from persistence.checkpoints.test_limits import MB, OK, SmallDisk, close, figure
 from persistence.checkpoints.test_segment_repair import check
