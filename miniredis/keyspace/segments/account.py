@@ -28,7 +28,7 @@ MEASURED_KEYS: Final = 256
 
 
 def resident_bytes(keyspace: Keyspace) -> int:
-    """The memory of the keys that are not cold.  Not within a command, whose values are still open."""
+    """The memory of the keys that are not cold.  Do not call this within a command, whose values are still open."""
     total = 0
     for index in range(keyspace.statistics.used_databases):
         table = keyspace.databases[index].table
@@ -38,7 +38,10 @@ def resident_bytes(keyspace: Keyspace) -> int:
 
 
 class Account:
-    """The attributes are as of the last `measure`; the methods also follow the values that enter and leave memory."""
+    """The byte counts of one server.
+
+    The attributes are as of the last `measure`.  The methods also follow the values that enter and leave memory.
+    """
 
     def __init__(self, shared: Backings, pins: PinnedValues, largest: LargestValue) -> None:
         self._shared = shared
@@ -47,13 +50,13 @@ class Account:
         self.dirty: int = 0
         #: The part of `overhead` that only a checkpoint frees.
         self.dirty_overhead: int = 0
-        #: The part of `dirty` that pages hold already.
+        #: The part of `dirty` that is already stored in pages.
         self._dirty_in_pages: int = 0
-        #: What the clean keys take beyond the weights that their records state.
+        #: The bytes that the clean keys take beyond the weights in their records.
         self._unweighed: int = 0
 
     def measure(self) -> None:
-        """Set `dirty` to the resident bytes minus those of clean keys.  Not within a command."""
+        """Set `dirty` to the resident bytes minus those of clean keys.  Do not call this within a command."""
         shared, keyspace = self._shared, self._shared.keyspace
         resident, counted = resident_bytes(keyspace), self.clean()
         clean = min(max(counted, 0), resident)
@@ -80,7 +83,7 @@ class Account:
                 self._largest.note(pin.backing, pin.key, weight)
 
     def correct(self) -> None:
-        """After `measure`: if few keys are dirty, measure each, and count the difference as clean."""
+        """If few keys are dirty, measure each one, and count the difference as clean.  Call this after `measure`."""
         dirty = 0
         for database in self._shared.keyspace.databases:
             backing = database.table.backing
@@ -116,9 +119,10 @@ class Account:
         return self._pins.weight()
 
     def urgent(self, paged_room: int) -> int:
-        """The dirty bytes that call for a checkpoint.  Up to `paged_room` of those in pages do not.
+        """The dirty bytes that make a checkpoint necessary.
 
-        A pinned value that a checkpoint would write whole lets other changes of half its size collect first.
+        Up to `paged_room` dirty bytes do not count if pages already hold them.  If a checkpoint would write a pinned
+        value whole, other changes of half the size of that value may collect first.
         """
         total = self.dirty + self.dirty_overhead
         for pin in self._pins.pins:
@@ -136,7 +140,10 @@ class Account:
         return max(self.dirty - self._dirty_in_pages, 0) + self._shared.cache.unwritten_bytes
 
     def _outdated(self) -> int:
-        """The last records of the dirty keys that still exist, unless these have become smaller."""
+        """The bytes on disk of the last records of the dirty keys that still exist.
+
+        The result is at most the bytes to write, because the values may have become smaller.
+        """
         total = 0
         for backing in self._shared.backings:
             if not backing.is_abandoned:
@@ -151,7 +158,10 @@ class Account:
         return total
 
     def growth(self) -> int:
-        """A pinned value counts with what it has gained in memory, since its record may be much smaller."""
+        """The bytes that the next checkpoint adds on disk, if nothing compresses.
+
+        A pinned value counts with what it has gained in memory, since its record may be much smaller than the value.
+        """
         saved = self._pins.weight() - self._pins.clean_weight() - self._dirty_in_pages
         return max(self._to_write() - max(self._outdated(), saved), 0)
 

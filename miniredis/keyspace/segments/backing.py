@@ -49,22 +49,26 @@ from miniredis.keyspace.segments.segment import (
 )
 from miniredis.keyspace.segments.segment_set import SegmentSet
 
-#: The entries that one step of a start loads.
+#: The number of key list entries that one step of a start loads.
 STEP_ENTRIES: int = 4096
-#: Without hot-memory, a string of fewer bytes leaves memory once it is saved: as a warm key it would take over half as
-#: much memory again.  A longer one stays, since reading it from its file costs ten times as much as a lookup.
+#: Without hot-memory, a string shorter than this leaves memory once it is saved.  As a warm key it would take over half
+#: as much memory again.  A longer string stays, since a read from its file costs ten times as much as a lookup.
 SMALL_STRING_BYTES: Final = 100
-#: A warm value up to this size is written again for a new expiry, since a retiming would cost memory.
+#: A warm value whose record has at most this size is written again when its expiry changes, since a retiming would cost
+#: memory.
 SMALL_RECORD_BYTES: Final = 100
 
 
 def stamp_flag(database: Database) -> int:
-    """The flag of the entries whose stamps mean what those of this database do; 0 if it has none."""
+    """The entry flag for the kind of stamps that this database keeps; 0 if it keeps no stamps."""
     return 0 if database.access is None else HAS_COUNTER if database.access.counts else HAS_TIME
 
 
 def _changes_unreported(value: Value) -> bool:
-    """Whether any use may change the value.  What expires in a collection or a stream expires in its record too."""
+    """Whether any use may change the value without reporting the change.
+
+    Expiry within a collection or a stream does not count, because the same items expire in the record too.
+    """
     return value.changes_on_read() and not value.has_expiries() and not isinstance(value, StreamValue)
 
 
@@ -80,15 +84,18 @@ class Backings(KeyStorage):
         self.backings: list[TableBacking] = []
         #: All segments whose files are in use, by slot.
         self.segments: dict[int, Segment] = {}
-        #: hot-memory, or 0.
+        #: The setting hot-memory in bytes, or 0 for no limit.
         self.limit: int = 0
-        #: maxdisk, or 0; and the keys that got a record above it.
+        #: The setting maxdisk in bytes, or 0 for no limit.
         self.disk_limit: int = 0
+        #: The keys that got a record larger than `disk_limit`.
         self.unfit_keys: list[bytes] = []
-        #: A value is written whole if its pages may have more deleted bytes; 0 for no such bound.
+        #: The most deleted bytes that the pages of a value may hold; 0 for no bound.  Above it, the value is written
+        #: whole.
         self.max_page_waste: int = 0
         self.has_lent = False
-        #: Whether the running command may give a value another encoding, which a record keeps although it is no change.
+        #: Whether the running command may give a value another encoding.  That does not count as a change, but a record
+        #: must store the new encoding.
         self.may_convert = False
         self._dirty_at_loan: int = 0
         self.lookups: int = 0
@@ -124,24 +131,24 @@ class Backings(KeyStorage):
             self.has_lent = not is_between_commands
 
     def before_warming(self, backing: TableBacking, table: Table, key: bytes, weight: int, is_use: bool) -> None:
-        """A value is about to enter memory."""
+        """Called before a cold value is loaded into memory."""
 
     def note_size(self, backing: TableBacking, key: bytes, weight: int, is_load: bool) -> None:
-        """A value that can change in place was loaded or saved."""
+        """Called after a value that can change in place was loaded or saved."""
 
     def note_uses(self) -> None:
-        """The loans are about to end."""
+        """Called before the loans end, while `is_lent` still tells which values were used."""
 
     def is_pinned(self, backing: TableBacking, key: bytes) -> bool:
         return False
 
     def load_head(self, key: bytes, head: Head) -> object:
-        """Raises UnreadableValue and FormatError."""
+        """Load the value that a head describes.  Raises UnreadableValue and FormatError."""
         return head.load(key, self.cache, self.keyspace.values, self.run_patch)
 
 
 class TableBacking(SegmentSet):
-    """The backing of one table.  It has no reference to it, so that a dropped table is freed at once."""
+    """The backing of one table.  It has no reference to the table, so that a dropped table is freed at once."""
 
     def __init__(self, shared: Backings, database: int) -> None:
         super().__init__(shared.segments, shared.keyspace.values, database)
@@ -158,16 +165,19 @@ class TableBacking(SegmentSet):
         self.recent = Table()
         #: The keys whose values were handed to code that may change them in place.
         self._lent: set[bytes] = set()
-        #: Stream -> (group, consumer) -> when it was seen, if that is later than the record of the stream says.
+        #: Key of a stream -> (group, consumer) -> when the consumer was last seen.  Holds only times that are later
+        #: than those in the record of the stream.
         self._seen: dict[bytes, dict[tuple[bytes, bytes], int]] = {}
-        #: A key that is known to be in `recent`.
+        #: A key that is known to be in `recent`, so that its next change needs no lookup.
         self._latest: bytes | None = None
         self.cold_weight: i64 = 0
         self.warm_weight: i64 = 0
-        #: The bytes on disk of the cold and warm keys, and of the last records of the changed ones.
+        #: The bytes on disk of the cold and warm keys.
         self.live_bytes: i64 = 0
+        #: The bytes on disk of the last records of the changed keys.
         self.changed_bytes: i64 = 0
-        #: The part of `changed_bytes` for keys that were deleted.  The stamp of such a key in `changed` is its share.
+        #: The part of `changed_bytes` that belongs to deleted keys.  The stamp of a deleted key in `changed` holds the
+        #: bytes of that key.
         self.deleted_bytes: int = 0
         self._was_written = False  # since the last `fetch`
 
@@ -184,16 +194,19 @@ class TableBacking(SegmentSet):
         return total + self.amendments_memory()
 
     def amendments_memory(self) -> int:
-        """The patches and expiries that wait for a checkpoint."""
+        """The memory of the patches and expiries that wait for a checkpoint."""
         unsaved = self.expiries.unsaved
         return self.paged.command_bytes + (unsaved.contents_memory() if unsaved.size() > 0 else 0)
 
     def saved_memory(self, table: Table) -> int:
-        """The bytes that the table would gain if all values were loaded; negative if these are tiny."""
+        """The bytes that the table would gain if all values were loaded; negative if the values are tiny."""
         return int(self.cold_weight) - table.cold_memory()
 
     def extra_memory(self, table: Table) -> int:
-        """Without hot-memory the data counts at least as if it were all loaded."""
+        """The memory of the lists of keys, patches and expiries.
+
+        Without hot-memory the result is at least `saved_memory`, so that the data counts as if it were all loaded.
+        """
         retimings = self.expiries.recorded
         lists = self.lists_memory() + (retimings.contents_memory() if retimings.size() > 0 else 0)
         return lists if self.shared.limit > 0 else max(lists, self.saved_memory(table))
@@ -223,7 +236,7 @@ class TableBacking(SegmentSet):
         raise shared.failures.error(key, WHOLE_VALUE, address)
 
     def warm_up(self, table: Table, key: bytes, address: bytes, data: bytes | None, is_use: bool) -> object:
-        """Load a cold key, whose bytes may have been read already.  Raises UnreadableValue."""
+        """Load a cold key.  `data` has its bytes if they were read already.  Raises UnreadableValue."""
         weight = weight_at(address, LOCATION)
         self.shared.before_warming(self, table, key, weight, is_use)
         value = self._decode(key, address, data)
@@ -285,7 +298,10 @@ class TableBacking(SegmentSet):
             self.paged.end_command()
 
     def fetch(self, requests: list[list[bytes]], word: int) -> None:
-        """Only writes use these tables.  The requests are taken for writes if some of the last ones were."""
+        """Prefetch the memory for looking up the keys of the requests in `recent`, `warm` and `changed`.
+
+        Only writes use these tables.  So this does nothing unless a key was written since the last call.
+        """
         if self._was_written:
             self._was_written = False
             for keys in (self.recent, self.warm, self.changed):
@@ -366,7 +382,7 @@ class TableBacking(SegmentSet):
         self.live_bytes += segment.bytes_of(address)
 
     def _bury(self, address: bytes) -> None:
-        """A later record has replaced this one."""
+        """Mark the record at this address as dead, because a later record has replaced it."""
         segment, record = self.segment_of(address), record_of(address)
         size = segment.bytes_of(address)
         if segment.states[record] == CHANGED:
@@ -412,7 +428,10 @@ class TableBacking(SegmentSet):
                 at, record = int(entry.end), record + 1
 
     def _adopt_strings(self, segment: Segment, keys: KeyList, at: int, first: int, last: int) -> tuple[int, int]:
-        """As `_adopt_saved`, for a run of plain strings that just become warm.  Returns the next entry and record."""
+        """Adopt a run of plain strings that become warm, as a faster form of `_adopt_saved`.
+
+        Returns the offset of the next entry and the number of the next record.
+        """
         shortest = SMALL_STRING_BYTES if self.shared.limit == 0 else 0
         at, record, replaced, value_bytes, weight = self.changed.move_saved(
             keys.data, at, first, last, segment.prefix, shortest, self.warm, self.recent, self.expiries.recorded
@@ -482,7 +501,7 @@ class TableBacking(SegmentSet):
             self._keep_changed(key, address)
             return
         self._keep_live(segment, address)
-        growth = weight_at(address, LOCATION) - weight_at(old, LOCATION)  # a key list that was made again has estimates
+        growth = weight_at(address, LOCATION) - weight_at(old, LOCATION)  # a rebuilt key list only estimates weights
         if self.warm.contains(key):
             self.warm.set(key, address)
             self.warm_weight += growth
@@ -524,7 +543,7 @@ class TableBacking(SegmentSet):
         old = table.address(key)
         if old is not None and not entry.flags & IS_RETIMING:
             self._bury_cold(old)
-        table.backing = None  # these are no changes
+        table.backing = None  # so that loading does not count as a change
         if entry.flags & IS_RETIMING:
             self.live_bytes -= self.segment_of(address).overhead
             self.expiries.adopt(entry, self.segment_of(address), address, is_merge=False)
@@ -547,7 +566,10 @@ class TableBacking(SegmentSet):
         table.backing = self
 
     def end_load(self, database: Database, found: FoundPages) -> Iterator[None]:
-        """Call this after the last segment, when all pages are known."""
+        """Bury replaced retimings and resolve the heads.
+
+        Call this after the last segment, when all pages are known.
+        """
         yield from self.expiries.end_load(database.table)
         while self._found_heads:
             key, (address, entry) = self._found_heads.popitem()

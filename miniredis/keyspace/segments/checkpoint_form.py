@@ -31,18 +31,20 @@ from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.keyspace.segments.text import BLOCK_RECORDS, checksum_of, entry_for
 from miniredis.keyspace.snapshot_forms import Form, SavedKey
 
-#: The limit of the text that waits for the disk; the view pauses there.
+#: The most bytes of text that may wait for the disk.  The view pauses at this limit.
 MAX_WAITING_BYTES: int = 2 << 20
-#: A string longer than PLAIN_BYTES is compressed if a piece of it shrinks by a tenth.  After FUTILE_PROBES failures in
-#: a row, only one short string in FUTILE_PROBES is tried.  A long one may fit maxdisk only if it is compressed, so it
-#: is always tried, at more places the longer it is.
+#: A string of up to this length is never compressed.
 PLAIN_BYTES: Final = 256
+#: The size of a probe: a piece of a string that is compressed as a test.  The string is compressed if a probe shrinks
+#: by a tenth.
 PROBE_BYTES: Final = 2048
+#: After this number of failed tests in a row, only one short string in FUTILE_PROBES is tested.  A long string is
+#: always tested, because it may fit maxdisk only if it is compressed.  The longer it is, the more probes it gets.
 FUTILE_PROBES: Final = 16
 
 
 class CheckpointForm(Form):
-    """Writes records to `output` and not to the view's sinks: each key has one, so their order does not matter."""
+    """Writes records to `output` and not to the view's sinks.  Each key has one record, so the order is free."""
 
     def __init__(self, store: SegmentStore, keyspace: Keyspace, output: Output, compress: bool) -> None:
         super().__init__(keyspace, compress)
@@ -54,16 +56,16 @@ class CheckpointForm(Form):
         self._kinds: dict[bytes, Kind] = {}
         self._failed_probes: int = 0
         self._stamp_flag = stamp_flag(keyspace.databases[0])
-        #: By the number that its database has at this moment.
+        #: The number of a database at the moment of the checkpoint -> its backing.
         self.backings: dict[int, TableBacking] = {}
-        #: Tables, each with its `Expiries.unsaved` of this moment.
+        #: Each table, with a copy of its `Expiries.unsaved` from the moment of the checkpoint.
         self._retimed: list[tuple[Table, Table]] = []
         store.settle(is_between_commands=True)
 
     def parts_of(self, database: Database) -> tuple[Table | None, StoredKeys | None]:
         if database.size() == 0 and database.table.backing is None:
             return Table(), None
-        database.table.contents_memory()  # for the weights
+        database.table.contents_memory()  # updates the weights of the keys
         backing = self.backings[database.index] = self.store.back(self.keyspace, database)
         self._retimed.append((database.table, backing.expiries.unsaved.copy()))
         return backing.take_changed(), None
@@ -78,7 +80,7 @@ class CheckpointForm(Form):
         return iter(())
 
     def select(self, index: int, keys: int, expiries: int) -> None:
-        """Each record knows its table."""
+        """Write nothing: each record goes to a segment of its own table."""
 
     def tail(self, sink: RdbSink) -> Iterator[None]:
         return self._write_retimings()
@@ -117,7 +119,11 @@ class CheckpointForm(Form):
             backing.paged.note_record(key, is_head=False)
 
     def _version_for(self, value: object) -> int:
-        """The lowest, except where a reply would show what it lacks: when the consumers of a stream were active."""
+        """The lowest RDB version that can store the value.
+
+        With hot-memory, a stream with groups gets at least the version of Redis 7.2.  Older versions lack the times
+        when consumers were active, and a reply would show that.
+        """
         version = rdb_version_of(self.registry.codec(value).code_for(value))
         if self.is_for_valkey and version == FIELD_EXPIRY_RDB_VERSION:
             return VALKEY_RDB_VERSION
@@ -184,7 +190,7 @@ class CheckpointForm(Form):
     def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
         version = self._version_for(value)
         entry = self._entry(saved, value)
-        # The value may have changed by the end, so this stands in for it.
+        # The value may change before it is fully written, so this kind keeps its present type and encoding.
         entry.kind = Kind(kind_line(value, 0, version, b"", has_extension=False))
         return self._save_large(saved.table, entry, self.registry.code_in(value, version), large)
 

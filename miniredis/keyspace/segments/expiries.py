@@ -23,13 +23,13 @@ def _packed(at_ms: int) -> bytes:
 
 
 class Expiries:
-    """Those of one table."""
+    """The unsaved expiries and the retimings of one table."""
 
     def __init__(self, all_segments: dict[int, Segment]) -> None:
         self._all_segments = all_segments
         #: Cold or warm key -> the expiry that no record has yet.
         self.unsaved = Table()
-        #: Key -> its address up to the location, and the expiry, of its retiming.
+        #: Key -> the address of its retiming without the location, followed by the expiry.
         self.recorded = Table()
 
     def is_empty(self) -> bool:
@@ -58,7 +58,7 @@ class Expiries:
             self.unsaved.discard(key)
 
     def bury(self, key: bytes) -> bool:
-        """The key has got a later record.  Returns whether it had a retiming."""
+        """Mark the retiming of a key as dead, because the key has a later record.  Returns whether it had one."""
         found = self.recorded.pop(key) if self.recorded.size() > 0 else None
         if isinstance(found, bytes):
             self._all_segments[slot_of(found)].bury(found[:LOCATION].ljust(ADDRESS_BYTES, b"\0"))
@@ -80,6 +80,6 @@ class Expiries:
 
 
 def set_expiry(entry: Entry, found: object) -> None:
-    """`found` is a value of one of the two tables, or None."""
+    """Give the entry the expiry in `found`, which is a value of `Expiries.unsaved` or `Expiries.recorded`, or None."""
     if isinstance(found, bytes):
         entry.set_expiry(int.from_bytes(found[-_TIME_BYTES:], "little") or -1)

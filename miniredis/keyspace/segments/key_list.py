@@ -26,8 +26,9 @@ from miniredis.formats.side_files import content_end, framed
 from miniredis.keyspace.segments.kinds import PLAIN_STRING, Kind
 
 MAGIC: Final = b"miniredis key list 1\n"
-#: For a list with retimings, and for one with heads or pages.  Release 0.5 would misread both.
+#: The magic of a key list with retimings.  Release 0.5 would misread such a list.
 RETIMINGS_MAGIC: Final = b"miniredis key list 2\n"
+#: The magic of a key list with heads or pages.  Release 0.5 would misread such a list too.
 PAGES_MAGIC: Final = b"miniredis key list 3\n"
 
 # The flags of an entry.
@@ -40,7 +41,7 @@ IS_DELETION: Final = 32
 HAS_PAGES: Final = 64  # a head (heads.py), or a page
 IS_RETIMING: Final = 128  # only the expiry changes (expiries.py)
 
-# The states of a record; a file has only the last two.
+# The states of a record.  A file has only DELETION and the states from FIRST_KIND on.
 DEAD: Final = 0
 CHANGED: Final = 1
 DELETION: Final = 2
@@ -59,7 +60,7 @@ _pack_time: Final = Struct("<q").pack
 
 
 def number_at(data: bytes, at: i64) -> i64:
-    """A number of four bytes."""
+    """Read a little-endian number of four bytes."""
     return i64(data[at]) | i64(data[at + 1]) << 8 | i64(data[at + 2]) << 16 | i64(data[at + 3]) << 24
 
 
@@ -79,13 +80,13 @@ def checksum_at(data: bytes, at: i64) -> i64:
 
 
 def weight_at(data: bytes, at: i64) -> i64:
-    """The weight is stored as a mantissa of 11 bits and an exponent of 5."""
+    """Read the weight, which is stored as a mantissa of 11 bits and an exponent of 5 bits."""
     high: i64 = data[at + 15]
     return (i64(data[at + 14]) | (high & 7) << 8) << (high >> 3)
 
 
 class Entry:
-    """One record.  Times and the stamp are -1 if it has none."""
+    """The description of one record in a key list.  A time or a stamp is -1 if the record has none."""
 
     def __init__(self, key: bytes, flags: i64) -> None:
         self.key = key
@@ -94,15 +95,17 @@ class Entry:
         self.expiry_ms: int = -1
         self.stamp: int = -1
         self.due_ms: int = -1
-        #: For a deletion: the number of the newest segment that has an earlier record of the key.
+        #: The offset of the value in its segment.  For a deletion, it is the number of the newest segment that has an
+        #: earlier record of the key.
         self.offset: i64 = 0
         self.size: i64 = 0
         self.checksum: i64 = 0
         self.weight: i64 = 0
         #: The text of a head, or the summary of a page of blocks.
         self.pages: bytes = b""
-        #: Set when it is read: its location, and where the next entry begins.
+        #: The encoded location.  Set when the entry is read from a key list.
         self.location: bytes = b""
+        #: The offset of the next entry.  Set when the entry is read from a key list.
         self.end: i64 = 0
 
     def set_expiry(self, at_ms: int) -> None:
@@ -111,7 +114,7 @@ class Entry:
 
 
 class Block:
-    """Consecutive records with one checksum: their bytes in the segment, their entries, and their numbers."""
+    """A run of records with one checksum.  It has the ranges of their bytes, their entries and their numbers."""
 
     def __init__(self, before: tuple[int, ...], row: tuple[int, ...], entries_start: int) -> None:
         self.start: int = before[0]
@@ -124,7 +127,7 @@ class Block:
 
 
 class KeyListWriter:
-    """Call `add` for each record and `end_block` after each block, in the order of the segment."""
+    """Builds a key list.  Call `add` for each record and `end_block` after each block, in the order of the segment."""
 
     def __init__(self) -> None:
         self.records: i64 = 0
@@ -166,7 +169,7 @@ class KeyListWriter:
         self._weight += weight << exponent
 
     def kind_of_strings(self) -> int:
-        """The number that the kind of plain strings has, or gets if one is added next."""
+        """The number of the kind of plain strings.  If the list lacks that kind, the number that the next kind gets."""
         return self._kinds.get(PLAIN_STRING.line, len(self._kinds))
 
     def add_strings(self, entries: bytes, count: int, value_bytes: int, weight: int) -> None:
@@ -194,7 +197,7 @@ class KeyListWriter:
 
 
 class KeyList:
-    """Raises FormatError unless `data` is the whole list of a segment with `size` bytes."""
+    """A parsed key list.  Raises FormatError unless `data` is the whole list of a segment with `size` bytes."""
 
     def __init__(self, data: bytes, size: int) -> None:
         self.data = data

@@ -18,7 +18,7 @@ from miniredis.formats.rdb_versions import (
 )
 from miniredis.formats.registry import TYPE_MODULE_2, WITHOUT_LIMIT, ValueRegistry
 
-#: In place of an RDB type code: the bytes are the string itself.
+#: The code of a plain string, used in place of an RDB type code.  The stored bytes are the string itself.
 PLAIN: Final = 254
 _ANY: Final = 1 << 30
 _PACKED: Final = {
@@ -80,7 +80,7 @@ class Kind(Value):
         return is_common or version < VALKEY_RDB_VERSION
 
     def decode(self, registry: ValueRegistry, data: bytes) -> object:
-        """The value with the encoding that it had, whatever the thresholds are.  Raises FormatError."""
+        """Decode a value and restore its encoding, whatever the present thresholds are.  Raises FormatError."""
         if self.code in (PLAIN, TYPE_STRING):
             text = data if self.code == PLAIN else RdbSource(data).read_string()
             return bytearray(text) if self._encoding else text

@@ -13,7 +13,10 @@ from miniredis.keyspace.segments.segment import LOCATION
 
 
 class LargestValue:
-    """After it has shrunk or is deleted, the next one is known from its next change on."""
+    """Tracks the key of the largest changed value.
+
+    If that value shrinks or is deleted, the next largest value is found only when it changes again.
+    """
 
     def __init__(self, keyspace: Keyspace) -> None:
         self._keyspace = keyspace
@@ -21,7 +24,7 @@ class LargestValue:
         self.key = b""
 
     def note(self, backing: TableBacking, key: bytes, weight: int) -> None:
-        """A value of this size has changed."""
+        """Record that a value of this weight has changed."""
         if (backing is not self._backing or key != self.key) and weight > self.weight(even_if_cold=True):
             self._backing, self.key = backing, key
 
@@ -30,7 +33,7 @@ class LargestValue:
             self._backing = None
 
     def database(self) -> Database | None:
-        """None if there is no such value."""
+        """The database that holds the largest value; None if there is no such value."""
         if self._backing is not None:
             for index in range(self._keyspace.statistics.used_databases):
                 database = self._keyspace.databases[index]
@@ -39,7 +42,7 @@ class LargestValue:
         return None
 
     def weight(self, even_if_cold: bool) -> int:
-        """Its memory, as of the last `Table.contents_memory`."""
+        """The memory of the largest value, as of the last `Table.contents_memory`."""
         database = self.database()
         if database is None:
             return 0

@@ -13,13 +13,13 @@ from miniredis.keyspace.segments.reading import ReadBlock, read_blocks
 from miniredis.keyspace.segments.segment import Segment
 from miniredis.keyspace.segments.segment_set import SegmentSet
 
-#: Dead records and deletions may take this percentage of the others' bytes.  Under uniform overwrites a record is then
-#: copied 0.8 times; less waste would need more copies.
+#: The allowed waste (dead records and deletions), as a percentage of the bytes of all other records.  Under uniform
+#: overwrites a record is then copied 0.8 times.  Less waste would need more copies.
 WASTE_PERCENT: Final = 45
-#: The same while room is short.
+#: The allowed waste while room on the disk is short.
 SHORT_WASTE_PERCENT: Final = 1
 MIN_WASTE_BYTES: int = 1 << 18
-#: Deletions alone may take this part of the others' bytes.
+#: Deletions alone may take 1/DELETIONS_PART of the bytes of the live records.
 DELETIONS_PART: Final = 8
 #: Rules (count, part, bytes) for merging small segments, since each costs time at the start.  A rule applies if
 #: `count` segments are smaller than both 1/`part` of the full size and `bytes`.
@@ -40,7 +40,7 @@ def _dead_share(segment: Segment) -> float:
 
 
 def _first(segments: list[Segment], size: int) -> list[Segment]:
-    """As many as fill a segment of this size, and at least one."""
+    """The first segments whose needed records fit into one segment of this size, and at least one."""
     for count, segment in enumerate(segments):
         size -= needed_bytes(segment)
         if size < 0:
@@ -49,7 +49,10 @@ def _first(segments: list[Segment], size: int) -> list[Segment]:
 
 
 def may_merge(backing: SegmentSet) -> bool:
-    """A start still needs the records that a segment has replaced, until a manifest lists that segment."""
+    """Whether the manifest lists all segments of the set, so that they may be merged.
+
+    A start still needs the records that a segment has replaced, until a manifest lists that segment.
+    """
     return all(each.is_committed for each in backing.segments)
 
 
@@ -61,9 +64,9 @@ def choose(backing: SegmentSet, size: int, is_short: bool, compacts_up_to: int) 
 
 
 def _most_useful(backing: SegmentSet, size: int, is_short: bool, compacts_up_to: int) -> list[Segment]:
-    """This only weighs costs: any choice keeps the data."""
+    """Choose the segments whose merge gains most.  This only weighs costs: any choice keeps the data."""
     readable: list[Segment] = []
-    oldest: list[Segment] = []  # merged in this order, they need none of their deletions
+    oldest: list[Segment] = []  # if these are merged in order, all their deletions can be dropped
     dead = deletions = 0
     is_blocked = False
     for segment in backing.segments:
@@ -98,7 +101,10 @@ def _most_useful(backing: SegmentSet, size: int, is_short: bool, compacts_up_to:
 
 
 def copy_needed(table: Table, backing: SegmentSet, merged: list[Segment], output: Output) -> Iterator[object]:
-    """Yields each DiskRead, and None between steps.  Raises OSError."""
+    """Copy the needed records of `merged` to `output`.
+
+    Yields each DiskRead, and None between steps.  Raises OSError.
+    """
     outdated = [each.file.number for each in backing.segments if each.dead_bytes > 0 and each not in merged]
     for segment in merged:
         try:
@@ -115,7 +121,10 @@ def copy_needed(table: Table, backing: SegmentSet, merged: list[Segment], output
 
 
 def _copy_block(table: Table, backing: SegmentSet, read: ReadBlock, oldest_dead: int, output: Output) -> None:
-    """`oldest_dead`: the number of the first segment that keeps dead records, or -1."""
+    """Copy the needed records of one block.
+
+    `oldest_dead` is the number of the first segment that still has dead records after the merge, or -1.
+    """
     record = read.block.first
     for entry in read.keys.entries(read.block):
         state = read.segment.states[record]

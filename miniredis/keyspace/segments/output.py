@@ -10,7 +10,7 @@ from miniredis.keyspace.segments.key_list import Entry
 from miniredis.keyspace.segments.segment_set import SegmentSet
 from miniredis.keyspace.segments.text import SegmentText
 
-#: A segment is complete at this share of the data, within these bounds.
+#: A segment is complete at 1/SEGMENTS of the size of the data, but within the two bounds below.
 SEGMENTS: Final = 128
 MIN_SEGMENT_BYTES: int = 4 << 20
 MAX_SEGMENT_BYTES: Final = 64 << 20
@@ -25,23 +25,23 @@ class NewSegment:
         self.table = table
         self.backing = backing
         self.text = SegmentText(backing.database)
-        #: Set when the text is complete.
+        #: The encoded key list.  Empty until the text is complete.
         self.key_list: bytes = b""
 
 
 class Output:
-    """`size` is that of a complete segment."""
+    """The new segments of one checkpoint or merge.  `size` is the number of bytes at which a segment is complete."""
 
     def __init__(self, size: int) -> None:
         self._size = size
         self._open: dict[SegmentSet, NewSegment] = {}
-        #: The segments whose text is not all taken, oldest first.
+        #: The segments with text that `take` has not returned yet, oldest first.
         self._unwritten: list[NewSegment] = []
         #: The bytes that were added since the last `take`.
         self.waiting: int = 0
 
     def add(self, table: Table, backing: SegmentSet, entry: Entry, value: list[bytes]) -> None:
-        """A value that fills a segment gets its own, so that no merge has to move it."""
+        """Add a record.  A value that fills a segment gets a segment of its own, so that no merge has to move it."""
         if entry.size >= self._size and backing in self._open:
             self._complete(backing)
         segment = self._open.get(backing)
@@ -72,7 +72,7 @@ class Output:
             self._complete(backing)
 
     def add_page(self, table: Table, backing: SegmentSet, entry: Entry, pieces: Iterator[bytes]) -> Iterator[None]:
-        """As `add`.  A page that fills a segment is added in steps, so that it is never whole in memory."""
+        """Add the record of a page.  A page that fills a segment is added in steps, so it is never whole in memory."""
         if entry.size < self._size:
             self.add(table, backing, entry, list(pieces))
             return
@@ -94,7 +94,7 @@ class Output:
             self._complete(backing)
 
     def take(self) -> list[tuple[NewSegment, list[bytes], bytes]]:
-        """Each segment with its next text, and with its key list if that text is the last."""
+        """Return each unwritten segment with its new text, and with its key list if the segment is complete."""
         found = [(each, each.text.output, each.key_list) for each in self._unwritten]
         for each in self._unwritten:
             each.text.output = []

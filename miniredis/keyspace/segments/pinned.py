@@ -12,13 +12,14 @@ from typing import Final
 
 from miniredis.keyspace.segments.backing import TableBacking
 
-#: A value is large from this size on, and from this part of the limit.
+#: A value is large if it has at least LARGE_BYTES, and at least 1/LARGE_PART of the limit.
 LARGE_BYTES: int = 1 << 20
 LARGE_PART: Final = 16
 BRIEF_MS: Final = 5000
-#: A value counts as returning if it is among the last REMEMBERED large ones, and was there within MAX_IDLE_MS.
+#: The number of large values whose last load is remembered.  A value is *returning* if it is loaded again while it is
+#: remembered, and within MAX_IDLE_MS.
 REMEMBERED: Final = 32
-#: It may then be idle for IDLE_FACTOR times as long as it was away, within these bounds.
+#: A returning value may be idle for IDLE_FACTOR times as long as it was away, within the two bounds below.
 IDLE_FACTOR: Final = 4
 MIN_IDLE_MS: Final = 60_000
 MAX_IDLE_MS: Final = 600_000
@@ -45,11 +46,11 @@ def _last_use(pin: Pin) -> int:
 class PinnedValues:
     def __init__(self) -> None:
         self.pins: list[Pin] = []
-        #: The bound that maxmemory sets for returning values; 0 for none.
+        #: The most bytes that returning values may pin, which follows from maxmemory; 0 for no bound.
         self.max_bytes: int = 0
-        #: The last key that has returned and was not pinned, until the log names it.
+        #: The key of the last returning value that could not be pinned.  It stays here until the log names it.
         self.refused: list[bytes] = []
-        #: (database of the backing, key) -> when it was loaded or unpinned.
+        #: (database of the backing, key) -> when the value was loaded, or last used before it was unpinned.
         self._seen: dict[tuple[int, bytes], int] = {}
 
     def find(self, backing: TableBacking, key: bytes) -> Pin | None:
@@ -69,7 +70,7 @@ class PinnedValues:
         return sum([pin.weight for pin in self.pins if pin.backing.warm.contains(pin.key)])
 
     def note(self, backing: TableBacking, key: bytes, weight: int, is_load: bool, limit: int, now_ms: int) -> None:
-        """A value that can change in place was loaded or saved."""
+        """Pin a value if it qualifies.  Called after a value that can change in place was loaded or saved."""
         if weight < max(LARGE_BYTES, limit // LARGE_PART):
             return
         pin = self.find(backing, key)
@@ -90,7 +91,7 @@ class PinnedValues:
             self.pins = [*lasting, Pin(backing, key, weight, now_ms, BRIEF_MS)]
 
     def _remember(self, backing: TableBacking, key: bytes, now_ms: int) -> int:
-        """Returns the time that was remembered before."""
+        """Remember a time for the key, and return the time that was remembered before."""
         before_ms = self._seen.pop((backing.database, key), now_ms - MAX_IDLE_MS)
         self._seen[backing.database, key] = now_ms
         if len(self._seen) > REMEMBERED:
@@ -98,14 +99,17 @@ class PinnedValues:
         return before_ms
 
     def resize(self, pin: Pin, weight: int) -> None:
-        """Other values must not get the room of one that was deleted or has shrunk."""
+        """Lower the weight of a pin whose value was deleted or has shrunk by half.
+
+        Otherwise other values would get the room of that value.
+        """
         if weight < pin.weight // 2:
             pin.weight = weight
             if weight < LARGE_BYTES:
                 self.pins = [each for each in self.pins if each is not pin]
 
     def release_beyond(self, most_bytes: int) -> None:
-        """Let the least recently used values go until the others fit.  The last one would only be loaded again."""
+        """Unpin the least recently used values until the rest fits.  One pin stays: its value would be loaded again."""
         while len(self.pins) > 1 and self.weight() > most_bytes:
             self.pins.remove(min(self.pins, key=_last_use))
 

@@ -9,7 +9,7 @@ from miniredis.keyspace.segments.segment import LOCATION, DiskRead, Segment
 
 
 class ReadAhead(DiskRead):
-    """Reads at several addresses and drops the bytes.  The files stay until `close`."""
+    """Reads at several addresses and drops the bytes.  The segment files are not deleted until `close`."""
 
     def __init__(self, places: list[tuple[Segment, bytes]]) -> None:
         super().__init__(places[0][0].file)
@@ -28,7 +28,7 @@ class ReadAhead(DiskRead):
 
 
 def read_ahead(table: Table, keys: list[bytes]) -> ReadAhead | None:
-    """None if none of the keys is cold."""
+    """A read of the values of the cold keys among `keys`; None if there is nothing to read."""
     backing = table.backing
     places: list[tuple[Segment, bytes]] = []
     for key in keys:

@@ -37,15 +37,16 @@ from miniredis.native import from_native
 RUN_BYTES: int = 1 << 20
 _NOT_LIVE: Final = bytes([DEAD, CHANGED, DELETION])
 
-#: Encodes the live records of a block for an RDB file: its entries, its states, the type code of each kind, bytes of
-#: the segment and their offset, and the meaning of stamps.  None without the C code.
+#: The C function that encodes the live records of a block for an RDB file; None without the C code.  Its arguments: the
+#: entries of the block, their states, the type code of each kind, bytes of the segment, the offset of these bytes, and
+#: the meaning of stamps.
 copy_records: Final[Callable[[bytes, bytes, bytes, bytes, int, StampRules | None], bytes] | None] = from_native(
     "records", "copy_records", None
 )
 
 
 class ReadBlock:
-    """A block with its bytes, which are within `data`; that begins at the offset `base` of the segment."""
+    """A block that was read.  `data` contains its bytes, and begins at the offset `base` of the segment."""
 
     def __init__(self, segment: Segment, keys: KeyList, block: Block, data: bytes, base: int) -> None:
         self.segment = segment
@@ -68,7 +69,7 @@ class ReadBlock:
 
 
 def read_blocks(backing: SegmentSet, segment: Segment, states: bytes, unwanted: bytes) -> Iterator[object]:
-    """Yield a ReadBlock for each block with other states than these, and a DiskRead before each wait."""
+    """Yield a ReadBlock for each block that has a state outside `unwanted`, and a DiskRead before each wait."""
     if not states.strip(unwanted):
         return
     read = DiskRead(segment.file)
@@ -103,7 +104,7 @@ def stored_version(database: Database) -> int:
 
 
 class StoredValue:
-    """A key whose bytes could not be copied."""
+    """A key with its decoded value, for a record whose bytes cannot be copied as they are."""
 
     def __init__(self, entry: Entry, value: object) -> None:
         self.key = entry.key
@@ -112,7 +113,7 @@ class StoredValue:
 
 
 class StoredKeys:
-    """The keys of a database that are cold or warm at this moment.  Their files stay until `close`."""
+    """The keys of a database that are cold or warm at this moment.  Their files are not deleted until `close`."""
 
     def __init__(self, database: Database, backing: TableBacking) -> None:
         backing.shared.settle(is_between_commands=False)
@@ -120,8 +121,9 @@ class StoredKeys:
         self._rules = None if database.access is None else database.access.rules()
         self._stamp_flag = stamp_flag(database)
         self._expiries = backing.expiries.copy()
-        #: The keys with heads: the cold ones, and the warm ones, which are quicker to write from memory.
+        #: The cold keys whose records are heads.
         self._heads: list[tuple[Entry, Head]] = []
+        #: The warm keys whose records are heads.  They are quicker to write from memory.
         self._warm: list[bytes] = []
         states = {each: bytearray(each.states) for each in reversed(backing.segments)}
         for key, paged in backing.paged.by_key.items():
@@ -153,7 +155,10 @@ class StoredKeys:
             self._left.pop()[0].readers -= 1
 
     def pieces(self, version: int) -> Iterator[object]:
-        """Yield keys as bytes of an RDB file of this version, or as StoredValue (all, for 0), and each DiskRead."""
+        """Yield the keys as bytes of an RDB file of this version, and a DiskRead before each wait.
+
+        A key whose bytes cannot be copied is yielded as a StoredValue.  With version 0, all keys are.
+        """
         while self._left:
             segment, states = self._left[-1]
             for item in read_blocks(self.backing, segment, states, _NOT_LIVE):
@@ -221,6 +226,6 @@ class StoredKeys:
 
 
 def stored_keys(database: Database) -> StoredKeys | None:
-    """None if the database has no segment."""
+    """The cold and warm keys of a database; None if the database has no segment."""
     backing = backing_of(database)
     return StoredKeys(database, backing) if backing is not None and backing.segments else None

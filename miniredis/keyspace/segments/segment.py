@@ -26,7 +26,7 @@ LOCATION: Final = 6
 WRONG_CHECKSUM: Final = "its checksum is wrong"
 NO_MEMORY: Final = "the process has no memory left for it; hot-memory limits the values in memory"
 WHOLE_VALUE: Final = "the value"
-#: The failed reads that are kept until they are reported.
+#: The most failed reads that are kept until they are reported.
 MAX_RECENT: Final = 100
 _BYTES: Final = [bytes([byte]) for byte in range(256)]
 
@@ -48,7 +48,7 @@ def failure_text(key: bytes, part: str, path: str, reason: str) -> str:
 
 
 class FailedRead:
-    """`page` is the number of the page, or 0; `address` is that of the record, or empty."""
+    """One failed read.  `page` is the number of the page, or 0.  `address` is the address of the record, or empty."""
 
     def __init__(self, key: bytes, text: str, may_pass: bool, page: int, address: bytes) -> None:
         self.key = key
@@ -59,12 +59,15 @@ class FailedRead:
 
 
 class ReadFailures:
-    """Those of one server.  The reader notes the cause, and the code that knows the key then asks for the error."""
+    """The failed reads of one server.
+
+    The reader notes the cause.  The code that knows the key then calls `error` for the exception.
+    """
 
     def __init__(self) -> None:
         self.count: int = 0
         self.last: str = ""
-        #: Set by a read that has failed for that reason, until the pinned values have been released.
+        #: Set when a read fails for lack of memory.  Cleared when the pinned values are released.
         self.lacks_memory = False
         self._path: str = ""
         self._reason: str = ""
@@ -97,7 +100,10 @@ class ReadFailures:
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class SegmentFile:
-    """Segments are loaded in the order of their numbers.  Any thread may call the methods; they raise OSError."""
+    """The file of a segment.  Segments are loaded in the order of their numbers.
+
+    Any thread may call the methods.  The reading methods raise OSError.
+    """
 
     def __init__(self, path: str, number: int, size: int) -> None:
         self.path = path
@@ -109,22 +115,25 @@ class SegmentFile:
         raise NotImplementedError
 
     def read_cached(self, offset: int, size: int) -> bytes | None:
-        """As `read`, or None if that might wait for the disk."""
+        """Like `read`, but return None if the read might wait for the disk."""
         return self.read(offset, size)
 
     def read_key_list(self) -> bytes:
-        """Empty if there is none."""
+        """Read the key list of the segment; empty if there is none."""
         raise NotImplementedError
 
     def write_key_list(self, data: bytes) -> None:
-        """Raises nothing."""
+        """Store a key list that was rebuilt.  Raises nothing."""
 
 
 class DiskRead:
-    """Steps yield this so that a thread can `run` it before they go on.  If none does, `result` reads."""
+    """A read that a step yields, so that a thread can `run` it before the next step.
+
+    If no thread runs it, `result` does the read.
+    """
 
     def __init__(self, file: SegmentFile, offset: int = 0, size: int = -1) -> None:
-        """Without a size it reads the key list."""
+        """Without a `size`, the read is of the key list."""
         self._file = file
         self._offset = offset
         self.size = size
@@ -161,30 +170,35 @@ def key_list_of(file: SegmentFile, data: bytes, registry: ValueRegistry) -> KeyL
 
 
 class Segment:
-    """All its records are DEAD until a backing takes them.  Its counts of bytes include the key list."""
+    """A segment in use.
+
+    All its records are DEAD until a backing adopts them.  Its byte counts include the key list.
+    """
 
     def __init__(self, file: SegmentFile, keys: KeyList, slot: int) -> None:
         self.file = file
         self.slot = slot
-        #: How its addresses begin.
+        #: The first four bytes of each address in this segment.
         self.prefix: bytes = (slot << 8 | COLD_FORM).to_bytes(4, "little")
         self.kinds: list[Kind] = keys.kinds
         self.has_pages: bool = keys.has_pages
-        #: Whether any record, even a dead one, needs that feature of data_folder/format_record.py.
+        #: Whether any record, even a dead one, is a page of pending entries or their index.  Such pages need a feature
+        #: of data_folder/format_record.py.
         self.has_pending_pages = False
         self.states = bytearray(len(keys.states))
-        #: The mean bytes of a record beside its value.
+        #: The mean bytes that a record takes in addition to its value.
         self.overhead: i64 = (file.size + len(keys.data) - keys.value_bytes) // max(len(keys.states), 1)
         self.total_bytes: i64 = keys.value_bytes + len(keys.states) * self.overhead
         self.deletion_bytes: i64 = keys.states.count(DELETION) * self.overhead
         self.dead_bytes: i64 = 0
-        #: The snapshots that still have to read it.
+        #: The number of snapshots and reads ahead that still need the file.
         self.readers: int = 0
-        #: Whether the manifest on disk is known to list it.
+        #: Whether the manifest on disk is known to list this segment.
         self.is_committed = False
-        #: Whether the next manifest may leave it out.
+        #: Whether the next manifest may leave this segment out.
         self.is_replaced = False
-        #: `dead_bytes` when a merge could not read the segment; another merge may succeed once more records are dead.
+        #: The value of `dead_bytes` when a merge failed to read the segment, or -1.  Another merge may succeed once
+        #: more records are dead.
         self.unreadable_at: i64 = -1
 
     def address(self, record: i64, location: bytes) -> bytes:
@@ -194,6 +208,6 @@ class Segment:
         return size_at(address, LOCATION) + self.overhead
 
     def bury(self, address: bytes) -> None:
-        """The record at this address is no longer needed."""
+        """Mark the record at this address as dead: it is no longer needed."""
         self.states[record_of(address)] = DEAD
         self.dead_bytes += self.bytes_of(address)

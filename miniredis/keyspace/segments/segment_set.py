@@ -15,7 +15,7 @@ class SegmentSet(Backing):
         super().__init__()
         self._all_segments = all_segments
         self.registry = registry
-        #: The number that its segments select.  After SWAPDB the table is in another database.
+        #: The database number in the SELECT of these segments.  After SWAPDB the table is in another database.
         self.database = database
         self.segments: list[Segment] = []
 
@@ -27,11 +27,11 @@ class SegmentSet(Backing):
         return b""
 
     def adopt(self, table: Table, segment: Segment, keys: KeyList, is_merge: bool, cools: bool) -> Iterator[None]:
-        """Begin to use a segment that was just written.  All steps must be taken."""
+        """Begin to use a segment that was just written.  The caller must run the iterator to its end."""
         raise NotImplementedError
 
     def before_copy(self, entry: Entry) -> None:
-        """A merge is about to copy this record, and the entry may still be changed."""
+        """Called before a merge copies a record.  An override may still change the entry."""
 
     def write_again(self, key: bytes) -> None:
-        """Let the next checkpoint write all of a key, if it is in memory."""
+        """Make the next checkpoint write the whole value of a key, if the value is in memory."""

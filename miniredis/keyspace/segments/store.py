@@ -25,18 +25,19 @@ from miniredis.keyspace.segments.segment_set import SegmentSet
 #: Cooling draws SAMPLE random warm keys; the CHOSEN least used of them are the next to leave memory.
 SAMPLE: Final = 48
 CHOSEN: Final = 8
-#: The keys that are remembered as loaded by a pass.
+#: The most keys that are remembered as loaded by a pass over the keys, and not for a use.
 MAX_PASSING: Final = 1024
 #: The size from which a value that changes is stored as pages.
 PAGED_BYTES: Final = 1 << 16
-#: A page of blocks has from that size to MAX_PAGE_BYTES, and where that allows at most this part of the limit.
+#: A page of blocks has a target size from PAGED_BYTES to MAX_PAGE_BYTES.  Within these bounds, the target is at most
+#: 1/PAGE_PART of hot-memory.
 PAGE_PART: Final = 64
 MAX_PAGE_BYTES: Final = 1 << 19
-#: The cache of pages pushes values out only until it has this part of the limit.
+#: The page cache pushes values out of memory only until it has 1/CACHE_PART of hot-memory.
 CACHE_PART: Final = 4
-#: Its size without hot-memory.
+#: The size of the page cache without hot-memory.
 UNLIMITED_CACHE_BYTES: Final = 16 << 20
-#: Writers do not wait for less.
+#: Writers never wait for a checkpoint while fewer bytes than this are unsaved.
 MIN_UNSAVED_BYTES: int = 1 << 20
 
 
@@ -45,18 +46,20 @@ def backing_of(database: Database) -> TableBacking | None:
 
 
 class SegmentStore(Backings):
-    """A table gets its backing at its first checkpoint; until then all its keys count as changed."""
+    """All backings of a server.  A table gets one at its first checkpoint; until then all its keys count as changed."""
 
     def __init__(self, keyspace: Keyspace) -> None:
         super().__init__(keyspace)
-        #: Writers wait while the changed keys take half of this; 0 without hot-memory and maxdisk.
+        #: The limit for unsaved bytes: writers wait while the changed keys take half of it.  It is 0 without hot-memory
+        #: and maxdisk.
         self.unsaved_limit: int = 0
         #: The bytes of hot-memory that maxmemory has no room for.
         self.shortfall: int = 0
         self._free_slots: list[int] = []
-        self._random = Random(0)  # its own, so that the replies of a seeded server do not depend on it
-        #: The keys that leave next unless their stamp changes: those that a pass has loaded, then those of a sample.
+        self._random = Random(0)  # separate, so that cooling does not change the replies of a seeded server
+        #: The keys that a pass has loaded, with their stamps.  They leave memory first, unless their stamp changes.
         self._passing: deque[tuple[TableBacking, bytes, int]] = deque(maxlen=MAX_PASSING)
+        #: The least used keys of the last sample, with their stamps.  They leave next, unless their stamp changes.
         self._chosen: list[tuple[TableBacking, bytes, int]] = []
         self.pinned = PinnedValues()
         self.largest = LargestValue(keyspace)
@@ -69,7 +72,7 @@ class SegmentStore(Backings):
     # -- backings and segments
 
     def back(self, keyspace: Keyspace, database: Database) -> TableBacking:
-        """The backing of a database in this keyspace, which may be one that will replace the server's."""
+        """Get or create the backing of a database.  `keyspace` may be one that will replace that of the server."""
         backing = backing_of(database)
         if backing is not None:
             return backing
@@ -111,7 +114,7 @@ class SegmentStore(Backings):
         return PagingLoader(self.cache, key)
 
     def thaw_all(self) -> None:
-        """Load the blocks of all lists and streams, none of which may be cold.  Raises UnreadableValue."""
+        """Load the blocks of all lists and streams.  None of these keys may be cold.  Raises UnreadableValue."""
         for database in self.keyspace.databases if self.keyspace.has_pages else []:
             for key, value in database.table.items():
                 if isinstance(value, Queue) and value.paged_bytes() > 0:
@@ -142,7 +145,7 @@ class SegmentStore(Backings):
     # -- sizes
 
     def measure(self) -> None:
-        """Bring `account` up to date.  Not within a command."""
+        """Bring `account` up to date.  Do not call this within a command."""
         if self.keyspace.has_pages and self.cache.dropped:
             self.pages.collect(is_all_committed=False)
         self.account.measure()
@@ -161,7 +164,7 @@ class SegmentStore(Backings):
         cache.limit_reads()
 
     def review(self) -> None:
-        """As `measure`, but exactly if few keys have changed.  Call it periodically."""
+        """Release idle pins and update `account`, exactly if few keys have changed.  Call this periodically."""
         self.settle(is_between_commands=True)
         self.pinned.release_idle(self.keyspace.now_ms)
         if self.failures.lacks_memory:
@@ -185,7 +188,7 @@ class SegmentStore(Backings):
         return self.pinned.find(backing, key) is not None
 
     def allowed_bytes(self) -> int:
-        """The limit for `Account.in_memory`.  Pinned values raise it, so that the others keep half of hot-memory."""
+        """The limit for `Account.in_memory`.  Pinned values raise it, so that other values keep half of hot-memory."""
         limit = self.limit - self.shortfall
         return limit + max(self.account.pinned() - limit // 2, 0)
 
@@ -202,7 +205,7 @@ class SegmentStore(Backings):
         return sum([paged.clean_bytes for paged in found if paged is not None and paged.commands is None])
 
     def unrecorded_bytes(self) -> int:
-        """The growth that counts for maxdisk.  Values may compress, so it has a bound."""
+        """The growth that counts for maxdisk.  It is capped, because the values may compress."""
         return min(self.account.growth(), max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES))
 
     def pressure(self) -> int:
@@ -224,7 +227,10 @@ class SegmentStore(Backings):
                 self._passing.append((backing, key, table.stamp(key)))
 
     def make_room(self, more: int, most: int) -> bool:
-        """Cool values until `more` bytes fit, but not much more than `most` bytes; True if further ones could leave."""
+        """Cool values until `more` bytes fit, but stop after about twice `most` bytes.
+
+        Returns True if it stopped at that bound, so that more values may have to leave.
+        """
         least = self.account.clean() - 2 * most
         while self.is_over_limit(more):
             if self.account.clean() < least:

@@ -45,7 +45,7 @@ from miniredis.keyspace.segments.pages.page_format import (
     page_summary,
 )
 
-#: A block is the work of one step, for all that reads a whole segment.
+#: A block ends at this number of bytes or of records.  Code that reads a whole segment handles one block in a step.
 BLOCK_BYTES: Final = 1 << 17
 BLOCK_RECORDS: int = 256
 _RESTORE_END: Final = b"\r\n$7\r\nREPLACE\r\n$6\r\nABSTTL\r\n"
@@ -79,7 +79,7 @@ def marker_of(head: bytes) -> bytes:
 
 
 def head_entry(key: bytes, head: bytes) -> Entry:
-    """The first line of a head has what a key list would otherwise learn from the value."""
+    """Parse the text of a head.  Its first line has the facts that a key list would otherwise take from the value."""
     line, _, pages = head.partition(b"\n")
     flags, due_ms, weight, kind = line.split(b" ", 3)
     entry = Entry(key, HAS_PAGES | int(flags))
@@ -117,11 +117,11 @@ class SegmentText:
         self._parts: list[bytes] = [encode_command([b"SELECT", b"%d" % (0 if database == NO_DATABASE else database)])]
         self.size: i64 = len(self._parts[0])
         self._block_start: i64 = 0
-        #: The CRC64 of that part of the block which is in `output` already.
+        #: The CRC64 of the part of the current block that is already in `output`.
         self._block_crc: int = 0
 
     def add(self, entry: Entry, value: list[bytes]) -> None:
-        """Add a record, whose entry lacks only the offset."""
+        """Add a record.  The entry must be complete except for the offset of its value, which is set here."""
         key = entry.key
         if entry.flags & IS_DELETION:
             self._put(b"*2\r\n$3\r\nDEL\r\n$%d\r\n%b\r\n" % (len(key), key))
@@ -143,7 +143,7 @@ class SegmentText:
         self._end_block_if_full()
 
     def records_left(self) -> int:
-        """The most records that the present block takes."""
+        """The number of records that the current block can still take."""
         return BLOCK_RECORDS - int(self.keys.records) % BLOCK_RECORDS
 
     def add_strings(self, table: Table, keys: list[bytes], longest: int, room: int, stamp_flag: int) -> list[bytes]:
@@ -164,7 +164,7 @@ class SegmentText:
             self._end_block()
 
     def add_long_page(self, entry: Entry, pieces: Iterator[bytes]) -> Iterator[None]:
-        """As `add`, but each step passes one piece on to `output`."""
+        """Add the record of a page in steps.  Each step passes one piece on to `output`."""
         self._put(_page_start(entry))
         entry.offset = self.size
         for piece in pieces:

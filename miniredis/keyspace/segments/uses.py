@@ -20,7 +20,7 @@ _LENGTH_BYTES: Final = 8
 
 
 def frames(keyspace: Keyspace, since_ms: int, only_resident: bool) -> Iterator[bytes]:
-    """The stamps of the keys that were used since a time."""
+    """Yield the frames with the stamps of the keys that were used since `since_ms`."""
     for database in keyspace.databases:
         backing, access = backing_of(database), database.access
         if access is None:
@@ -43,7 +43,7 @@ def frames(keyspace: Keyspace, since_ms: int, only_resident: bool) -> Iterator[b
 
 
 def apply_uses(keyspace: Keyspace, data: bytes) -> int:
-    """Give the keys their stamps, and return how many the file has; -1 if it is damaged from some frame on."""
+    """Give the keys their stamps from the file.  Returns the number of stamps in it, or -1 at a damaged frame."""
     count = at = 0
     while at < len(data):
         start = at + _LENGTH_BYTES

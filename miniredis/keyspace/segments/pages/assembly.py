@@ -19,7 +19,7 @@ from miniredis.keyspace.segments.text import head_entry, marker_of
 
 
 class Assembly:
-    """Does what lua/pages.lua does for other servers."""
+    """Builds values from the pages and heads in segments, as lua/pages.lua does for other servers."""
 
     def __init__(self, keyspace: Keyspace, run_patch: RunPatch) -> None:
         self._keyspace = keyspace
@@ -31,7 +31,7 @@ class Assembly:
         self.incomplete: list[bytes] = self._found.incomplete
 
     def take(self, db_index: int, argv: list[bytes]) -> bool:
-        """Returns whether a command of a segment was for this object."""
+        """Handle a command of a segment if it is about pages or heads.  Returns whether it was handled."""
         if argv[0] == b"EVAL":
             self._assemble()
         elif argv[0] != b"HSET" or len(argv) != 4:

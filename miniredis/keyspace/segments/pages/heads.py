@@ -60,14 +60,17 @@ class Head:
         self.weight = weight
         self.base: Page | None = None
         self.index: Page | None = None
-        #: Those of the items, and then those of pending entries.
+        #: The stubs of the items, followed by the stubs of pending entries.
         self.stubs: list[QueueBlock] = []
         self.ids: bytes = b""
         self.patches: list[Page] = []
-        #: Set by `measure`: the bytes behind the stubs; and on disk those of the base, of the patches, and of all.
+        #: The bytes of the blocks behind the stubs.  `measure` sets this field and the next three.
         self.paged_bytes: int = 0
+        #: The bytes on disk of the base.
         self.base_bytes: int = 0
+        #: The bytes on disk of the patches.
         self.patch_bytes: int = 0
+        #: The bytes on disk of all pages of the head.
         self.disk_bytes: int = 0
 
     def is_queue(self) -> bool:
@@ -116,7 +119,7 @@ class Head:
         return data if self.kind.code == PLAIN else data[1:-FOOTER_SIZE]
 
     def load(self, key: bytes, cache: PageCache, registry: ValueRegistry, run_patch: RunPatch) -> object:
-        """Raises UnreadableValue and FormatError."""
+        """Build the value from its pages, and run its patches.  Raises UnreadableValue and FormatError."""
         if self.base is None:
             queue = ListValue(registry.limits)
             queue.set_parts(self.stubs, key)
@@ -140,7 +143,7 @@ class Head:
 
 
 def _load_in_pieces(kind: Kind, registry: ValueRegistry, payload: Iterator[bytes]) -> object:
-    """Takes all pieces in any case, since damage shows only after the last."""
+    """Load a value from the pieces of its payload.  Reads all pieces in any case: damage shows only after the last."""
     source, loader = RdbSource(), registry.loader(kind.code, kind.version)
     is_done, problem, skipped = False, "the groups of a stream are cut off", 1  # the type is known
     for piece in payload:
@@ -177,7 +180,10 @@ def _read(page: Page, key: bytes, cache: PageCache) -> bytes:
 
 
 class FoundPages:
-    """The pages that a start has found, until all heads are read.  A repair may have dropped some."""
+    """The pages that a start has found.
+
+    They are kept here until all heads are read.  A repair may have dropped some.
+    """
 
     def __init__(self, cache: PageCache) -> None:
         self._cache = cache
@@ -202,7 +208,10 @@ class FoundPages:
         return page
 
     def _some_blocks(self, page: Page, text: bytes) -> QueueBlock:
-        """A repaired page of a list has a block for each element, whatever its blocks were."""
+        """The stub for some blocks of a page.
+
+        A repaired page of a list has one block for each element, whatever its blocks were before.
+        """
         stub = parse_stub(page, text, is_whole=False)
         extent, whole = cast(Extent, stub.extent()), cast(Extent, self._stubs[page.number].extent())
         if whole.last_id < 0 and whole.end == whole.count:
@@ -210,7 +219,10 @@ class FoundPages:
         return stub
 
     def head(self, key: bytes, text: bytes, kind: Kind, weight: int) -> Head | None:
-        """A queue goes without the blocks that are missing.  None if nothing usable is left of the value."""
+        """Parse the text of a head; None if nothing usable is left of the value.
+
+        A list or a stream is loaded without the blocks whose pages are missing.
+        """
         head, is_usable = Head(kind, weight), True
         for word in text.split():
             if word.startswith(STREAM_IDS):

@@ -27,11 +27,12 @@ from miniredis.keyspace.segments.segment import (
     slot_of,
 )
 
-#: The memory of a page on disk: its stub, its extent and its address.
+#: The memory that a page on disk still takes: its stub, its extent and its address.
 PAGE_BYTES: Final = 500
-#: The memory of a decoded block beside its listpack.
+#: The memory that a decoded block takes in addition to its listpack.
 BLOCK_BYTES: Final = 200
-#: The cache and the finished reads may each have so many pages, whatever their size is.
+#: The number of pages that the cache may hold even beyond its capacity.  As many finished reads are kept, unless they
+#: take more than twice the capacity.
 MIN_PAGES: Final = 4
 #: A long page of a stream's groups is read in pieces of this size.
 PIECE_BYTES: int = 1 << 20
@@ -42,7 +43,7 @@ def _memory_of(blocks: list[QueueBlock]) -> int:
 
 
 class NewPage:
-    """The contents of a page that no segment has yet: blocks, or else its bytes in parts or as `text`."""
+    """The contents of a page that is in no segment yet.  They are in `blocks`, in `parts` or in `text`."""
 
     def __init__(self, name: bytes, blocks: list[QueueBlock], parts: list[bytes]) -> None:
         self.name = name
@@ -50,7 +51,7 @@ class NewPage:
         self.parts = parts
         self.text: DeflatedText | None = None
         self.memory: int = _memory_of(blocks)
-        #: Exact once the blocks are encoded.
+        #: The size of the page on disk.  For blocks it is an estimate until they are encoded.
         self.disk_bytes: int = self.memory + sum([len(part) for part in parts])
         if name.startswith(PENDING):  # no value counts these rows any more
             self.memory = self.disk_bytes
@@ -65,7 +66,7 @@ def _pieces(file: SegmentFile, address: bytes) -> Iterator[bytes]:
 
 
 class _Prefetch(DiskRead):
-    """Only brings a page into the system's cache."""
+    """A read that only brings a page into the system's cache, and drops the bytes."""
 
     def __init__(self, file: SegmentFile, address: bytes) -> None:
         super().__init__(file, offset_at(address, LOCATION), size_at(address, LOCATION))
@@ -78,7 +79,10 @@ class _Prefetch(DiskRead):
 
 
 class PageCache(PageSource):
-    """Values refer to it, so it must not refer to them: the garbage collector does not see such a cycle."""
+    """The pages of one server.
+
+    Values refer to the cache, so the cache must not refer to values.  The garbage collector does not see such a cycle.
+    """
 
     def __init__(self, segments: dict[int, Segment], limits: EncodingLimits, failures: ReadFailures) -> None:
         super().__init__()
@@ -88,15 +92,15 @@ class PageCache(PageSource):
         self.last_number: int = 0
         self.addresses: dict[int, bytes] = {}
         self.unwritten: dict[int, NewPage] = {}
-        #: The memory of the blocks of these.
+        #: The memory of the blocks and pending rows in `unwritten`.
         self.unwritten_bytes: int = 0
         #: Decoded pages, the least recently used first.
         self._cached: OrderedDict[int, list[QueueBlock]] = OrderedDict()
         self.cached_bytes: int = 0
         self.capacity: int = 0
-        #: Reads by threads, the oldest first.
+        #: Page number -> the read that was prepared for a thread, the oldest first.
         self._reads: dict[int, DiskRead] = {}
-        #: Lets a thread run a read; None without threads.
+        #: The function that passes a read to a thread; None without threads.
         self.in_reader: Callable[[DiskRead], None] | None = None
         self.misses: int = 0
 
@@ -115,7 +119,7 @@ class PageCache(PageSource):
         return page
 
     def add_blocks(self, blocks: list[QueueBlock]) -> Page:
-        """Nothing may change these blocks afterwards."""
+        """Make a new page of these blocks.  Nothing may change the blocks afterwards."""
         return self._add(BLOCKS, blocks, [])
 
     def _add(self, letter: bytes, blocks: list[QueueBlock], parts: list[bytes]) -> Page:
@@ -131,7 +135,7 @@ class PageCache(PageSource):
         return new is not None
 
     def take_dropped(self) -> list[int]:
-        """Free the memory of the pages that nothing refers to, and return those of them that are in segments."""
+        """Free the memory of the pages that nothing refers to.  Returns the numbers of the freed pages in segments."""
         stored: list[int] = []
         while self.dropped:
             number = self.dropped.pop()
@@ -155,7 +159,7 @@ class PageCache(PageSource):
         return DiskRead(self._segments[slot_of(address)].file, offset_at(address, LOCATION), size_at(address, LOCATION))
 
     def prepare_read(self, page: Page) -> DiskRead | None:
-        """As `begin_read`."""
+        """Return a read of the page for a thread to run; None if the page needs no read."""
         address, begun = self.addresses.get(page.number), self._reads.get(page.number)
         if address is None or page.number in self._cached or (begun is not None and begun.is_done):
             return None
@@ -186,7 +190,7 @@ class PageCache(PageSource):
             size -= self._reads.pop(next(iter(self._reads))).size
 
     def bytes_of(self, page: Page) -> bytes | None:
-        """None if the page cannot be read."""
+        """The bytes of a page; None if it cannot be read.  `error` then gives the cause."""
         new, address = self.unwritten.get(page.number), self.addresses.get(page.number)
         if new is not None:
             return b"".join(new.parts if new.text is None else new.text.pieces())
@@ -211,7 +215,7 @@ class PageCache(PageSource):
         return None
 
     def pieces_of(self, page: Page, key: bytes) -> Iterator[bytes]:
-        """The bytes of a long page.  Raises UnreadableValue, for damage only after the last piece."""
+        """Yield the bytes of a long page in pieces.  Raises UnreadableValue; damage shows only after the last piece."""
         new, address = self.unwritten.get(page.number), self.addresses.get(page.number)
         self._reads.pop(page.number, None)
         if new is not None:
@@ -254,7 +258,7 @@ class PageCache(PageSource):
         return blocks
 
     def evict(self) -> bool:
-        """Drop the least recently used page from the cache; False if that is empty."""
+        """Drop the least recently used page from the cache; False if the cache is empty."""
         if not self._cached:
             return False
         self.cached_bytes -= _memory_of(self._cached.popitem(last=False)[1])

@@ -35,10 +35,10 @@ BLOCKS: Final = b"q"
 PATCH: Final = b"c"
 INDEX: Final = b"i"
 
-#: The two hashes.  Their names are no valid UTF-8, so that no application has them.
+#: The keys of the hashes for pages and for heads.  They are not valid UTF-8, so that no application uses them.
 PAGES_KEY: Final = b"miniredis:\xffpages"
 HEADS_KEY: Final = b"miniredis:\xffheads"
-#: The database in the key list of a segment of pages.
+#: The database number in the key list of a segment of pages.
 NO_DATABASE: Final = 0xFFFFFFFF
 
 
@@ -47,7 +47,7 @@ def number_of(name: bytes) -> int:
 
 
 def save_blocks(blocks: list[QueueBlock], limits: EncodingLimits, sink: RdbSink) -> Iterator[None]:
-    """Write the payload without its footer, in steps.  Compresses only as long as that has saved a tenth."""
+    """Write blocks as a payload without its footer, in steps.  Compression stops once it saves less than a tenth."""
     size, step_end = 0, STEP_BYTES
     is_list = isinstance(blocks[0], Block)
     sink.write_byte(list_codec.TYPE_QUICKLIST_2 if is_list else stream_codec.TYPE_LISTPACKS_2)
@@ -72,7 +72,7 @@ def save_blocks(blocks: list[QueueBlock], limits: EncodingLimits, sink: RdbSink)
 
 
 def decode_blocks(payload: bytes, limits: EncodingLimits) -> list[QueueBlock]:
-    """For a payload whose checksum is right."""
+    """Decode the blocks of a page.  The caller must have verified the checksum of the payload."""
     if payload.startswith(PENDING):  # no type of DUMP has this code
         return [decode_page(payload)]
     source = RdbSource(payload)
@@ -95,12 +95,12 @@ def extent_text(extent: Extent) -> bytes:
 
 
 def summary_of(blocks: list[QueueBlock]) -> bytes:
-    """The `extent_text` of a whole page, which its key list has."""
+    """The `extent_text` of a whole page of blocks.  The key list stores it."""
     return extent_text(cast(Extent, stub_for(Page(PageSource(), 0), blocks, 0, len(blocks)).extent()))
 
 
 def page_summary(name: bytes, blocks: list[QueueBlock], data: bytes) -> bytes:
-    """What the key list has of any page."""
+    """The summary that the key list stores for a page; empty unless the page has blocks or pending entries."""
     return summary_of(blocks) if blocks else summary_in(data) if name.startswith(PENDING) else b""
 
 

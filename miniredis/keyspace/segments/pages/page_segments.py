@@ -19,9 +19,9 @@ class PageSegments(SegmentSet):
     def __init__(self, all_segments: dict[int, Segment], registry: ValueRegistry, cache: PageCache) -> None:
         super().__init__(all_segments, registry, NO_DATABASE)
         self._cache = cache
-        #: Stands in where code for all segments passes a table on.
+        #: An empty table, for the code that takes a table with each set of segments.  Pages belong to no table.
         self.no_table = Table()
-        #: Pages that the server does not need, but the manifest on disk may.
+        #: The numbers of the pages that the server no longer needs.  The manifest on disk may still need them.
         self._unused: list[int] = []
 
     def _place(self, number: int, segment: Segment, address: bytes) -> None:
@@ -52,7 +52,10 @@ class PageSegments(SegmentSet):
             yield
 
     def collect(self, is_all_committed: bool) -> None:
-        """Free the pages that nothing refers to.  `is_all_committed`: the heads in memory are those of the manifest."""
+        """Free the pages that nothing refers to.
+
+        Their records die only with `is_all_committed`, which says that the heads in memory are those of the manifest.
+        """
         self._unused += self._cache.take_dropped()
         while is_all_committed and self._unused:
             address = self._cache.addresses.pop(self._unused.pop())

@@ -37,7 +37,8 @@ from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.keyspace.segments.text import checksum_of
 from miniredis.keyspace.snapshot_forms import SavedKey
 
-#: A new key gets pages only at this multiple of the size at which a changed one does: a head costs a kB of memory.
+#: A new key gets pages only from NEW_KEY_FACTOR times the size at which a changed key does.  The reason is that a head
+#: costs a kB of memory.
 NEW_KEY_FACTOR: Final = 16
 
 
@@ -47,7 +48,7 @@ class _Steps(LargeValue):
         self.steps: Iterator[None] = iter(())
 
     def close(self) -> None:
-        self.steps = iter(())  # they refer to this object
+        self.steps = iter(())  # breaks a cycle: the steps refer to this object
 
 
 class PagedForm(CheckpointForm):
@@ -57,7 +58,7 @@ class PagedForm(CheckpointForm):
         for backing in store.backings if store.cache.unwritten else []:
             backing.paged.drop_unused_heads()
         store.pages.collect(is_all_committed=False)
-        #: The pages of a load, or of a checkpoint that has failed.
+        #: The numbers of the unwritten pages that a load or a failed checkpoint has left.
         self._earlier: list[int] = list(store.cache.unwritten)
         #: The heads whose values the base class is encoding.
         self._begun: dict[tuple[TableBacking, bytes], Head] = {}
@@ -132,7 +133,7 @@ class PagedForm(CheckpointForm):
     # -- lists and streams
 
     def _write_queue(self, table: Table, entry: Entry, value: Queue, large: LargeValue) -> Iterator[None]:
-        """The view takes the first step at once."""
+        """Seal a list or a stream, and write its new pages and its head.  The view takes the first step at once."""
         cache, version = self._cache, self._version_for(value)
         first = cache.last_number + 1
         self.store.seal(value, entry.key)
@@ -178,7 +179,7 @@ class PagedForm(CheckpointForm):
     # -- other values
 
     def _write_patch(self, table: Table, entry: Entry, value: object) -> bool:
-        """False if the whole value must be written."""
+        """Write the commands since the last head as a patch.  Returns False if the whole value must be written."""
         backing, key = cast(TableBacking, table.backing), entry.key
         paged, version = backing.paged.needed(key), self._version_for(value)
         last, commands = paged.head, paged.commands
@@ -214,7 +215,7 @@ class PagedForm(CheckpointForm):
 
 
 def _payload(code: int, body: list[bytes], version: int) -> list[bytes]:
-    """The parts of what DUMP would give."""
+    """Wrap the parts of an encoded value as a payload of DUMP."""
     parts = [code.to_bytes(1, "little"), *body, version.to_bytes(2, "little")]
     crc = 0
     for part in parts:
@@ -228,7 +229,11 @@ def _waste(last: Head, head: Head, commands: bytearray) -> int:
 
 
 def _may_follow(last: Head, head: Head) -> bool:
-    """Whether a value is still like its base, and has not shrunk so much that most of the base is waste."""
+    """Whether a patch may follow the head `last`.
+
+    The value must still be like its base in type and encoding.  It must not have shrunk so much that most of the base
+    is waste.
+    """
     old, new = last.kind, head.kind
     is_alike = new.type_name() == b"string" or new.encoding() == old.encoding()
     is_alike = is_alike and new.type_name() == old.type_name() and new.version <= old.version

@@ -14,31 +14,33 @@ from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.keyspace.segments.pages.heads import Head
 
-#: Patches may cost this part of the memory of their value.
+#: The patches of a value may cost 1/PATCHES_PART of its memory.
 PATCHES_PART: Final = 2
-#: Each patch counts so many bytes more, for the read that it adds to each load.
+#: The extra cost of each patch in bytes, for the read that the patch adds to each load.
 READ_BYTES: int = 2048
 #: The bytes of the name of a patch, which each later head repeats in its segment and its key list.
 NAME_BYTES: Final = 16
-#: A byte of these types' commands takes so many times longer to run than a byte of the value to load.
+#: Type name -> how many times longer a byte of its commands takes to run than a byte of its value takes to load.
 SLOW_TYPES: Final = {b"vectorset": 32}
 
 
 class PagedKey:
     def __init__(self, key: bytes) -> None:
         self.key = key
-        #: The head in the last record of the key, and the newest head, which the commands follow.
+        #: The head in the last record of the key.
         self.recorded: Head | None = None
+        #: The newest head, which `commands` follow.
         self.head: Head | None = None
-        #: In RESP; None if the next checkpoint must write the value.
+        #: The commands since `head`, in RESP; None if the next checkpoint must write the whole value.
         self.commands: bytearray | None = None
-        #: The bytes that `commands` may have.
+        #: The most bytes that `commands` may have.
         self.allowance: int = 0
         #: The RDB version of the value, which tells what commands its readers know.
         self.version: int = 0
         self.is_pending = False
-        #: Its shares of the sums in `PagedKeys`.
+        #: The share of this key in `PagedKeys.clean_bytes`.
         self.clean_bytes: int = 0
+        #: The share of this key in `PagedKeys.stored_bytes`.
         self.stored_bytes: int = 0
 
 
@@ -50,10 +52,11 @@ class PagedKeys:
         self.command_bytes: int = 0
         #: The bytes of the pages of all recorded heads.
         self.recorded_bytes: int = 0
-        #: The bytes that the blocks behind their stubs would take in memory.
+        #: The bytes that the blocks behind the stubs of all recorded heads would take in memory.
         self.paged_bytes: int = 0
-        #: As of `measure`: the part of those that is still in use, and the memory of changed keys that they hold.
+        #: The part of `recorded_bytes` that is still in use, as of `measure`.
         self.stored_bytes: int = 0
+        #: The memory of changed keys that their pages already hold, as of `measure`.
         self.clean_bytes: int = 0
 
     def recorded(self, key: bytes) -> Head | None:
@@ -71,7 +74,7 @@ class PagedKeys:
     # -- commands
 
     def note_change(self, paged: PagedKey) -> bool:
-        """Returns whether the command of this change is wanted."""
+        """Record a change of a key.  Returns whether its patch needs the command that made the change."""
         self._unmeasured[paged.key] = paged
         if paged.commands is not None and not paged.is_pending:
             paged.is_pending = True
@@ -88,7 +91,7 @@ class PagedKeys:
                 self.stop_patch(paged.key)
 
     def stop_patch(self, key: bytes) -> None:
-        """The next checkpoint will write the value of this key."""
+        """Drop the collected commands of a key, so that the next checkpoint writes its whole value."""
         paged = self.by_key.get(key)
         if paged is not None and paged.commands is not None:
             self.command_bytes -= len(paged.commands)
@@ -117,7 +120,7 @@ class PagedKeys:
             self.begin_patch(paged, head)
 
     def note_record(self, key: bytes, is_head: bool) -> None:
-        """A key has got a new record."""
+        """Update the heads and the sums after a key has got a new record."""
         paged = self.by_key.get(key)
         if paged is None:
             return
@@ -138,7 +141,7 @@ class PagedKeys:
             del self.by_key[key]
 
     def drop_unused_heads(self) -> None:
-        """Forget what a failed checkpoint has left.  On a full disk, the pages of deleted keys must not be written."""
+        """Forget the heads that a failed checkpoint has left.  A full disk must not get the pages of deleted keys."""
         for paged in self.by_key.values():
             if paged.commands is None:
                 paged.head = None
@@ -149,7 +152,7 @@ class PagedKeys:
         paged.clean_bytes, paged.stored_bytes = clean_bytes, stored_bytes
 
     def measure(self, table: Table, changed: Table) -> None:
-        """Call this after `Table.contents_memory`."""
+        """Update `clean_bytes` and `stored_bytes` for the changed keys.  Call this after `Table.contents_memory`."""
         while self._unmeasured:
             key, paged = self._unmeasured.popitem()
             head, value = paged.recorded, table.resident(key)

@@ -11,14 +11,16 @@ from miniredis.datatypes.paging.queues import Queue
 from miniredis.datatypes.paging.stubs import Extent, QueueBlock, stub_for
 from miniredis.keyspace.segments.pages.page_cache import PageCache
 
-#: A page is this part of its value, so that short queues read little and long ones have few stubs.
+#: The target size of a page is 1/VALUE_PART of its value, so that short queues read little and long queues have few
+#: stubs.
 VALUE_PART: Final = 1024
-#: New blocks take a neighbouring page in if that has at most this part of the full size, and twice their bytes.
+#: New blocks absorb a neighbouring page if it is small: at most 1/SMALL_PART of the target size, and at most twice the
+#: bytes of the new blocks.
 SMALL_PART: Final = 4
 
 
 def seal(value: Queue, key: bytes, cache: PageCache, min_bytes: int, max_bytes: int) -> None:
-    """A block at either end gets a page of its own, since the next push or pop will thaw it."""
+    """Seal a list or a stream.  A block at either end gets a page of its own, since the next push or pop thaws it."""
     page_bytes = max(min((value.memory() + value.paged_bytes()) // VALUE_PART, max_bytes), min_bytes)
     parts = value.parts()
     sealed: list[QueueBlock] = []
@@ -57,7 +59,10 @@ def _new_page(blocks: list[QueueBlock], cache: PageCache) -> QueueBlock:
 
 
 def _pages_for(run: list[QueueBlock], page_bytes: int, cache: PageCache) -> list[QueueBlock]:
-    """Pages of about equal size.  A stub stays if it is alone, or if reading it would wait for the disk."""
+    """Put a run of blocks into new pages of about equal size, and return their stubs.
+
+    A stub in the run keeps its old page if it is alone, or if reading it would wait for the disk.
+    """
     total = sum([part.listpack_bytes() for part in run])
     wanted = -(-total // max(-(-total // page_bytes), 1))
     stubs: list[QueueBlock] = []
