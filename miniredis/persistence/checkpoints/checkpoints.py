@@ -92,14 +92,15 @@ from miniredis.persistence.snapshots import Snapshots
 from miniredis.persistence.task import Task
 
 MIN_DATA_BYTES: Final = 1 << 20
-#: A last close leaves a shorter tail to the next start.
+#: The least gain in bytes for a checkpoint at the last close, or after the reserve was spent.  A shorter tail is left
+#: for the next start to replay.
 CLOSING_TAIL_BYTES: Final = 1 << 16
-#: On a nearly full disk, a checkpoint must free at least so much.
+#: On a nearly full disk, a checkpoint must free more bytes than this.
 SHORT_TAIL_BYTES: Final = 1 << 18
 #: A server whose tail has not grown for this long counts as idle.
 IDLE_MS: Final = 2000
 RETRY_MS: Final = 1000
-#: Merges try a segment that they could not read again after this time.
+#: The time after which merges try again to read a segment that they could not read.
 UNREADABLE_MS: Final = 60_000
 HOLD_OVERRIDDEN: Final = (
     "Append only files are replaced although auto-aof-rewrite-percentage is 0, because room is short. A copy of them "
@@ -114,7 +115,10 @@ Merge = Generator[object, None, list[ManifestEntry]]
 
 
 def _may_get_blocks(partial: Queue) -> bool:
-    """The groups of a stream follow its blocks."""
+    """Whether a list or a stream that is being loaded may get further blocks.
+
+    The groups of a stream follow its blocks, so a stream with groups gets no more.
+    """
     return not partial.groups if isinstance(partial, StreamValue) else partial.encoding() != b"listpack"
 
 
@@ -141,22 +145,25 @@ class Checkpoints:
         #: Whether the segments are being given up, because the keys are small.
         self._is_leaving = False
         self._job = engine.scheduler.job("a checkpoint")
-        #: Set after the last close.
+        #: Set once the last close has begun.
         self.is_closing = False
-        #: BGREWRITEAOF first waits for a checkpoint.  Then the segments up to a number lose all their waste; -1: none.
+        #: Set while BGREWRITEAOF waits for its checkpoint.
         self.wants_compaction = False
+        #: After that checkpoint, the segments up to this number must lose all their waste; -1 for none.
         self._compacts_up_to = -1
-        #: Whether segments wait for a checkpoint to put them back.
+        #: Set when another program has deleted segments, until a checkpoint has written them again.
         self.lacks_files = False
         self.checkpoints = 0
         self.merges = 0
-        #: Why the last checkpoint or spill has failed, if it has.
+        #: The cause of the failure of the last checkpoint or spill; empty if it has not failed.
         self.failure = ""
-        #: The count of written bytes up to which merges go before the next checkpoint, so that waste stays bounded.
+        #: Merges have priority over the next checkpoint until `segments.written_bytes` reaches this count.  That keeps
+        #: the waste bounded.
         self._merges_until = 0
         self._written_before = 0
         self._retry_ms = 0
-        #: Set from a lack of room until the merges after the next checkpoint have ended; see `holds_files`.
+        #: Whether files are replaced despite `holds_files`.  Set from a lack of room until the merges after the next
+        #: checkpoint have ended.
         self._overrides_hold = False
         self._starts_without_rewrites = engine.config.int("auto-aof-rewrite-percentage") == 0
         self._tail = 0
@@ -167,14 +174,17 @@ class Checkpoints:
         self.damage = Damage(self.store, engine.problems)
 
     def drive_by(self, advance: Callable[[], None], finish_writing: Callable[[], None]) -> None:
-        """`advance` is called when there may be something to do; `finish_writing` blocks while segments are written."""
+        """Set the callbacks of the code that runs the operations.
+
+        `advance` is called when there may be something to do.  `finish_writing` blocks while segments are written.
+        """
         self._advance, self._finish_writing = advance, finish_writing
 
     # -- settings
 
     @property
     def is_passive(self) -> bool:
-        """Set for a server whose files are only read."""
+        """Whether the server only reads its files."""
         return self.room.is_passive
 
     @is_passive.setter
@@ -240,7 +250,10 @@ class Checkpoints:
             self._snapshots.writers.in_thread(file.delete, lambda problem: None)
 
     def are_in_place(self, count: int) -> bool:
-        """Check the next few files.  With hot-memory a missing one is no loss of the log: a checkpoint puts it back."""
+        """Check that the next `count` segment files still exist; False if the log is lost.
+
+        With hot-memory a missing file does not count as a loss, because a checkpoint writes it again.
+        """
         segments = [] if self.is_passive else list(self.store.segments.values())
         self._checked += count
         chosen = [segments[(self._checked + at) % len(segments)] for at in range(min(count, len(segments)))]
@@ -263,8 +276,9 @@ class Checkpoints:
     def holds_files(self, tail: int) -> bool:
         """Whether the manifest and its files must stay, because a backup may be copying them.
 
-        Redis's recipe asks for that by auto-aof-rewrite-percentage 0.  A lack of room overrides it.  So does much waste
-        if the server has started with that value and hot-memory, which must not fill the disk.
+        Redis's recipe for backups asks for that with auto-aof-rewrite-percentage 0.  A lack of room overrides the
+        request.  Much waste overrides it too, if the server has hot-memory and has started with the value 0.  Such a
+        server must not fill the disk.
         """
         config = self._engine.config
         if config.int("auto-aof-rewrite-percentage") > 0 or self.is_closing or self.lacks_files:
@@ -279,11 +293,14 @@ class Checkpoints:
         return not self._overrides_hold
 
     def _is_pressed(self) -> bool:
-        """Whether changed values must go to disk.  A failure is tried again, so that it cannot outlast its cause."""
+        """Whether changed values must go to disk.
+
+        Also true after a failure, so that a retry ends it with its cause.
+        """
         return not self.is_passive and (self.room.needs_checkpoint() or bool(self.failure))
 
     def is_due(self, tail: int) -> bool:
-        """Whether a checkpoint is worth its cost; `tail` has the bytes of the commands since the last."""
+        """Whether a checkpoint is worth its cost.  `tail` is the size of the commands since the last checkpoint."""
         store, config, now_ms = self.store, self._engine.config, self._engine.keyspace.now_ms
         if tail != self._tail:
             self._tail, self._tail_ms = tail, now_ms
@@ -310,7 +327,8 @@ class Checkpoints:
             for segment in backing.segments
             if segment.is_committed
         )
-        # The bytes that a checkpoint frees, and those that it writes again: without pages, all of a changed value.
+        # `gain`: the bytes that a checkpoint frees.  `cost`: the bytes that it writes again, which is all of a changed
+        # value unless the value has pages.
         gain, cost = tail + flushed + max(replaced - store.account.dirty, 0), min(replaced, store.account.dirty)
         gain, cost = gain + store.freed_page_bytes(), cost + store.rewritten_page_bytes()
         data = store.account.data()
@@ -346,7 +364,10 @@ class Checkpoints:
         self.checkpoints += 1
 
     def note_failed(self, problem: Exception, cause: str, is_unwritten: bool) -> None:
-        """A checkpoint or rewrite has failed; `is_unwritten`: before the changed values were on disk."""
+        """Record that a checkpoint or rewrite has failed.
+
+        `is_unwritten` says that the changed values are not on disk.
+        """
         self.room.on_write_error(problem)
         self.wants_compaction = False
         if is_unwritten and self.room.has_limits():
@@ -362,7 +383,10 @@ class Checkpoints:
         self.wake()
 
     def compact(self, segments: list[ManifestEntry]) -> None:
-        """The awaited files are in place, with these segments.  Merges now remove their waste."""
+        """Let merges remove all waste of these segments.
+
+        Called when the files that BGREWRITEAOF awaits are in place.
+        """
         self.wants_compaction = False
         self._compacts_up_to = segments[-1].sequence if segments else 0
 
@@ -375,7 +399,10 @@ class Checkpoints:
     # -- spills
 
     def _while_loading(self, keyspace: Keyspace, key: bytes, partial: object) -> None:
-        """A keyspace that will replace the server's is in memory beside it, and gets half of the limit."""
+        """Spill a keyspace that is being loaded when it takes over half of hot-memory.
+
+        It gets only half, because it may be in memory beside the keyspace that it will replace.
+        """
         if isinstance(partial, StreamValue):
             partial.load_pending_with(lambda: self.store.pending_loader(key))
         size = partial.memory() if isinstance(partial, Queue) and _may_get_blocks(partial) else 0
@@ -431,7 +458,7 @@ class Checkpoints:
         return self.segments.written_bytes < self._merges_until
 
     def next_merge(self) -> Merge | None:
-        """None if no merge is due."""
+        """The steps of the next merge; None if no merge is due."""
         if not self.is_passive and self._engine.keyspace.now_ms >= self._retry_ms:
             if self._engine.keyspace.now_ms >= self._retry_ms + UNREADABLE_MS:
                 for segment in self.store.segments.values():
@@ -468,7 +495,7 @@ class Checkpoints:
     # -- start and end
 
     def _uses_path(self) -> str:
-        """Empty if no policy needs the uses of keys."""
+        """The path of the file with the uses of keys; empty if it is not needed, as without an LRU or LFU policy."""
         is_needed = self.is_wanted() and self._engine.config.text("maxmemory-policy").endswith((b"-lru", b"-lfu"))
         return self._files.path(self._files.prefix()) + names.USES if is_needed else ""
 
@@ -491,7 +518,7 @@ class Checkpoints:
                 append(disk, path, [frame], syncs=False)
 
     def load_all(self) -> str:
-        """Bring all values into memory and stop using segments; return the reason if that is not possible."""
+        """Load all values into memory and stop using segments.  Returns why that is not possible, or "" on success."""
         store, self.failure = self.store, ""
         if not store.is_used():
             return ""
@@ -519,7 +546,10 @@ class Checkpoints:
         return ""
 
     def check_invariants(self, is_logged: bool) -> None:
-        """Those that need no pass over keys.  `is_logged`: the manifest describes the present data."""
+        """Assert the invariants that need no pass over the keys.
+
+        `is_logged` says that the manifest describes the present data.
+        """
         in_use = {file_of(segment).name: segment for segment in self.store.segments.values()}
         listed = {entry.name for entry in self._files.manifest.segments}
         assert in_use.keys() == self._files.segments_in_use, "a segment in use could be deleted as a stray"

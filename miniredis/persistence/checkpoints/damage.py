@@ -10,7 +10,7 @@ from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.segments.segment import FailedRead
 from miniredis.keyspace.segments.store import SegmentStore
 
-#: Further damaged values are listed together, while reads of them fail.
+#: The most damaged values that are listed one by one.  Further ones share one problem, while reads of them fail.
 MAX_LISTED: Final = 50
 DAMAGED_VALUE: Final = ProblemKind("damaged_value", "Set the key anew from a backup or a replica, or delete it.")
 FAILED_READS: Final = ProblemKind("failed_reads", "Check the disk, and the limits of the process.", expiry_ms=60_000)
@@ -20,7 +20,7 @@ class Damage:
     def __init__(self, store: SegmentStore, problems: Problems) -> None:
         self._store = store
         self._problems = problems
-        #: By the shown key: whether its damaged bytes are still in use.
+        #: The key as it is shown -> a function that tells whether its damaged bytes are still in use.
         self._is_in_use: dict[str, Callable[[], bool]] = {}
 
     def review(self) -> None:
@@ -39,7 +39,7 @@ class Damage:
             self._problems.retain(DAMAGED_VALUE, self._is_in_use)
 
     def _addresses_of(self, key: bytes) -> set[bytes | None]:
-        """Those of the cold keys with this name, in any database."""
+        """The addresses of the cold keys with this name, in all databases."""
         return {database.table.address(key) for database, _ in self._store.current()} - {None}
 
     def _test_for(self, read: FailedRead) -> Callable[[], bool]:

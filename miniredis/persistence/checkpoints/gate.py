@@ -30,19 +30,21 @@ from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.checkpoints.patches import Patches
 from miniredis.resp.errors import ReplyError
 
-#: In quarters of their limit that changed keys take: a checkpoint begins; writers wait; those that cannot wait write
-#: segments themselves.
+#: The *pressure* is the number of quarters of their limit that the changed keys take.  From this pressure on, a
+#: checkpoint begins.
 CHECKPOINT_PRESSURE: Final = 1
+#: From this pressure on, writers wait.
 WAITING_PRESSURE: Final = 2
+#: From this pressure on, a writer that cannot wait writes segments itself.
 BLOCKING_PRESSURE: Final = 3
 #: The approximate bytes that leave memory before a command, beyond those that the last command has added.
 COOLED_BYTES: Final = 1 << 16
-#: A larger value is read by a thread even from the system's cache.
+#: The largest value that is read from the system's cache directly.  A thread reads any larger one.
 CACHED_BYTES: Final = 1 << 20
-#: A look into the cache also starts the read, and a fast disk ends it in less time than a thread costs.  So a single
-#: value is looked for again in LOOKS turns of the reactor.  After FUTILE_LOOKS failures in a row, that is done for
-#: only one value in FUTILE_LOOKS.
+#: The number of turns of the reactor in which a single value is looked for again in the system's cache.  The first look
+#: also starts the read, and a fast disk ends it in less time than a thread costs.
 LOOKS: Final = 6
+#: After this number of failures in a row, only one value in FUTILE_LOOKS gets these further looks.
 FUTILE_LOOKS: Final = 16
 
 
@@ -51,8 +53,8 @@ class _Fetch:
 
     def __init__(self, client_id: int) -> None:
         self.client_id = client_id
-        #: Each has a database, a key, the address of its value, and the read.  The read of a page has no address,
-        #: since the cache of pages keeps its bytes.
+        #: (database, key, address of the value, read).  The address is empty for the read of a page, since the page
+        #: cache keeps these bytes.
         self.reads: list[tuple[Database, bytes, bytes, DiskRead]] = []
 
     def run(self) -> None:
@@ -67,7 +69,10 @@ class _Fetch:
 
 
 class DiskGate(Rule):
-    """`wake` asks for a checkpoint, and `spill` writes the changed keys at once."""
+    """The rule that makes commands wait for the disk.
+
+    `wake` asks for a checkpoint.  `spill` writes the changed keys at once.
+    """
 
     def __init__(
         self, engine: Engine, store: SegmentStore, wake: Callable[[], None], spill: Callable[[], None]
@@ -87,7 +92,8 @@ class DiskGate(Rule):
         #: The client whose write may run although there is no room, or 0.
         self._forced_id: int = 0
         self._for_values = WaitQueue(self._forget_fetch)
-        #: By client ID.  The values enter memory only when the command runs, so that others cannot push them out.
+        #: Client ID -> the reads that its request waits for.  The values enter memory only when the command runs, so
+        #: that other values cannot push them out first.
         self._fetches: dict[int, _Fetch] = {}
         self._is_closed = False
         patches = Patches(engine)
@@ -180,7 +186,7 @@ class DiskGate(Rule):
     def _fetch(self, client_id: int, calls: list[Call]) -> _Fetch:
         """Load the request's cold keys that the system has in its cache, and return reads for the others."""
         fetch = _Fetch(client_id)
-        room = self._store.limit // 2  # more would push the first ones out again
+        room = self._store.limit // 2  # further values would push the first ones out of memory
         for call in calls:
             table, backing = call.db.table, call.db.table.backing
             if not isinstance(backing, TableBacking) or not call.command.footprint.reads_value(call.argv):
@@ -205,7 +211,10 @@ class DiskGate(Rule):
         return fetch
 
     def _fetch_pages(self, fetch: _Fetch, call: Call, key: bytes) -> int:
-        """Returns the bytes of the reads."""
+        """Add reads for the first pages of a key to `fetch`, unless they are cached.
+
+        Returns the bytes of all reads.
+        """
         table, size, before = call.db.table, 0, len(fetch.reads)
         for page in _first_pages(table, key, call.command, call.argv) if self._engine.storage.has_readers else []:
             read = self._store.cache.prepare_read(page)
@@ -255,7 +264,7 @@ class DiskGate(Rule):
         del self._fetches[client_id]
 
     def release_writers(self, is_forced: bool) -> None:
-        """Wake the writes that wait, if there is room; `is_forced`: at least the first one."""
+        """Wake the waiting writes if there is room.  With `is_forced`, wake the first write even without room."""
         self._note_changes()
         first = self._for_room.first()
         if first is None or self._is_closed:
@@ -273,11 +282,15 @@ class DiskGate(Rule):
 
 
 def _ignore(problem: OSError | None) -> None:
-    """The command that needs the page reports a failure."""
+    """Ignore a failed read ahead.  The command that needs the page reports the failure."""
 
 
 def _first_pages(table: Table, key: bytes, command: Command, argv: list[bytes]) -> list[Page]:
-    """The pages that loading a cold key reads; or the pages at which a command begins in a list or a stream."""
+    """The pages that a command reads first.
+
+    For a cold key, these are the pages that loading it reads.  For a list or a stream in memory, they are the pages at
+    which the command begins.
+    """
     backing = table.backing
     head = backing.paged.recorded(key) if isinstance(backing, TableBacking) else None
     if head is None:

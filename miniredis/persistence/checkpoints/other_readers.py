@@ -19,7 +19,8 @@ from miniredis.keyspace.segments.kinds import Kind
 from miniredis.keyspace.segments.pages.page_format import HEADS_KEY, PAGES_KEY
 from miniredis.keyspace.segments.segment import Segment
 
-#: Valkey's module for filters has BF.EXISTS, but other types.
+#: The guard for the types of RedisBloom.  It is not BF.EXISTS: Valkey's module for filters has that command too, but
+#: other types.
 _REDIS_BLOOM: Final = b"CF.EXISTS miniredis:guard item"
 GUARDS: Final = {
     b"ReJSON-RL": b"JSON.TYPE miniredis:guard",
@@ -29,13 +30,16 @@ GUARDS: Final = {
     **dict.fromkeys([b"MBbloom--", b"MBbloomCF", b"CMSk-TYPE", b"TopK-TYPE", b"TDIS-TYPE"], _REDIS_BLOOM),
 }
 ONLY_MINIREDIS: Final = b"ZTTL miniredis:guard MEMBERS 1 member"
-#: The filters of release 0.1 have the names of Redis's types, and this encoding.
+#: The encoding version of the filters of release 0.1.  Their types have the same names as those of Redis.
 OWN_ENCODING: Final = 600
 _ENCODING_MASK: Final = 1023
 
 
 def kinds_in(segments: Iterable[Segment]) -> list[Kind]:
-    """The kinds of the records that a reader may need.  The state of a changed record does not tell its kind."""
+    """The kinds of the records that a reader may need.
+
+    A segment with a changed record counts with all its kinds, since the state CHANGED does not tell the kind.
+    """
     return [
         kind
         for segment in segments

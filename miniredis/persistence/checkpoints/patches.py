@@ -44,7 +44,10 @@ class Patches(WriteListener):
         self._session: Session | None = None
 
     def _own_session(self) -> Session:
-        """Its keyspace is another than the server's, so that its commands have no effects."""
+        """The session that runs patches.
+
+        It has a keyspace of its own, so that its commands do not affect the server.
+        """
         if self._session is None:
             real = self._engine.keyspace
             keyspace = Keyspace(1, Random(0), real.values)
@@ -72,7 +75,7 @@ class Patches(WriteListener):
                 backing.paged.end_command()
 
     def _patch_for(self, paged: PagedKey, value: object, commands: list[list[bytes]]) -> list[list[bytes]]:
-        """Empty if the commands do not describe the change of this key alone."""
+        """The commands to add to the patch of a key; empty if they do not describe the change of this key alone."""
         if isinstance(value, Value) and value.referring_keys():
             return []
         patch: list[list[bytes]] = []
@@ -92,7 +95,7 @@ class Patches(WriteListener):
     # -- running
 
     def run(self, key: bytes, value: object, commands: list[list[bytes]]) -> object:
-        """Returns the value after the commands.  Raises FormatError."""
+        """Run the commands of a patch on a value, and return the resulting value.  Raises FormatError."""
         session = self._own_session()
         ctx = session.context
         ctx.keyspace.clock.now_ms = self._engine.keyspace.now_ms

@@ -24,7 +24,10 @@ def _is_outdated(kind: Kind, registry: ValueRegistry, version: int) -> bool:
 
 
 def mark_outdated(store: SegmentStore, version: int) -> Iterator[object]:
-    """Steps that load the outdated values and mark them as changed.  `version` is rdb-format.  Raises OSError."""
+    """Steps that load the values in outdated encodings and mark them as changed.
+
+    `version` is the RDB version that rdb-format selects.  Raises OSError.
+    """
     existing = [(backing, each) for _, backing in store.current() for each in backing.segments]
     for backing, segment in existing:
         kinds = enumerate(segment.kinds, FIRST_KIND)

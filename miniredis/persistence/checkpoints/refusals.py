@@ -37,15 +37,16 @@ OVER_MAXDISK: Final = b"OOM command not allowed when the data > 'maxdisk'."
 FULL_DISK: Final = b"OOM command not allowed when the disk is full. Deleting keys frees room."
 SHORT_DISK: Final = b"OOM command not allowed when the disk is full but for the reserve for consumers."
 TOO_LARGE_FOR_DISK: Final = b"OOM command not allowed when the disk is full for a request of this size."
-#: More eighths than any request has.
+#: A number of eighths that is larger than the share of any request.
 BEYOND_RESERVE: Final = WHOLE_RESERVE + 1
-#: A worker's script may overdraw again, since it may be what drains the queue.  But its arguments may only have this
-#: size, and the data may only grow by this part of the limit.
+#: The most bytes of arguments with which a worker's script may overdraw again.  It may do so because it may be the
+#: script that drains the queue.
 OVERDRAFT_BYTES: Final = 4096
+#: While such a script overdraws again, the data may grow by only 1/OVERDRAFT_PART of the limit.
 OVERDRAFT_PART: Final = 32
-#: The number of scripts that are remembered for that; the oldest is forgotten first.
+#: The most scripts that are remembered as having overdrawn.  The oldest is forgotten first.
 MAX_OVERDRAFTS: Final = 1024
-#: The bytes that the log adds to an argument, about.
+#: The approximate bytes that the log adds to each argument.
 FRAME_BYTES: Final = 8
 #: The number of samples that estimate the compressed size of a large value; compressing all of it would block.
 PROBES: Final = 16
@@ -65,18 +66,21 @@ class SegmentRefusals(Refusals):
         self._store = store
         self._room = room
         self._guess = Guess(engine.clients)
-        # Of the running request.
-        #: The eighths that it needs of the reserve beyond a limit, and of that on the disk.
+        # The next six fields describe the running request.
+        #: The eighths that the request needs of the reserve beyond maxmemory or maxdisk.
         self._of_limit: int = 0
+        #: The eighths that the request needs of the reserve on the disk.
         self._of_disk: int = 0
-        #: The error of that limit, the limit, and the bytes beyond it.
+        #: The error reply of the limit whose reserve is used most: maxmemory or maxdisk.
         self._limit_error: bytes = b""
+        #: That limit in bytes.
         self._limit: int = 0
+        #: The bytes beyond that limit.
         self._excess: int = 0
         self._share: int = NO_CLAIM
         #: For each script that has overdrawn, by `script_id`: the least excess at its later calls.
         self._overdrafts: dict[int, int] = {}
-        #: The last refusal at a reserve, until the standing problem has it.
+        #: The error of the last refusal at a reserve, until `report` enters it as a standing problem.
         self._unreported: bytes = b""
 
     # -- the running request
@@ -122,12 +126,12 @@ class SegmentRefusals(Refusals):
         return is_move(command) and self._has_reserve()
 
     def refusal(self, error: bytes) -> ReplyError:
-        if error != self.disk_error() and self._has_reserve():  # the others have reports of their own
+        if error != self.disk_error() and self._has_reserve():  # other refusals have their own reports
             self._unreported = error
         return ReplyError(error)
 
     def check_limits(self, session: Session, command: Command, argv: list[bytes]) -> None:
-        """This refuses early, in Redis's order, what `admit` would refuse in any case."""
+        """Refuse a command early, in Redis's order of checks, if `admit` would refuse it in any case."""
         self._measure_limits()
         self._share = self._share_of(session, [], is_short=True)
         flags = self._engine.admission.flags_to_check(session, command, argv)
@@ -247,14 +251,14 @@ class SegmentRefusals(Refusals):
                 return False
             error = OVER_MAXDISK if self._store.disk_limit > 0 and room.disk_excess() > 0 else out_of_memory().message
         elif not error and room.is_disk_short() and engine.problems.find(DATA_LIMIT_ON_DISK) is not None:
-            error = SHORT_DISK  # the disk is short for a moment during many a merge, so only a refusal begins this
+            error = SHORT_DISK  # only a refusal begins this problem: many merges make the disk short briefly
         if error:
             engine.problems.enter(DATA_LIMIT_ON_DISK, "", f"Commands that add data are refused: {error.decode()}")
         return len(error) > 0
 
 
 def _eighths(used: int, reserve: int) -> int:
-    """The share that a request needs when so many bytes of a reserve are used."""
+    """The share, in eighths, that a request needs when `used` bytes of a reserve are taken."""
     return 0 if used <= 0 else min(-(-used * WHOLE_RESERVE // max(reserve, 1)), BEYOND_RESERVE)
 
 

@@ -21,19 +21,19 @@ from miniredis.dispatch.memory_limit import DATA_LIMIT_ON_DISK
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.file_step import FileStep
 
-#: Enough for the log of some deletions, and for a checkpoint without keys.
+#: The least size of the reserve: enough for the log of some deletions, and for a checkpoint without keys.
 MIN_BYTES: Final = 1 << 18
 #: The free space that segments and the reserve leave to the log, which needs it for deletions.
 LOG_ROOM_BYTES: Final = 1 << 16
-#: A disk with less free space is nearly full.
+#: A disk with less free space than this counts as nearly full.
 ROOMY_BYTES: Final = 1 << 30
 #: The free space that a full disk needs beside the reserve before it takes new data again.
 MARGIN_BYTES: Final = 1 << 20
-#: After any other error than a full disk, the file is made again after this time.
+#: The delay before the file is made again, after an error other than a full disk.
 RETRY_MS: Final = 1000
-#: The free space of a roomy disk is read at most once in this time.
+#: The least time between two reads of the free space of a roomy disk.
 LOOK_MS: Final = 1000
-#: The free space before it is known.
+#: The value of `room_bytes` while the free space is unknown.
 UNKNOWN_BYTES: Final = 1 << 60
 
 
@@ -54,7 +54,7 @@ class Reserve:
         self.is_disk_short = False
         #: Whether the reserve was given up: then commands that add data are refused.
         self.is_spent = False
-        #: The free space with the reserve, less the requests that were admitted since it was read.
+        #: The free space plus the reserve file, minus the requests that were admitted since the space was read.
         self.room_bytes = UNKNOWN_BYTES
         self._is_looking = False
         self._look_ms = 0
@@ -64,7 +64,7 @@ class Reserve:
         return self._files.path(self._files.prefix()) + names.RESERVE
 
     def keep(self, needed: int) -> None:
-        """Let the file have at least this size, and not much more."""
+        """Resize the file in the background, so that it has at least `needed` bytes and not much more."""
         now_ms = self._engine.keyspace.now_ms
         is_enough = now_ms < self._retry_ms if self._retry_ms else needed <= self._size <= 2 * needed
         if self._step is not None or is_enough:
@@ -98,12 +98,18 @@ class Reserve:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     def before_segment_write(self, path: str, size: int) -> None:
-        """Raises OSError.  A small piece leaves less to the log: it may have the deletions that free the disk."""
+        """Raise OSError unless the disk has room for a piece of a segment, and for the log.
+
+        A small piece needs to leave less room to the log, because it may have the deletions that free the disk.
+        """
         if self.is_spent or self.room_bytes < ROOMY_BYTES:
             self._demand_free(path, size + min(size, LOG_ROOM_BYTES))
 
     def before_snapshot_write(self, path: str, size: int) -> None:
-        """Raises OSError.  A snapshot frees nothing, so it gets none of the room of a spent reserve."""
+        """Raise OSError unless the disk has room for a piece of a snapshot.
+
+        A snapshot frees nothing, so it gets none of the room of a spent reserve.
+        """
         if self.is_spent or self._size > 0:
             self._demand_free(path, size + MARGIN_BYTES + (self._full_size if self.is_spent else 0))
 
@@ -117,7 +123,7 @@ class Reserve:
         self._in_thread(work, lambda problem: None)
 
     def watch_disk(self, is_near: bool) -> None:
-        """Update `room_bytes` in the background.  `is_near`: little is left, so each change matters."""
+        """Update `room_bytes` in the background.  `is_near` says that little room is left, so each change matters."""
         now_ms, dirty = self._engine.keyspace.now_ms, self._engine.effects.dirty
         if self._is_looking or not (is_near or (dirty != self._dirty and abs(now_ms - self._look_ms) >= LOOK_MS)):
             return
@@ -136,11 +142,11 @@ class Reserve:
         self._in_thread(work, follow)
 
     def room_for_merge(self) -> int:
-        """The bytes that a merge may copy without needing the reserve; it takes one segment in any case."""
+        """The bytes that a merge may copy without needing the reserve.  A merge takes one segment in any case."""
         return 0 if self.is_spent else max(self.room_bytes - self._size, 0) // 2
 
     def spend(self) -> bool:
-        """The disk is full; return whether that has freed any room."""
+        """Give up the reserve because the disk is full.  Returns whether that may have freed any room."""
         had_room = self.release()
         self.is_spent = True
         self.report()
@@ -154,7 +160,10 @@ class Reserve:
         self.is_spent = False
 
     def leave_for_start(self) -> None:
-        """The disk may fill while no server runs.  The next start deletes this file, and so has room to delete keys."""
+        """Leave a small reserve file, because the disk may fill while no server runs.
+
+        The next start deletes the file, and so has room to delete keys.
+        """
         with suppress(OSError):
             self._files.disk.allocate(self._path(), MIN_BYTES // 2)
 

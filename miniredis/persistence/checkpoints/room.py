@@ -31,27 +31,29 @@ from miniredis.keyspace.segments.store import SegmentStore, backing_of
 from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate
 from miniredis.persistence.checkpoints.reserve import MARGIN_BYTES, MIN_BYTES, ROOMY_BYTES, Reserve, is_full_disk
 
-#: Names and indexes leave this part of maxmemory to values.
+#: Names and indexes must leave 1/HOT_PART of maxmemory to values.
 HOT_PART: Final = 8
-#: The reserve for workers is this part of maxmemory or maxdisk, and on the disk this part of the data.
+#: The reserve for workers is 1/RESERVE_PART of maxmemory or maxdisk.  On the disk it is 1/RESERVE_PART of the data.
 RESERVE_PART: Final = 8
-#: Near maxdisk, deleted parts of a value and changes of unknown size may each take this part of it.
+#: Near maxdisk, the deleted parts of a value and the changes of unknown size may each take 1/DOUBT_PART of maxdisk.
 DOUBT_PART: Final = 64
-#: Changes may pass maxmemory or maxdisk by this part, or by MIN_SLACK_BYTES, before they force a checkpoint.
+#: Changes may exceed maxmemory or maxdisk by 1/SLACK_PART before they force a checkpoint.  The slack is at least
+#: MIN_SLACK_BYTES.
 SLACK_PART: Final = 16
 MIN_SLACK_BYTES: Final = 1 << 16
-#: The segments of a closed folder may pass maxdisk by this part.  Less would make each close copy much more.
+#: The segments of a closed folder may exceed maxdisk by 1/WASTE_PART.  With less, each close would copy much more.
 WASTE_PART: Final = 25
-#: The bytes that one step of the background cools.
+#: The approximate bytes that one step of the background job cools.
 COOLED_BYTES: Final = 1 << 14
-#: Without a limit, only segments of this size get a reserve; on a nearly full disk it has this size too.
+#: Without hot-memory and maxdisk, there is a reserve only if the segments have this size in total.  On a nearly full
+#: disk, the reserve then has this size too.
 RESERVING_BYTES: Final = 4 << 20
 DESCRIPTORS_AT_ONCE: Final = 16
 LARGE_VALUES: Final = ProblemKind("large_values", "Raise hot-memory, or split these keys.", expiry_ms=60_000)
 
 
 class Room(RoomPolicy):
-    """`wake` asks for a checkpoint, and `spill` writes the changed keys at once."""
+    """The policy for room of one server.  `wake` asks for a checkpoint.  `spill` writes the changed keys at once."""
 
     def __init__(
         self, engine: Engine, store: SegmentStore, reserve: Reserve, wake: Callable[[], None], spill: Callable[[], None]
@@ -59,11 +61,11 @@ class Room(RoomPolicy):
         self._engine = engine
         self._store = store
         self.reserve = reserve
-        #: The owner sets them.
+        #: Decides which writes are refused.  `Checkpoints` sets it after it has made this object.
         self.refusals: Refusals | None = None
         self.gate = DiskGate(engine, store, wake, spill)
         self._cooling = engine.scheduler.job("cooling values")
-        #: Set for a server whose files are only read.
+        #: Whether the server only reads its files.
         self.is_passive = False
         #: Whether a checkpoint or a merge may still need the room of the spent reserve.
         self.needs_reserve = False
@@ -77,9 +79,9 @@ class Room(RoomPolicy):
         #: As of `review`: the free disk space that is kept for workers.
         self.workers_bytes: int = 0
         self.is_disk_full = False
-        #: Why checkpoints fail, once the changed keys have no more room.
+        #: The cause for which checkpoints fail.  Empty until the changed keys have no more room.
         self.lasting_failure = ""
-        #: The requests that were admitted on a nearly full disk since the last checkpoint began.
+        #: The bytes of the requests that were admitted on a nearly full disk since the last checkpoint began.
         self._logged_bytes: int = 0
         engine.admission.disk_rule = self.gate
         engine.storage.is_behind = self.gate.is_behind
@@ -102,14 +104,14 @@ class Room(RoomPolicy):
             self.begin()
 
     def begin(self) -> None:
-        """Call this before any table gets a backing."""
+        """Turn on the disk gate and this policy.  Call this before any table gets a backing."""
         self._engine.admission.gates |= GATE_DISK
         self._engine.memory_limit.room, self._engine.memory_limit.refusals = self, self.refusals
 
     # -- memory
 
     def _grant(self, hot: int) -> None:
-        """Give values so much of hot-memory."""
+        """Let values use `hot` bytes of hot-memory, and derive the limit for unsaved bytes."""
         store = self._store
         store.shortfall = store.limit - hot
         for_disk = -(-store.disk_limit // 4)
@@ -129,15 +131,16 @@ class Room(RoomPolicy):
             if table.size() > 0:
                 counted -= table.contents_memory() - table.cold_memory()
                 backing = backing_of(keyspace.databases[index])
-                if backing is not None:  # its entry in the list stands for what a warm key will take when it is cold
+                if backing is not None:  # a warm key's entry in the list stands for its memory when it is cold
                     counted -= backing.lists_memory() - backing.warm.contents_memory()
         counted -= store.reported_page_bytes()
         least = self._least_hot(maxmemory)
-        # Pinned values raise the grant by what they take beyond its half, and that must fit too.
+        # Pinned values raise the grant by what they take beyond half of it.  That raise must fit maxmemory too.
         free = maxmemory - counted
         self._grant(max(min(free, 2 * (free - store.account.pinned()), store.limit), least))
         self._fixed_bytes = counted - self._engine.clients.memory.total
-        # Without eviction it counts on disk too.  Otherwise it would grow by one call each time it has left memory.
+        # Without eviction, the largest value counts even while it is cold.  Otherwise it could grow by one more call
+        # each time it has left memory.
         largest = store.largest.weight(even_if_cold=not self._engine.memory_limit.eviction.has_candidates())
         counted = self._fixed_bytes + max(least, largest)
         self._memory_excess = counted - maxmemory
@@ -153,7 +156,8 @@ class Room(RoomPolicy):
             table, backing = keyspace.databases[index].table, backing_of(keyspace.databases[index])
             if backing is not None and table.size() > 0:
                 saved = backing.saved_memory(table)
-                # The addresses of tiny values take more than these.  That lasts only if maxdisk needs the segments.
+                # Tiny values take less memory than their addresses.  That cost lasts only if maxdisk needs the
+                # segments.
                 total += max(backing.lists_memory() - (max(saved, 0) if self._store.disk_limit else saved), 0)
         return total
 
@@ -259,7 +263,7 @@ class Room(RoomPolicy):
         return store.limit == 0 and not 0 < store.disk_limit < 2 * store.account.on_disk()
 
     def evict_excess(self) -> None:
-        """For the last close, after which no command would do it."""
+        """Evict keys until the data fits maxdisk.  This is for the last close, after which no command would evict."""
         statistics, before = self._engine.keyspace.statistics, -1
         while self._store.disk_limit > 0 and statistics.evicted != before:
             before = statistics.evicted
@@ -296,14 +300,15 @@ class Room(RoomPolicy):
         return self._store.unsaved_limit > 0 and self.disk_shortage() > 0
 
     def disk_shortage(self) -> int:
-        """The bytes that are used of the space for workers; below 0 while more is free.
+        """The bytes that are used of the disk space for workers; negative while more than that space is free.
 
-        The reserve file holds a little more than the working space, and the work needs as much beside it.
+        The working space counts 9/4 times: the reserve file holds a little more than the working space, and the work
+        needs the working space beside that file.
         """
         return self._working_bytes() * 9 // 4 + self.workers_bytes - int(self.reserve.room_bytes)
 
     def count_request(self, size: int) -> None:
-        """A request of this size will be logged."""
+        """Subtract a request that will be logged from the free disk space."""
         self.reserve.room_bytes -= size
         if self.reserve.room_bytes < 2 * ROOMY_BYTES and self.is_disk_short():
             # Bookkeeping that is deleted at once fills only the log.  During a checkpoint there are two tails.
@@ -326,7 +331,7 @@ class Room(RoomPolicy):
         return not self.is_passive and (self.has_limits() or self._segment_bytes() >= RESERVING_BYTES)
 
     def review(self, is_busy: bool, is_closing: bool, failure: str, segment_size: int) -> None:
-        """Keep the reserve, and let writers go on.  `failure`: why the last checkpoint has failed."""
+        """Resize the reserve, and let writers go on.  `failure` is the cause if the last checkpoint has failed."""
         store, reserve = self._store, self.reserve
         if not self._has_reserve():
             self.drop_reserve()
@@ -359,7 +364,7 @@ class Room(RoomPolicy):
         return is_full_disk(problem) and self._has_reserve()
 
     def on_write_error(self, problem: Exception | None) -> bool:
-        """Return whether another attempt may succeed at once."""
+        """Spend the reserve if a write has failed on a full disk.  Returns whether a retry may succeed at once."""
         if not self.explains(problem):
             return False
         self._note_disk(is_full=True, failure="")
@@ -369,7 +374,7 @@ class Room(RoomPolicy):
     # -- descriptors
 
     def may_keep_open(self, count: int) -> bool:
-        """Whether so many segments may have a descriptor."""
+        """Whether `count` segments may each keep a descriptor open."""
         if count > self._descriptors:
             # A reader's files may be links to those of a writer, which deletes them at any time.
             most = operating_system.spare_descriptors() * (3 if self.is_passive else 1)

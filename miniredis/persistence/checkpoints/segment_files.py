@@ -27,19 +27,19 @@ from miniredis.persistence.task import in_background
 
 #: The size of the pieces of text that are passed to the writing thread.
 PIECE_BYTES: int = 1 << 20
-#: A read is slow if it takes longer than this, and a nanosecond for each byte.
+#: A read is slow if it takes longer than this time plus one nanosecond for each byte.
 SLOW_READ_NS: Final = 500_000
-#: One slow read may only have lost the CPU.  After a second within QUICK_READS reads, threads do the reading for this
-#: multiple of its time.
+#: After two slow reads within QUICK_READS reads, threads do the reading for DISTRUST_FACTOR times as long as the second
+#: read took.  One slow read is not enough, because its thread may only have lost the CPU.
 DISTRUST_FACTOR: Final = 100
 QUICK_READS: Final = 32
 
 
 class ReadTime:
-    """The reads of one server from its segments.
+    """The bytes and the time of one server's reads from its segments.
 
-    Where the system cannot tell what it has cached (overlayfs, macOS, Windows), their times decide: the server's thread
-    reads values itself as long as that is quick.
+    Some systems cannot tell what they have cached (overlayfs, macOS, Windows).  There the times of reads decide: the
+    server's thread reads values itself as long as that is quick.
     """
 
     def __init__(self, monotonic_ns: Callable[[], int]) -> None:
@@ -54,7 +54,10 @@ class ReadTime:
         self.bytes += size
 
     def judge(self, began_ns: int, size: int) -> None:
-        """Only for reads of the server's thread: the time of another one includes its wait for the interpreter."""
+        """Note whether a read was slow.
+
+        Call this only for reads by the server's thread.  The time of another thread includes its wait for the GIL.
+        """
         spent_ns = self.monotonic_ns() - began_ns
         self._quick_reads += 1
         if spent_ns > SLOW_READ_NS + size:
@@ -67,7 +70,7 @@ class ReadTime:
 
 
 class DiskSegment(SegmentFile):
-    """Without a descriptor of its own, each read opens the file."""
+    """The file of a segment on the disk.  If it has no open descriptor, each read opens the file."""
 
     def __init__(self, disk: Disk, path: str, number: int, size: int, time: ReadTime) -> None:
         super().__init__(path, number, size)
@@ -142,7 +145,7 @@ class DiskSegment(SegmentFile):
             self._disk.close(descriptor)
 
     def delete(self) -> None:
-        """A file that stays is removed at the next start."""
+        """Delete the file and its key list.  Errors are ignored: the next start removes a file that stays."""
         self.close()
         for path in (self.path + names.KEY_LIST, self.path):
             with suppress(OSError):
@@ -192,12 +195,13 @@ class SegmentFiles:
         self._may_keep_open = may_keep_open
         self._open_files = 0
         self._number = 0
-        #: The names that the manifest on disk may have: a write that has failed may have replaced it all the same.
+        #: The names of the segments that the manifest on disk may list.  A failed write of the manifest may still have
+        #: replaced it.
         self._listed: set[bytes] = set()
         self._found = FoundPages(store.cache)
 
     def new_entry(self, suffix: bytes) -> ManifestEntry:
-        """The random part makes the name unique among all copies of the folder, too."""
+        """The manifest entry for a new file.  A random part makes its name unique, even among copies of the folder."""
         self._number = max(self._number, *[each.sequence for each in self._files.manifest.segments[-2:]], 0) + 1
         name = b"%b.%d-%b%b" % (self._files.prefix(), self._number, os.urandom(4).hex().encode(), suffix)
         return ManifestEntry(name, self._number, INCREMENT)
@@ -209,7 +213,7 @@ class SegmentFiles:
                 self._open_files += 1
 
     def open_more(self) -> None:
-        """Open the next segment that got no descriptor, if there is one for it now."""
+        """Open one segment that has no descriptor, if a descriptor is available now."""
         files = [file_of(each) for each in self._store.segments.values()]
         closed = [each for each in files if each.descriptor < 0]
         self._open_files = len(files) - len(closed)
@@ -301,7 +305,7 @@ class SegmentFiles:
         return self.may_be_listed(file_of(segment).name)
 
     def may_be_listed(self, name: bytes) -> bool:
-        """Whether the manifest on disk lists this file, or does so if a failed commit has replaced it all the same."""
+        """Whether the manifest on disk may list this file.  A failed commit may still have replaced the manifest."""
         return name in self._listed
 
     def take_unused(self) -> list[DiskSegment]:

@@ -20,10 +20,11 @@ from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.checkpoints.room import Room
 
 MANY_KEYS: Final = 10_000
-#: The mean memory of a key from which segments are begun, and that below which they are given up.
+#: The mean memory of a key from which a folder begins to use segments.
 BEGINNING_BYTES: Final = KEY_OVERHEAD + 96
+#: The mean memory of a key below which a folder gives its segments up.
 LEAVING_BYTES: Final = KEY_OVERHEAD + 80
-#: Giving them up reads all values.  That pays once this part of the keys is in use.
+#: Segments are given up only once 1/USED_PART of the keys is in use, because giving them up reads all values.
 USED_PART: Final = 4
 STEP_KEYS: Final = 32
 RETRY_MS: Final = 600_000
@@ -56,7 +57,7 @@ class SmallKeys:
         return (keyspace.total_keys() - cold) * USED_PART >= keyspace.total_keys() or self._room.excess_of_lists() > 0
 
     def load(self) -> bool:
-        """Return whether all values are in memory; if not, see to it."""
+        """Return whether all values are in memory.  If they are not, start loading them in the background."""
         if all(database.table.cold_memory() == 0 for database, _ in self._store.current()):
             return True
         if not self._job.is_scheduled():

@@ -34,14 +34,15 @@ def swaps(places: dict[int, int]) -> bytes:
 
 
 class CheckpointWriter:
-    """Holds the data of the moment of its creation, until `close`."""
+    """Writes the data as it was when this object was made.  It holds that data until `close`."""
 
     def __init__(self, snapshots: Snapshots, files: AofFiles, segments: SegmentFiles, form: CheckpointForm) -> None:
         engine = snapshots.engine
         self._files = files
         self._segments = segments
         self._form = form
-        # The state of a log (log_state.py) knows the base, but no segment: so each checkpoint's base is unique.
+        # The state of a log (log_state.py) identifies the base, but no segment.  So a random field makes the base of
+        # each checkpoint unique.
         aux = [*snapshots.aux(is_log_base=True), (CHECKPOINT_FIELD, os.urandom(8).hex().encode())]
         self._base = RdbForm(engine.keyspace, aux, snapshots.functions.sources(), 0, form.compress, checksum=True)
         self._snapshot = forkless_snapshots(engine).begin(form)
@@ -52,11 +53,14 @@ class CheckpointWriter:
         return self._snapshot.peak_bytes
 
     def close(self) -> None:
-        """`write_segments` then fails, unless it has all keys already."""
+        """Release the snapshot.  `write_segments` then fails, unless it has all keys already."""
         self._snapshot.close()
 
     def discard(self) -> None:
-        """As `close`, when the checkpoint has ended.  Only its own manifest could have listed its file of swaps."""
+        """Close the writer after the checkpoint has ended, and delete its file of swaps if no manifest lists it.
+
+        Only the manifest of this checkpoint could have listed that file.
+        """
         self.close()
         if self._swaps_name and not self._segments.may_be_listed(self._swaps_name):
             with suppress(OSError):  # the next start deletes it
@@ -68,7 +72,7 @@ class CheckpointWriter:
         self.close()
 
     def write_base(self, path: str) -> Generator[object, None, list[ManifestEntry]]:
-        """Returns the segments of this moment, for the manifest."""
+        """Write the base and the file of swaps.  Returns the manifest entries for the segments of this moment."""
         backings = self._form.backings
         segments = [segment for backing in backings.values() for segment in backing.segments]
         segments += self._form.store.pages.segments
@@ -101,7 +105,7 @@ class CheckpointWriter:
         return entries
 
     def _walk(self) -> Iterator[object]:
-        """The snapshot takes steps by itself too, while this task waits for the disk."""
+        """Step the snapshot until it is done.  It also takes steps by itself while this task waits for the disk."""
         snapshot = self._snapshot
         while not snapshot.view.is_done:
             if snapshot.failure:
