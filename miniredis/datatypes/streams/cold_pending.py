@@ -32,15 +32,16 @@ from miniredis.datatypes.streams.pending_pages import (
 )
 from miniredis.datatypes.streams.stream_ids import MAX_ID
 
-#: The memory of a range without its bits.
+#: The memory of a range, without the bits in `gone`.
 RANGE_BYTES: Final = 300
-#: Rows stay in the maps while they would fill less than this part of a page.
+#: Rows stay in the maps while they would fill at most 1/HOT_PART of a page.
 HOT_PART: Final = 4
-#: A page is written again when only this part of its rows is left.
+#: A page is written again when at most 1/SPARSE_PART of its rows is left.
 SPARSE_PART: Final = 4
-#: Decoding so many consecutive rows costs about as much as searching for one.
+#: The number of consecutive rows that cost about as much to decode as one row costs to search for.
 ROWS_PER_SEARCH: Final = 4
-#: A range keeps so many places of its order of idle times.  Otherwise each read of its page would sort it again.
+#: The number of places that a range caches of its order of idle times.  Otherwise each read of its page would sort the
+#: rows again.
 KEPT_PLACES: Final = 64
 ANY_OWNER: Final = 0
 ANY_TIME: Final = 1 << 63
@@ -57,15 +58,18 @@ def age_of(row: Row, unranked: int) -> Age:
 class PendingRange:
     def __init__(self, stub: PendingStub, gone: bytes) -> None:
         self.stub = stub
-        #: A bit for each row; empty while no row is gone.
+        #: A bit for each row, which is set if the row is gone.  Empty while no row is gone.
         self.gone = gone
         self.count: int = stub.stored.count - int.from_bytes(gone, "little").bit_count()
-        #: Bounds that let a search skip the page.  They were exact when the range had `_summarised` rows.
+        #: A lower bound for the delivery times of the rows.  It lets a search skip the page.
         self.oldest_ms: int = stub.oldest_ms
+        #: A mask that includes the owners of all rows.  It lets a search skip the page.
         self.owners: int = stub.owners
+        #: The number of rows that the range had when `oldest_ms` and `owners` were last exact.
         self._summarised: int = stub.stored.count
-        #: In the order of idle times, so many rows at the front are gone, and no other row is before this age.
+        #: The number of rows at the front of the order of idle times that are known to be gone.
         self.passed: int = 0
+        #: A lower bound for the ages of the rows that are left.
         self.least_age: Age = (max(stub.oldest_ms, 0), 0, stub.stored.first_id)
         self._order: array[int] | None = None
         self._order_at: int = 0
@@ -79,7 +83,7 @@ class PendingRange:
         return order[at - self._order_at]
 
     def indexes_between(self, block: PendingBlock, start: int, end: int) -> tuple[int, int]:
-        """The index of the first row with an ID from `start` to `end`, and that after the last one."""
+        """The index of the first row with an ID from `start` to `end`, and the index after the last such row."""
         return block.index_of(start), block.count if end >= self.stub.stored.last_id else block.index_of(end + 1)
 
     def has(self, index: int) -> bool:
@@ -95,7 +99,10 @@ class PendingRange:
         return bytes(gone)
 
     def owned(self, owners: tuple[int, ...], lowest: int, highest: int) -> list[int]:
-        """The indexes of the rows with these owners; `owners` is that column of the page."""
+        """The indexes of the remaining rows whose owner is from `lowest` to `highest`.
+
+        `owners` is the page's column of owners.
+        """
         return [index for index, owner in enumerate(owners) if lowest <= owner <= highest and self.has(index)]
 
     def summarise(self, block: PendingBlock) -> None:
@@ -106,7 +113,11 @@ class PendingRange:
 
 
 class ColdPending:
-    """The ranges ascend and do not overlap.  `owned` has the number of rows of each owner; `key` is for errors."""
+    """The cold pending entries of one group.
+
+    The ranges ascend and do not overlap.  `owned` has the number of rows of each owner.  `key` names the stream in
+    errors.
+    """
 
     def __init__(self, ranges: list[PendingRange], owned: dict[int, int], key: bytes) -> None:
         self.ranges = ranges
@@ -149,7 +160,7 @@ class ColdPending:
         return self.ranges[place] if is_within else None
 
     def _nearest(self, around: PendingRange, entry_id: int) -> tuple[int, Row]:
-        """The first row of the page from this ID on, after its index."""
+        """The index and the row of the page's first entry from this ID on."""
         if entry_id in self._prepared:
             return self._prepared[entry_id]
         block = around.stub.read(self.key, keeps=True)
@@ -157,7 +168,10 @@ class ColdPending:
         return index, row_of(block.record(index))
 
     def prepare(self, entry_ids: list[int], hot: Any) -> None:
-        """Until the next call, `get` and `remove` read no page for these IDs.  `hot` is the map of the group."""
+        """Read the rows of these IDs now, so that `get` and `remove` read no page for them until the next call.
+
+        `hot` is the group's map of the rows in memory.
+        """
         self._prepared = {}
         prepared = dict.fromkeys(entry_ids, _NOT_COLD)
         for around, wanted in self._by_range(sorted([each for each in entry_ids if hot.get(each) is None])):
@@ -172,7 +186,7 @@ class ColdPending:
         self._prepared = prepared
 
     def _by_range(self, entry_ids: list[int]) -> list[tuple[PendingRange, list[int]]]:
-        """Each range that is around some of these ascending IDs, with those IDs."""
+        """Group ascending IDs by the range that spans them.  IDs outside all ranges are left out."""
         found: list[tuple[PendingRange, list[int]]] = []
         at = 0
         while at < len(entry_ids) and (place := self.place_of(entry_ids[at])) < len(self.ranges):
@@ -183,7 +197,7 @@ class ColdPending:
         return found
 
     def lacking(self, entry_ids: list[int]) -> list[int]:
-        """Those of these IDs that are not cold.  They ascend, and should be close together."""
+        """The IDs among `entry_ids` that are not cold.  The IDs must ascend, and should be close together."""
         cold: set[int] = set()
         for around, wanted in self._by_range(entry_ids):
             block = around.stub.read(self.key, keeps=True)
@@ -237,7 +251,7 @@ class ColdPending:
         return [each for each in self.ranges if each.owners & mask]
 
     def ids_of(self, owners: list[int]) -> Iterator[dict[int, list[bytes]]]:
-        """For each page, the IDs of these owners, which are consecutive consumers."""
+        """For each page, yield the IDs of the rows of each owner.  `owners` must be consecutive consumers."""
         for each in self._ranges_of(owners):
             block = each.stub.read(self.key, keeps=False)
             column, ids = block.column(OWNER_AT), block.fields(0, ID_BYTES)
@@ -295,7 +309,7 @@ class ColdPending:
         return found
 
     def by_age(self, latest_ms: int, unranked: int) -> Iterator[Row]:
-        """The rows that were delivered by this time, longest idle first.  The caller may remove those that it got."""
+        """Yield the rows delivered by `latest_ms`, longest idle first.  The caller may remove each row that it got."""
         ranges = [each for each in self.ranges if each.least_age[0] <= latest_ms]
         heap = [(each.least_age, place, each.passed) for place, each in enumerate(ranges)]
         heapify(heap)
@@ -331,10 +345,13 @@ class Sealing:
         self._rows: Any = rows
         self._source = source
         self._records: list[bytes] = []
-        #: The results, unless nothing was due.  `kept` has the rows that stay in the map.
+        #: Whether any span had to be sealed.  The next three fields are the results, and are valid only if so.
         self.is_due = False
+        #: The ranges after sealing.
         self.ranges: list[PendingRange] = []
+        #: Owner -> the number of its cold rows after sealing.
         self.owned: dict[int, int] = cold.owned.copy()
+        #: The rows that stay in the map.
         self.kept: list[Row] = []
 
     def _batches(self, span: int) -> Iterator[list[Row]]:
@@ -342,7 +359,7 @@ class Sealing:
         return row_batches(self._rows, start, self._old[span].stub.stored.last_id if span < len(self._old) else MAX_ID)
 
     def steps(self) -> Iterator[Page | None]:
-        """Yields each new page."""
+        """Seal in steps.  Yields each new page, and None for other steps."""
         room, old = page_rows() // HOT_PART, self._old
         counts = [0] * (len(old) + 1)
         for span in range(len(counts)):

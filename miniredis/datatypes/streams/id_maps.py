@@ -9,17 +9,21 @@ from typing import Any, Final
 from miniredis.native import from_native
 
 CHUNK: Final = 256  # a chunk is split when it has more than twice this number of keys
-#: The memory in Python of a key, and of each integer of its row.
+#: The memory that a key takes in the Python version.
 KEY_BYTES: Final = 80
+#: The memory that each integer of a row takes in the Python version.
 INTEGER_BYTES: Final = 18
-#: The rows of one step of a pass over a map.
+#: The number of rows in one step of a pass over a map.
 BATCH: Final = 256
 
 Row = tuple[int, ...]
 
 
 class IdMapInPython:
-    """Keys have 128 bits and no sign.  Each has a *row* of `width` signed integers of 64 bits, at most four."""
+    """A sorted map with unsigned keys of 128 bits.
+
+    Each key has a *row* of `width` signed integers of 64 bits.  `width` is at most four.
+    """
 
     def __init__(self, width: int) -> None:
         self._lowest: list[int] = []
@@ -32,7 +36,7 @@ class IdMapInPython:
         return len(self._rows)
 
     def growth(self) -> int:
-        """The bytes by which its memory has grown since the last call.  In C, a read may change that too."""
+        """The bytes by which the map has grown since the last call.  In C, a read may change its memory too."""
         before, self._reported = self._reported, len(self._rows) * self._row_bytes
         return self._reported - before
 
@@ -105,14 +109,15 @@ class IdMapInPython:
         return owner == 0 or delivered_ms <= latest_ms
 
     def load_pending(self, data: bytes, position: int, most: int) -> tuple[int, int]:
-        """Add up to `most` pending entries of a group from RDB data; return the next position and their number.
+        """Add up to `most` pending entries of a group from RDB data.  Returns the next position and the number added.
 
-        C stops at one that is cut off or invalid, and this version at once: the codec reads that one.
+        The C version stops at an entry that is cut off or invalid.  This version adds no entry.  The codec then reads
+        the next entry itself.
         """
         return position, 0
 
     def load_owned(self, data: bytes, position: int, most: int, owned: object, owner: int) -> tuple[int, int]:
-        """As `load_pending`, for the IDs of a consumer: they are added to `owned`, and their rows get an owner."""
+        """Like `load_pending`, but read the IDs of a consumer: add each to `owned`, and give its row the owner."""
         return position, 0
 
 
@@ -127,7 +132,7 @@ id_map_growth: Final[Callable[[object], int]] = IdMap.growth
 
 
 def row_batches(rows: Any, start: int, end: int) -> Iterator[list[Row]]:
-    """The rows of a map from `start` to `end`, each after its key, some hundred at a time."""
+    """Yield the rows of a map from `start` to `end` in batches.  Each row has its key in front."""
     while start <= end:
         batch: list[Row] = rows.range(start, end, BATCH)
         if not batch:

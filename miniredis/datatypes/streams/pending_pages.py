@@ -27,11 +27,11 @@ PAGE_ROWS: int = 4096
 PENDING: Final = b"r"
 ID_BYTES: Final = 16
 RECORD_BYTES: Final = 48
-#: Positions in a record.
+#: The byte offsets of the owner, the time of delivery and the rank in a record.
 OWNER_AT: Final = 16
 TIME_AT: Final = 24
 RANK_AT: Final = 40
-#: The size of a mask of owners.  Further consumers share its bits, which only costs needless reads.
+#: The number of bits in a mask of owners.  Further consumers share these bits, which only costs needless reads.
 MASK_BITS: Final = 2048
 _pack_record: Final = Struct(">16sqqqq").pack
 _unpack_record: Final = Struct(">16sqqqq").unpack
@@ -42,7 +42,7 @@ def page_rows() -> int:
 
 
 def record_of(row: Row) -> bytes:
-    """The row has its ID in front."""
+    """Encode a row that has its ID in front."""
     return _pack_record(row[0].to_bytes(ID_BYTES, "big"), row[1], row[2], row[3], row[4])
 
 
@@ -72,12 +72,13 @@ class PendingBlock(QueueBlock):
         self._positions: bytes = data[1 : 1 + data[0]]
         self._planes_at: int = 1 + data[0] + RECORD_BYTES
         self._first: bytes = data[1 + data[0] : self._planes_at]
-        #: The last result of `by_age`, and its argument.
+        #: The cached result of `by_age`.
         self._order: array[int] | None = None
+        #: The argument for which `_order` was computed.
         self._unranked: int = 0
 
     def listpack_bytes(self) -> int:
-        return len(self._data) + 2 * self.count  # with `_order`
+        return len(self._data) + 2 * self.count  # includes the two bytes for each row in `_order`
 
     def record(self, index: int) -> bytes:
         record, at = bytearray(self._first), self._planes_at + index
@@ -87,7 +88,7 @@ class PendingBlock(QueueBlock):
         return bytes(record)
 
     def fields(self, start: int, width: int) -> bytes:
-        """These bytes of each record."""
+        """The `width` bytes from the offset `start` of each record, joined."""
         return self._fields_of(start, width, 0, self.count)
 
     def _fields_of(self, start: int, width: int, first: int, end: int) -> bytes:
@@ -99,7 +100,7 @@ class PendingBlock(QueueBlock):
         return bytes(found)
 
     def ids(self, first: int, end: int) -> list[int]:
-        """Those of the rows from the index `first` to before `end`."""
+        """The IDs of the rows from the index `first` to before `end`."""
         return [high << SEQ_BITS | low for high, low in iter_unpack(">QQ", self._fields_of(0, ID_BYTES, first, end))]
 
     def rows(self, first: int, end: int) -> list[Row]:
@@ -160,7 +161,7 @@ class PendingStub(QueueBlock):
         return block if isinstance(block, PendingBlock) else None
 
     def read(self, key: bytes, keeps: bool) -> PendingBlock:
-        """Raises UnreadableValue."""
+        """Read the block of this page.  Raises UnreadableValue, whose message names `key`."""
         block = self.read_if_possible(keeps)
         if block is None:
             first, last = format_id(self.stored.first_id).decode(), format_id(self.stored.last_id).decode()

@@ -17,9 +17,11 @@ from miniredis.datatypes.paging.stubs import Extent, QueueBlock
 from miniredis.datatypes.streams.stream_entries import DELETED, SAME_FIELDS, append_entry, decode_entries
 from miniredis.datatypes.streams.stream_ids import SEQ_BITS, SEQ_MAX, format_id, make_id
 
-#: Memory in bytes, without the texts: a block with its IDs and its items in lists, a list of fields, and each field.
+#: The memory of a block with its IDs and its items in lists, without the texts.
 BLOCK_BYTES: Final = 280
+#: The memory of a list of fields, without the fields.
 FIELDS_BYTES: Final = 64
+#: The memory of each field, without its text.
 FIELD_BYTES: Final = 48
 _NO_FIELDS: Final[list[bytes]] = []
 _NO_DATA: Final = bytearray()
@@ -292,7 +294,7 @@ class StreamBlock(QueueBlock):
 
 @mypyc_attr(acyclic=True)
 class StreamStub(StreamBlock):
-    """Has the IDs and the count of its blocks, but no entries."""
+    """Stands for blocks on disk.  It has their IDs and their count of entries, but no entries."""
 
     def __init__(self, extent: Extent) -> None:
         super().__init__(extent.master_id, _NO_FIELDS)
@@ -320,7 +322,10 @@ class StreamStub(StreamBlock):
         return f"the entries {format_id(self.master_id).decode()} to {format_id(self.last_id).decode()}"
 
     def index_in(self, blocks: list[QueueBlock], entry_id: int) -> int:
-        """Among the blocks of its page: the last of its own that begins at or before an ID, or else its first."""
+        """The index in `blocks` of the stub's last block that begins at or before an ID, or else of its first block.
+
+        `blocks` are all blocks of the stub's page.
+        """
         low, high = int(self.stored.first), int(self.stored.end)
         while high - low > 1:
             middle = (low + high) // 2

@@ -86,6 +86,7 @@ DecodeEntries = Callable[[bytearray, int, int, list[bytes], int, int, int], list
 append_entry: Final[Callable[[bytearray, int, int, list[bytes], list[bytes]], int]] = from_native(
     "entries", "append_entry", append_entry_in_python
 )
-#: None if the C version was not built: XRANGE then reads the entries as objects, as it always does in scripts.
+#: The C encoder for replies; None if it was not built.  XRANGE then reads the entries as objects, as it always does in
+#: scripts.
 encode_entries: Final[EncodeEntries | None] = from_native("entries", "encode_entries", None)
 decode_entries: Final[DecodeEntries | None] = from_native("entries", "decode_entries", None)

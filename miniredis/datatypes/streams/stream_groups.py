@@ -39,17 +39,19 @@ AGE_BITS: Final = 64
 #: The number of idle entries in one lookup.
 IDLE_BATCH: Final = 64
 
-#: The row of a pending entry.  Its owner is the number of a consumer, or 0.  Its rank keeps deliveries of the same
-#: millisecond in order; it is 0 unless the entry is in the map ordered by time.
+#: The indexes in the row of a pending entry.  The owner is the number of a consumer, or 0.  The rank keeps deliveries
+#: of the same millisecond in order; it is 0 unless the entry is in the map ordered by time.
 OWNER: Final = 0
 DELIVERED_MS: Final = 1
 DELIVERIES: Final = 2
 RANK: Final = 3
 NO_ROW: Final[Row] = ()
 
-#: Memory in bytes, beside what the maps report: a group, a consumer, and an entry that is released.
+#: The memory of a group, without what its maps report.
 GROUP_BYTES: Final[int] = 1000 if IS_COMPACT else 700
+#: The memory of a consumer, without its name and what its map reports.
 CONSUMER_BYTES: Final[int] = 440 if IS_COMPACT else 600
+#: The further memory of a released entry.
 RELEASED_BYTES: Final = 200
 
 
@@ -60,11 +62,11 @@ class PendingLoader:
     """
 
     def add(self, entry_id: int, delivered_ms: int, deliveries: int) -> None:
-        """The IDs ascend."""
+        """Add the row of a pending entry.  The IDs must ascend."""
         raise NotImplementedError
 
     def end_rows(self) -> None:
-        """All rows were added."""
+        """Called after the last row was added."""
 
     def give(self, entry_id: bytes, owner: int) -> None:
         raise NotImplementedError
@@ -74,7 +76,7 @@ class PendingLoader:
         return iter(())
 
     def release(self, entry_id: int) -> bool:
-        """For an entry that the group does not have; False if it is surely not pending."""
+        """Release an entry that the group does not have in memory; False if it is surely not pending."""
         return False
 
     def is_consistent(self) -> bool:
@@ -82,13 +84,14 @@ class PendingLoader:
 
 
 class Tally:
-    """The memory of all groups of a stream, so that measuring it does not visit them."""
+    """The memory of all groups of a stream, so that measuring the stream need not visit each group."""
 
     def __init__(self) -> None:
         self.bytes: int = 0
-        #: The bytes of their pages.
+        #: The bytes of the groups' pages of pending entries.
         self.paged_bytes: int = 0
-        #: Set while the stream is being loaded, if long pending lists must not stay in memory.
+        #: Makes the loader for a long pending list.  Set only while the stream is being loaded, and only if such lists
+        #: must not stay in memory.
         self.new_loader: Callable[[], PendingLoader] | None = None
 
 
@@ -120,7 +123,10 @@ def _halves(entry_id: int) -> Row:
 
 
 class PendingMap:
-    """Reads the pending entries that have their IDs in one map and their rows in another, or in the same."""
+    """A view of pending entries.
+
+    `ids` is the map with their IDs, `rows` the map with their rows; it may be the same.
+    """
 
     def __init__(self, ids: Any, rows: Any, owners: dict[int, Consumer]) -> None:
         self._ids: Any = ids
@@ -152,7 +158,7 @@ class PendingMap:
         return [self._read(entry_id) for entry_id in self.ids(start, end, count)]
 
     def idle_range(self, start: int, end: int, count: int, latest_ms: int) -> list[Pending]:
-        """As `range`, of the entries that were released, or last delivered by this time."""
+        """Like `range`, but only the entries that were released, or last delivered by `latest_ms`."""
         rows: list[Row] = [] if start > end else self._ids.range(start, end, count, self._rows, latest_ms)
         return [self._read(row[0]) for row in rows]
 
@@ -160,16 +166,16 @@ class PendingMap:
         return self.range(0, MAX_ID, self.size())
 
     def batches(self) -> Iterator[list[Row]]:
-        """All rows of the map with the IDs, each after its ID, some hundred at a time."""
+        """Yield all rows of the map of IDs in batches.  Each row has its ID in front."""
         return row_batches(self._ids, 0, MAX_ID)
 
     def entry_for(self, row: Row) -> Pending:
-        """For a row with its ID in front."""
+        """The pending entry for a row that has its ID in front."""
         return Pending(row[0], self._owners.get(row[1]), row[2], row[3], row[4])
 
 
 class PagedPendingMap(PendingMap):
-    """Also reads the cold entries of one owner, or of ANY_OWNER."""
+    """A PendingMap that also reads the cold entries of one owner, or of ANY_OWNER."""
 
     def __init__(self, ids: Any, rows: Any, owners: dict[int, Consumer], cold: ColdPending, owner: int) -> None:
         super().__init__(ids, rows, owners)
@@ -260,12 +266,13 @@ class ConsumerGroup:
         self.released: OrderedDict[int, Pending] = OrderedDict()
         self._by_age: Any = None  # age key -> the halves of the ID
         self.last_rank: int = 0
-        #: Ranks up to this one are from before the map ordered by time.  The IDs decide among such entries.
+        #: The last rank that was given when the map ordered by time was built.  Ranks up to it say nothing about the
+        #: order of deliveries, so the IDs decide among such entries.
         self._unranked: int = 0
-        #: None unless some entries are cold.
+        #: The pending entries on disk; None if there are none.
         self.cold: ColdPending | None = None
         self._bytes: int = GROUP_BYTES
-        #: Counts each change of `memory`.
+        #: The tally of the stream, to which each change of `memory` is added.
         self.tally: Tally | None = None
 
     def memory(self) -> int:
@@ -370,19 +377,19 @@ class ConsumerGroup:
         return 0 if self.cold is None else self.cold.paged_bytes
 
     def prepare(self, entry_ids: list[int]) -> None:
-        """Until the next call, reading or changing one of these entries cannot fail."""
+        """Read the cold rows of these entries now, so that reading or changing them cannot fail until the next call."""
         if self.cold is not None:
             self.cold.prepare(entry_ids, self._rows)
 
     def acknowledged_among(self, entry_ids: list[int]) -> list[int]:
-        """Those IDs of one block that the group has read, and that are not pending."""
+        """The IDs among `entry_ids` that the group has read and that are not pending.  They must be from one block."""
         found = [each for each in entry_ids if each <= self.last_id]
         if self.cold is not None:
             found = self.cold.lacking(found)
         return [each for each in found if self._rows.get(each) is None]
 
     def first_of_each(self, count: int) -> dict[bytes, list[Pending]]:
-        """The first `count` entries of each consumer.  Asking them one by one would read a page for each."""
+        """The first `count` entries of each consumer.  Asking each consumer separately would read a page for each."""
         cold = {} if self.cold is None else self.cold.first_of_each(count)
         found: dict[bytes, list[Pending]] = {}
         for name, consumer in self.consumers.items():
@@ -434,7 +441,7 @@ class ConsumerGroup:
             self.set_cold(ColdPending(sealing.ranges, sealing.owned, key))
 
     def _replace_maps(self, rows: list[Row]) -> None:
-        """The old maps stay as they are, because a snapshot may be reading them."""
+        """Make new maps with only these rows.  The old maps stay unchanged, because a snapshot may be reading them."""
         self._grow(-sum([each.reported() for each in self._maps()]))
         self._rows, self._by_age = IdMap(4), None if self._by_age is None else IdMap(2)
         for consumer in self.consumers.values():
@@ -452,7 +459,10 @@ class ConsumerGroup:
         return [each for each in maps if each is not None]
 
     def load_cold(self, cold: ColdPending, numbers: list[int], last_rank: int) -> None:
-        """For a group that was just loaded.  `numbers` are those by which the cold rows name its consumers."""
+        """Give a group that was just loaded its cold entries.
+
+        `numbers` has, for each consumer in order, the number by which the cold rows name it.
+        """
         if numbers != list(self._owners):
             self._owners = dict(zip(numbers, self.consumers.values(), strict=True))
             for number, consumer in self._owners.items():
@@ -479,13 +489,13 @@ class ConsumerGroup:
         self._grow(id_map_growth(self._rows))
 
     def load_pending(self, data: bytes, position: int, most: int) -> tuple[int, int]:
-        """`add_unowned` for many entries, as `IdMap.load_pending` describes."""
+        """Add many entries without an owner from RDB data; see `IdMap.load_pending`."""
         found: tuple[int, int] = self._rows.load_pending(data, position, most)
         self._grow(id_map_growth(self._rows))
         return found
 
     def load_owned(self, data: bytes, position: int, most: int, consumer: Consumer) -> tuple[int, int]:
-        """`give` for many entries without an owner, as `IdMap.load_owned` describes."""
+        """Give many entries without an owner to a consumer, from RDB data; see `IdMap.load_owned`."""
         found: tuple[int, int] = self._rows.load_owned(data, position, most, consumer.ids, consumer.number)
         self._grow(id_map_growth(self._rows) + id_map_growth(consumer.ids))
         return found
@@ -493,7 +503,10 @@ class ConsumerGroup:
     # Order by the time of the last delivery.
 
     def idle_entries(self, until: int) -> Iterator[Pending]:
-        """As `longest_idle`, with the cold entries.  The caller may claim each entry that it gets."""
+        """Yield the hot and cold entries that have a consumer, longest idle first, with age keys up to `until`.
+
+        The caller may claim each entry that it gets.
+        """
         return (
             self._hot_idle_entries(until)
             if self.cold is None
@@ -553,7 +566,7 @@ class ConsumerGroup:
         return twin
 
     def copy_to(self, twin: ConsumerGroup) -> Iterator[None]:
-        """Fill a new group in steps, which shares the pages.  Writers must wait meanwhile."""
+        """Copy this group to the new group `twin` in steps.  Both share the pages.  Writers must wait meanwhile."""
         cold, twin.last_rank = None if self.cold is None else self.cold.copy(), self.last_rank
         for name, consumer in self.consumers.items():
             twin._last_owner = consumer.number - 1

@@ -25,7 +25,7 @@ def format_id_in_python(entry_id: int) -> bytes:
     return b"%d-%d" % (entry_id >> SEQ_BITS, entry_id & SEQ_MAX)
 
 
-#: The version of native/datatypes/entries.c if it was built.
+#: Formats an ID: the C function of native/datatypes/entries.c if it was built, or else the Python one.
 format_id: Final[Callable[[int], bytes]] = from_native("entries", "format_id", format_id_in_python)
 #: A shortcut in C for `ms-seq` in plain digits, which returns -1 for any other text; None if it was not built.
 _parse_plain_id: Final[Callable[[bytes], int] | None] = from_native("entries", "parse_plain_id", None)

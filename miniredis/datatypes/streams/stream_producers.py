@@ -14,7 +14,8 @@ from miniredis.datatypes.streams.stream_ids import SEQ_BITS
 
 MAX_SECONDS: Final = 86_400
 MAX_MESSAGES: Final = 10_000
-#: Idle producers checked at each new message; 2, so that expired ones are removed faster than new ones come.
+#: The number of idle producers that are checked at each new message.  With 2, expired producers are removed faster than
+#: new ones come.
 CHECKED_AT_ONCE: Final = 2
 PRODUCER_BYTES: Final = 600
 MESSAGE_BYTES: Final = 250
@@ -28,7 +29,7 @@ class Producers:
         self.most: int = most  # message IDs remembered per producer
         self.added: int = 0
         self.duplicates: int = 0
-        # In the order of the last messages: the longest idle producer is first.
+        # Producer -> message ID -> entry ID.  The producer that has been idle longest is first.
         self._messages: OrderedDict[bytes, OrderedDict[bytes, int]] = OrderedDict()
         self._bytes: int = 0  # memory of all producers and their messages
 
@@ -48,7 +49,7 @@ class Producers:
         self.load(producer, message, entry_id)
 
     def load(self, producer: bytes, message: bytes, entry_id: int) -> None:
-        """As `record`, without counting the message: it comes from a file."""
+        """Record the entry of a message that comes from a file.  Unlike `record`, this does not count the message."""
         messages = self._messages.get(producer)
         if messages is None:
             messages = OrderedDict()

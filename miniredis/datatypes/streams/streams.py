@@ -24,13 +24,14 @@ from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, ma
 from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 
-#: Counters stop here, because files cannot hold more.  XSETID can set them to it.
+#: The highest value of a stream's counters, because files cannot hold more.  XSETID can set a counter to it.
 MAX_COUNT: Final = (1 << 63) - 1
 
 ID_BYTES: Final = 16
 MAX_BLOCK_BYTES: Final = 1 << 30
-STREAM_BYTES: Final = 500  # for the objects of a stream without its blocks and groups
-#: With more bytes on disk, the nodes of Redis's radix tree are estimated, since counting them reads all blocks.
+STREAM_BYTES: Final = 500  # the memory of a stream without its blocks and groups
+#: The most bytes on disk for which the nodes of Redis's radix tree are counted.  Above it they are estimated, since
+#: counting reads all blocks.
 MAX_COUNTED_BYTES: Final = 1 << 20
 EVERYTHING: Final = (1 << 63) - 1  # as a number of entries: no limit
 
@@ -46,16 +47,17 @@ TRIM_ID: Final = 2
 
 @mypyc_attr(acyclic=True)
 class Trim:
-    """What to trim.  `StreamValue.trim` changes it if that could not all be done."""
+    """What to trim.  The trimming methods of `StreamValue` change this object if they could not do all of it."""
 
     def __init__(self) -> None:
         self.strategy: int = TRIM_NOT
-        #: Whether it may end before the border.
+        #: Whether trimming may stop before the border.
         self.approximate: bool = False
         self.border: int = 0  # a length or an ID
         self.limit: int = 0
         self.references: int = KEEP_REFERENCES
-        #: The highest deleted ID, unless references are kept.  Lower ones may still exist, because a group needs them.
+        #: The highest ID that trimming has deleted; not set with KEEP_REFERENCES.  Lower IDs may still exist, because a
+        #: group needs them.
         self.last_gone: int = 0
 
 
@@ -80,10 +82,11 @@ class StreamValue(Queue):
         self.last_id: int = 0
         self.max_deleted_id: int = 0
         self.entries_added: int = 0
-        #: Changed only by `add_group` and `remove_group`.
+        #: The consumer groups by name.  Change this only through `add_group` and `remove_group`.
         self.groups: dict[bytes, ConsumerGroup] = {}
         self._tally: Tally | None = None
-        #: None until a producer sends message IDs, or XCFGSET sets other limits than those of the configuration.
+        #: The idempotent producers.  None until a producer sends message IDs, or XCFGSET sets other limits than those
+        #: of the configuration.
         self.producers: Producers | None = None
         self._flat: bytes | None = None
         self._flat_counters: list[int] | None = None
@@ -104,7 +107,7 @@ class StreamValue(Queue):
         return twin
 
     def changes_on_read(self) -> bool:
-        return self.producers is not None  # their expired message IDs are dropped
+        return self.producers is not None  # a read drops the expired message IDs of producers
 
     def without_entries(self) -> StreamValue:
         """A copy of the length, the IDs, the groups and the producers."""
@@ -114,7 +117,7 @@ class StreamValue(Queue):
         return twin
 
     def copy_without_entries(self, twin: StreamValue) -> Iterator[None]:
-        """As `without_entries`, in steps.  Writers must wait meanwhile."""
+        """Copy the length, the IDs, the groups and the producers to `twin`, in steps.  Writers must wait meanwhile."""
         twin._length = self._length
         twin.first_id = self.first_id
         twin.last_id = self.last_id
@@ -139,7 +142,10 @@ class StreamValue(Queue):
         self._flat_counters = self._counters()
 
     def flat(self) -> bytes | None:
-        """A short stream is flat from its loading to its first change.  Encoding it after each XADD costs too much."""
+        """The flat form that the stream was opened from; None if there is none, or after the first change.
+
+        A changed stream gets no new flat form, because encoding it after each XADD costs too much.
+        """
         if self._flat is not None and (
             self.groups or self.producers is not None or self._flat_counters != self._counters()
         ):
@@ -306,7 +312,10 @@ class StreamValue(Queue):
         return self._paging.page_at(self._blocks, place, stub.stored)
 
     def _blocks_at(self, place: int, start: int, end: int, count: int, backwards: bool) -> list[StreamBlock]:
-        """The block at a place; or, in the order of reading, those of a stub that a read of `count` entries needs."""
+        """The block at a place, as a list.
+
+        For a stub, the list has those of its blocks that a read of `count` entries needs, in the order of reading.
+        """
         stub = self._blocks.at(place)
         if not isinstance(stub, StreamStub):
             return [stub]
@@ -327,7 +336,7 @@ class StreamValue(Queue):
         return found
 
     def _thaw(self, place: int, entry_id: int) -> int:
-        """Thaw that block of the stub at a place which would have this ID, and return its place."""
+        """If a stub is at this place, thaw its block that would have this ID.  Returns the place of that block."""
         blocks, paging, stub = self._blocks, self._paging, self._blocks.at(place)
         if paging is None or not isinstance(stub, StreamStub):
             return place
@@ -341,7 +350,10 @@ class StreamValue(Queue):
         return place
 
     def _thaw_end(self) -> bool:
-        """False if the last block stays on disk.  A new block serves as well, so damage does not stop XADD."""
+        """Thaw the last block for an addition; False if it stays on disk.
+
+        The caller then begins a new block, so damage does not stop XADD.
+        """
         extent = self._blocks.at(-1).extent() if self._blocks.size() > 0 else None
         if extent is None:
             return True
@@ -359,7 +371,7 @@ class StreamValue(Queue):
         self._thaw(place, 0)
 
     def _thaw_entries(self, entry_ids: list[int]) -> None:
-        """After this, `get` and `delete` cannot fail for these IDs."""
+        """Thaw the blocks with these IDs, so that `get` and `delete` cannot fail for them."""
         if self._paging is not None:
             for entry_id in entry_ids:
                 place = self._place_after(entry_id) - 1
@@ -395,13 +407,16 @@ class StreamValue(Queue):
         return None if around is None or group.hot().get(entry_id) is not None else around.stub.stored
 
     def prepare_references(self, entry_ids: list[int]) -> None:
-        """After this, `is_referenced` and `drop_references` cannot fail for these IDs."""
+        """Read the cold pending rows of these IDs, so that `is_referenced` and `drop_references` cannot fail."""
         if self.has_cold_pending():
             for group in self.groups.values():
                 group.prepare(entry_ids)
 
     def load_pending_with(self, new_loader: Callable[[], PendingLoader] | None) -> None:
-        """For a stream that is being loaded.  It has no effect before the first group."""
+        """Set the function that makes loaders for long pending lists, while the stream is being loaded.
+
+        The call has no effect before the stream has its first group.
+        """
         if self._tally is not None:
             self._tally.new_loader = new_loader
 
@@ -488,15 +503,16 @@ class StreamValue(Queue):
         return True
 
     def delete_all(self, entry_ids: list[int], delete: Callable[[int], int] | None = None) -> list[int]:
-        """Delete entries, and return 1 or 0 for each; or let `delete` do that, and return its results.
+        """Delete entries, and return 1 or 0 for each ID.
 
-        Nothing has changed if that raises an error.
+        If the function `delete` is given, it is called for each ID instead, and its results are returned.  The blocks
+        are thawed first, so nothing has changed if one of them cannot be read.
         """
         self._thaw_entries(entry_ids)
         return [int(self.delete(each)) if delete is None else delete(each) for each in entry_ids]
 
     def trim(self, trim: Trim) -> int:
-        """Returns the number of deleted entries."""
+        """Delete the entries that `trim` describes, and return their number."""
         if trim.references > KEEP_REFERENCES:
             return self._trim_with_groups(trim)
         if trim.strategy == TRIM_LENGTH:
@@ -504,7 +520,10 @@ class StreamValue(Queue):
         return self.trim_to_id(trim.border, trim.approximate, trim.limit)
 
     def trim_if_possible(self, trim: Trim) -> int:
-        """As `trim`, after an addition: old entries that cannot be read must not stop new ones."""
+        """Trim after an addition.
+
+        Unreadable entries end the trimming without an error, so that they do not stop XADD.
+        """
         try:
             return 0 if trim.strategy == TRIM_NOT else self.trim(trim)
         except UnreadableValue:
@@ -608,7 +627,10 @@ class StreamValue(Queue):
         return gone
 
     def _thaw_deletable(self, place: int, last_id: int, references: int) -> int:
-        """Thaw a stub's first block that is empty or has an entry to delete; return its place, or the next one."""
+        """Thaw the first block of a stub that is empty or has an entry to delete.
+
+        Returns the place of that block, or the place after the stub if there is no such block.
+        """
         for block in self._blocks_at(place, 0, last_id, EVERYTHING, backwards=False):
             is_due = references == DROP_REFERENCES or block.count == 0
             if is_due or self._unreferenced_in(block):
@@ -720,7 +742,7 @@ class StreamValue(Queue):
         return self._tree_nodes
 
     def _nodes_for(self, master_id: int) -> int:
-        """The nodes that a further block would add to that tree."""
+        """The number of nodes that a further block would add to Redis's radix tree."""
         if self._blocks.size() == 0:
             return 1
         place = self._place_after(master_id)
@@ -754,7 +776,10 @@ class StreamValue(Queue):
     def load_packed_block(
         self, master_id: int, fields: list[bytes], data: bytearray, counts: tuple[int, int], last_id: int, size: int
     ) -> None:
-        """As `load_block`, with the packed data of a block, its existing and deleted entries, and its listpack size."""
+        """Append a node from its packed data, as a faster form of `load_block`.
+
+        `counts` has the numbers of existing and of deleted entries.  `size` is the size of its listpack.
+        """
         block = StreamBlock(master_id, fields)
         block.load(data, counts, last_id, size)
         self._append_block(block)
