@@ -28,12 +28,12 @@ class Deadlines:
 
     def __init__(self, definition: Definition, condition: DocumentFilter | None = None) -> None:
         self._definition = definition
-        #: The fields of a hash that the index reads beside those of its schema.
+        #: The hash fields that the index reads in addition to the fields of its schema.
         self._other_fields = [definition.score_field, definition.language_field, definition.payload_field]
         self._other_fields += [] if condition is None else condition.names
         self._keys = SortedSet(EncodingLimits())
         self._keys.become_skiplist()
-        #: Whether a key has expired before the last query began, and is not indexed again yet.
+        #: Whether a key had expired when the last query began, and has not been indexed again yet.
         self.has_due = False
         self._query_ms: float = 0.0
         self._unread: set[bytes] = set()
@@ -56,7 +56,7 @@ class Deadlines:
             self._look()
 
     def has_expired(self, database: Database, key: bytes) -> bool:
-        """Whether the key or one of its fields has expired since it was noted, or had then."""
+        """Whether the key or one of its fields has expired since `note`, or the key had expired by then."""
         at_ms = self._keys.score(key)
         return at_ms is not None and (at_ms == math.inf or at_ms <= database.clock.now_ms)
 
@@ -69,7 +69,10 @@ class Deadlines:
         self.read_error = problem.message
 
     def retry_unread(self, database: Database) -> None:
-        """Make the unread keys due, if the disk delivers one of them.  So a lasting error costs a query one read."""
+        """Try to read one unread key.  If that works, make all unread keys due for indexing.
+
+        So a lasting error costs each query only one read.
+        """
         if not self._unread:
             return
         key = self._unread.pop()
@@ -91,7 +94,7 @@ class Deadlines:
             self._look()
 
     def take_due(self) -> bytes:
-        """Remove the first of the keys that must be indexed again."""
+        """Remove and return the first of the keys that must be indexed again."""
         key, _ = self._keys.pop_first()
         self._look()
         return key
@@ -117,7 +120,7 @@ class Deadlines:
         now_ms = database.clock.now_ms
         times = [value.next_expiry_ms()]
         if times[0] <= now_ms:
-            # Not all fields: a hash may have very many.
+            # Check only the fields that the index reads: a hash may have very many.
             times = [value.expiry_of(field.path) for field in self._definition.fields]
             times += [value.expiry_of(name) for name in self._other_fields if name]
         for each in times:

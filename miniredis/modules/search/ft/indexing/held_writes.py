@@ -24,10 +24,10 @@ from miniredis.modules.search.index.long_documents import LONG
 
 
 class HeldWrites(Rule):
-    """The waiting writes.
+    """The writes that wait for an index.
 
-    `lacks_room`: whether an index has too much to do for long documents at these keys; without keys, at any key.
-    `catch_up` does some of that work.
+    `lacks_room(keys)` tells whether an index has too much work to take long documents at these keys.  An empty list
+    means any key.  `catch_up` does some of that work.
     """
 
     def __init__(
@@ -38,16 +38,18 @@ class HeldWrites(Rule):
         self._catch_up = catch_up
         self._job = engine.scheduler.job("a write that waited for an index")
         self._queue = WaitQueue(self._left)
-        #: The keys of each waiting write by client ID, and how many waiting writes name each key.
+        #: Client ID -> the keys of its waiting write.
         self._keys: dict[int, list[bytes]] = {}
+        #: Key -> how often the waiting writes name it.
         self._waiting_keys: Counter[bytes] = Counter()
-        #: The client whose write was let through last, and those whose last write left a long document.
+        #: The ID of the client whose write was let through last.
         self._writer = 0
+        #: The IDs of the clients whose last write left a long document, or many keys, in the queue of an index.
         self._long_writers: set[int] = set()
         self._is_needed = False
 
     def note_long_document(self) -> None:
-        """The last write has added a long document to the queue of an index: check writes from now on."""
+        """Start checking writes, because the last write has added a long document to the queue of an index."""
         sessions = self._engine.clients.sessions
         self._long_writers = {each for each in (*self._long_writers, self._writer) if each in sessions}
         self._is_needed = True
@@ -55,7 +57,7 @@ class HeldWrites(Rule):
         self._engine.admission.gates |= GATE_INDEXING
 
     def end(self) -> None:
-        """All indexes are up to date: check no more writes, once none waits."""
+        """Stop checking writes as soon as none waits.  Called when all indexes are up to date."""
         self._is_needed = False
         if self._queue.is_empty():
             self._writer = 0
@@ -84,12 +86,12 @@ class HeldWrites(Rule):
         return (is_long or session.id in self._long_writers) and self._lacks_room(keys)
 
     def _make_room(self, end_ns: int) -> float | None:
-        """Help the indexes until there is room for the first write."""
+        """Do indexing work until there is room for the first waiting write."""
         self._catch_up(end_ns)
         return None if self._wake_first() else 0.0
 
     def _wake_first(self) -> bool:
-        """Returns False if the first write still lacks room."""
+        """Wake the first waiting write if there is room for it.  Returns False if it still lacks room."""
         first = self._queue.first()
         if first is not None:
             if self._lacks_room(self._keys[first.client_id]):

@@ -43,16 +43,17 @@ from miniredis.modules.search.index.shared_values import trim_caches
 _NUMBER: Final = Struct("<cd")
 #: The pause between two slices of filling or cleaning an index.
 PAUSE_SECONDS: Final = 0.0015
-#: The same if no client has run a command since the last slice: only a turn of the reactor.
+#: The pause between two slices if no client has run a command since the last one: only a turn of the reactor.
 IDLE_PAUSE_SECONDS: Final = 0.000_001
 #: The longest time for one slice, also for one that a command runs itself.
 SLICE_NS: int = 1_500_000
-#: The saved documents that are compared with their keys in one step.
+#: The number of saved documents that are compared with their keys in one step.
 COMPARED_AT_ONCE: Final = 64
-#: Backpressure: writers wait while the long documents in the queue of an index have this size.  A query waits for the
-#: whole queue, so it is short.
+#: Backpressure: writers wait while the long documents in the queue of an index have this size.  The limit is low
+#: because a query waits for the whole queue.
 MAX_INDEXING_BACKLOG: int = 200_000
-#: A command with more keys than this gets one slice for them; the others are indexed between later commands.
+#: The number of keys of one command that are always handled at once.  A command with more keys gets one slice for them,
+#: and the rest is indexed between later commands.
 FEW_KEYS: Final = 16
 DAMAGED_DOCUMENTS: Final = ProblemKind(
     "index_lacks_documents", "FT.INFO names the last such key: write it again, restore it from a backup, or DEL it."
@@ -64,53 +65,62 @@ class Entry:
 
     def __init__(self, definition: Definition, indexer: Indexer) -> None:
         self._indexer = indexer
-        #: The index as it is now; see `index`.
+        #: The index in its present state, which may lack recent changes.  The property `index` has all changes.
         self.current_index = SearchIndex(definition)
-        #: A document that is being indexed in steps, and the keys that have changed since: they wait for it.
+        #: The document that is being indexed in steps, if any.
         self.long_document: LongDocument | None = None
+        #: The queue of changed keys that wait to be indexed, oldest first.
         self.changed_keys: OrderedDict[bytes, None] = OrderedDict()
         #: Whether the long document comes from the scan of existing keys, not from a write.
         self.is_long_from_scan = False
-        #: The sizes of the long documents that writes have left in `changed_keys`, and their sum.
+        #: Key -> size, for the long documents that writes have left in `changed_keys`.
         self.long_sizes: dict[bytes, int] = {}
+        #: The sum of `long_sizes`.
         self.backlog: int = 0
-        #: The slices that the upkeep gets before the next of `changed_keys`.
+        #: The number of slices that the upkeep gets before the next key of `changed_keys` is indexed.
         self.upkeep_slices: int = 0
-        #: How many of `changed_keys` a query awaits without holding up writers, since one command has left many.
+        #: The number of keys at the front of `changed_keys` that count as a bulk load, because one command has left
+        #: many keys.  A query waits for them without holding up writers.
         self.bulk_keys: int = 0
-        #: Whether a query has done so.  Until one begins, no further keys count as such, or it could wait for ever.
+        #: Set once a query has waited for `bulk_keys`.  No key is added to them until a query begins, so that the wait
+        #: ends.
         self.has_awaited_bulk = False
         self.definition = definition
         self.filter = DocumentFilter(definition.filter) if definition.filter else None
         self.deadlines = Deadlines(definition, self.filter)
         self.aliases: list[bytes] = []
-        #: How often commands have named the index, and when a TEMPORARY one was used last.
+        #: How often commands have named the index.
         self.uses: int = 0
+        #: When a TEMPORARY index was last used.
         self.used_ns: int = 0
         self.indexing_ns: int = 0
         self.dialects: int = 0
         #: The last scan over the existing keys.
         self.scan: KeyScan | None = None
-        #: Queries wait for the scan: the index was complete before its documents were loaded, so clients rely on it.
+        #: Whether queries wait for the scan.  They do if the index was complete before its documents were loaded,
+        #: because clients then rely on it.
         self.awaits_scan = False
-        #: Removes the postings of deleted documents in slices.
+        #: The steps of the running cleaning, which removes the postings of deleted documents; None if none runs.
         self.cleaning: Steps | None = None
-        #: The cleanings that have begun, the memory of their deleted documents, their time, and that of the latest.
+        #: The number of cleanings that have begun.
         self.cleanings: int = 0
+        #: The memory of the deleted documents of all these cleanings.
         self.cleaned_bytes: int = 0
+        #: The time that all cleanings have taken.
         self.cleaning_ns: int = 0
+        #: The time that the latest cleaning has taken.
         self.last_cleaning_ns: int = 0
         #: After an ALTER, documents up to this number must be indexed again.
         self.stale_number: int = 0
-        #: While the server starts: reads the saved index.  Until that is done, no key is indexed.
+        #: The steps that read the saved index while the server starts.  No key is indexed until they are done.
         self.restoring: Steps | None = None
         self.lock: IndexLock = IndexLock(self, indexer)
 
     @property
     def index(self) -> SearchIndex:
-        """The index after all changes of its documents.  Raises UnavailableValue if one cannot be read.
+        """The index after all changes of its documents.  Raises UnavailableValue if a document cannot be read.
 
-        This may take long if it `is_incomplete`; call `catch_up` before, to let other clients run.
+        This may take long while `is_incomplete` is true.  Call `catch_up` first, to let other clients run.
         """
         self.retry_unread()
         while self.is_incomplete():
@@ -123,7 +133,7 @@ class Entry:
             self.deadlines.retry_unread(self._indexer.engine.keyspace.databases[0])
 
     def finish(self) -> None:
-        """Index all changes of documents; also needed before the definition is changed."""
+        """Index all changes of documents now.  Also call this before the definition is changed."""
         while self.is_behind():
             self._indexer.index_changes(self, self._indexer.slice_end_ns())
 
@@ -178,7 +188,7 @@ class IndexLock(ReadLock):
 
     def __init__(self, entry: Entry, indexer: Indexer) -> None:
         super().__init__(indexer.engine.reads)
-        #: None after the index was dropped, so that no reference cycle keeps it.
+        #: The index that this lock guards.  None after the index was dropped, so that no reference cycle keeps it.
         self.entry: Entry | None = entry
         self._indexer: Indexer = indexer
         self._keyspace = indexer.engine.keyspace
@@ -192,7 +202,7 @@ class IndexLock(ReadLock):
         if entry is None:
             return False
         footprint, definition = call.command.footprint, entry.definition
-        # Keys of other types may have the prefix too, above all the empty one.
+        # Keys of other types may have the prefix too, especially if the prefix is empty.
         may_add = footprint.stores_any_type or ("json" if definition.on_json else "hash") in call.command.categories
         may_add = may_add or (footprint.writes_other_keys and not definition.covers(b""))
         for database, key in call.places(self._keyspace.databases):
@@ -244,7 +254,7 @@ class Indexer:
         self._by_prefix: dict[bytes, list[Entry]] = {}
         self._job = engine.scheduler.job("indexing")
         self._held = HeldWrites(engine, self._lacks_room, self._relieve)
-        #: Counts the slices of the job, which the indexes get in turn.
+        #: The number of slices that the job has run.  It selects the index that gets the next slice.
         self._slices: int = 0
         #: The time that all requests had taken when the last slice was scheduled.
         self._request_ns: int = -1
@@ -266,7 +276,7 @@ class Indexer:
                 del self._by_prefix[prefix]
 
     def covering(self, key: bytes) -> list[Entry]:
-        """The indexes with a prefix of a key; do not change the list."""
+        """The indexes that have a prefix of this key.  The caller must not change the list."""
         prefixes = self.prefixes.matching(key)
         if len(prefixes) == 1:
             return self._by_prefix[prefixes[0]]
@@ -294,12 +304,12 @@ class Indexer:
             self.note_use(entry)
 
     def _frees_memory(self, entry: Entry, key: bytes) -> bool:
-        """Whether a deleted key passes the many that wait: eviction must see at once what it has gained."""
+        """Whether a key was deleted and should skip a long queue.  Eviction must see at once what it has freed."""
         is_gone = entry.long_document is None and not self.engine.keyspace.databases[0].table.contains(key)
         return is_gone and len(entry.changed_keys) > FEW_KEYS
 
     def keys_changed(self, keys: list[bytes]) -> None:
-        """Index the keys of one command; of many, those that a slice has time for, and the others later."""
+        """Index the keys of one command.  If there are many, index for one slice, and queue the remaining keys."""
         end_ns = self.slice_end_ns() if len(keys) > FEW_KEYS else 0
         for at, key in enumerate(keys):
             if at >= FEW_KEYS and self.engine.time.monotonic_ns() >= end_ns:
@@ -322,7 +332,10 @@ class Indexer:
             self._fill_later()
 
     def _is_no_document(self, entry: Entry, key: bytes) -> bool:
-        """Whether a key is neither in the index nor fit for it, as one that had expired before its deletion."""
+        """Whether a key is not in the index and does not belong there.
+
+        An example is an expired key that is deleted.
+        """
         index = entry.current_index
         if entry.long_document is not None or index.documents.find(key) is not None or key in index.damaged:
             return False
@@ -338,7 +351,7 @@ class Indexer:
             if not entry.deadlines.has_expired(database, key):
                 entry.deadlines.note(database, key)
                 self._note_change(entry)
-            if entry.deadlines.has_expired(database, key):  # also the new time may be past, if a primary is late
+            if entry.deadlines.has_expired(database, key):  # a late primary may send a time that has passed
                 self._index_later(entry, key)
 
     def key_renamed(self, old: bytes, new: bytes) -> None:
@@ -375,17 +388,20 @@ class Indexer:
             self._note_change(entry)
 
     def slots_changed(self, slots: set[int]) -> None:
-        """Slots have become hidden or visible: running queries begin again, with another scope."""
+        """Restart running queries with another scope, because slots have become hidden or visible."""
         for entry in self.entries.values():
             entry.lock.changes += 1
 
     def _disturb(self, entry: Entry, key: bytes) -> None:
-        """Let running queries begin again, unless the key is the copy of another shard's, which none of them sees."""
+        """Restart running queries because a key changes.
+
+        A copy of another shard's key is ignored: no query sees it.
+        """
         if not self.engine.keyspace.databases[0].is_foreign(key):
             entry.lock.changes += 1
 
     def _index_or_log(self, entry: Entry, key: bytes) -> None:
-        """Index a key; a long document only in part."""
+        """Index a key.  A long document gets one slice now, and is finished later."""
         self._begin_to_index(entry, key)
         if entry.long_document is not None:
             entry.is_long_from_scan = False
@@ -430,7 +446,7 @@ class Indexer:
         self.engine.problems.remove(DAMAGED_DOCUMENTS, _name_of(entry))
 
     def _index_later(self, entry: Entry, key: bytes) -> None:
-        """Index a key after a long document, and go on with that one, so that the number of waiting keys is limited."""
+        """Queue a key, and work on the queue for one slice.  That work limits the number of waiting keys."""
         self._queue(entry, key)
         self.catch_up(entry, self.slice_end_ns())
 
@@ -454,7 +470,10 @@ class Indexer:
             return 0  # indexing the key reports it
 
     def _lacks_room(self, keys: list[bytes]) -> bool:
-        """See `HeldWrites`.  A long document that is in the queue already needs no more room."""
+        """Whether an index is too crowded for long documents at these keys, or at any key if the list is empty.
+
+        A long document that is already in the queue needs no more room.
+        """
         if not keys:
             return any(entry.is_crowded() for entry in self.entries.values())
         return any(entry.is_crowded() and key not in entry.long_sizes for key in keys for entry in self.covering(key))
@@ -465,7 +484,7 @@ class Indexer:
                 self.catch_up(entry, end_ns)
 
     def catch_up(self, entry: Entry, end_ns: int) -> None:
-        """One slice for an index that is behind: for its changes, or for its upkeep."""
+        """Give one slice to an index that is behind, either for its changes or for its upkeep."""
         if not entry.needs_upkeep():
             self.index_changes(entry, end_ns)
         elif entry.long_document is not None:
@@ -479,7 +498,7 @@ class Indexer:
             self.index_changes(entry, end_ns)
 
     def index_changes(self, entry: Entry, end_ns: int, is_one: bool = False) -> None:
-        """Go on to index a long document for one slice, and unless `is_one` the keys that have changed since."""
+        """Index the long document and then the queued keys, for one slice.  With `is_one`, stop after one document."""
         monotonic_ns = self.engine.time.monotonic_ns
         while entry.is_behind():
             document = entry.long_document
@@ -498,7 +517,7 @@ class Indexer:
             self._fill_later()
 
     def _begin_next(self, entry: Entry) -> None:
-        """Index the key that has expired, or has waited longest."""
+        """Begin to index a key that has expired, or else the key that has waited longest."""
         if entry.deadlines.has_due:
             # rare: an index drops what has expired
             key = entry.deadlines.take_due()
@@ -512,7 +531,7 @@ class Indexer:
             self._begin_to_index(entry, key)
 
     def _index_key(self, entry: Entry, key: bytes) -> LongDocument | None:
-        """Index a key.  Returns a long document instead of indexing it."""
+        """Index a key.  A long document is not indexed here: its steps are returned."""
         definition = entry.definition
         index = entry.current_index
         database = self.engine.keyspace.databases[0]
@@ -556,7 +575,7 @@ class Indexer:
     # -- saved indexes
 
     def restore_slice(self, entry: Entry, restoring: Steps, end_ns: int) -> None:
-        """Go on to read a saved index for one slice; at its end begin to index the keys that it lacks."""
+        """Continue reading a saved index for one slice.  At the end, begin to index the keys that it lacks."""
         monotonic_ns = self.engine.time.monotonic_ns
         for _ in restoring:
             if monotonic_ns() >= end_ns:
@@ -568,7 +587,7 @@ class Indexer:
 
     def adopt(self, entry: Entry, index: SearchIndex) -> Steps:
         """Replace an empty index by a loaded one, without the documents that differ from their keys."""
-        index.vectors = entry.current_index.vectors  # they may wait for saved graphs
+        index.vectors = entry.current_index.vectors  # these may be waiting for saved graphs
         index.counted_bytes = entry.current_index.counted_bytes
         entry.current_index = index
         entry.stale_number = 0
@@ -588,7 +607,7 @@ class Indexer:
             some = index.documents.following(some[-1].number + 1, last, COMPARED_AT_ONCE)
 
     def _is_unchanged(self, entry: Entry, document: Document, fields: list[Field]) -> bool:
-        """Whether indexing its key would give the same document; if so, add what was not saved."""
+        """Whether indexing its key would give the same document.  If so, add the fields that were not saved."""
         definition = entry.definition
         database = self.engine.keyspace.databases[0]
         key = document.key
@@ -687,7 +706,7 @@ class Indexer:
         self._note_change(entry)
 
     def fill_slice(self, entry: Entry, scan: KeyScan, end_ns: int) -> None:
-        """Go on with the scan of an index for one slice, also for the others that share it."""
+        """Continue the scan of an index for one slice.  The other indexes that share the scan get its keys too."""
         monotonic_ns = self.engine.time.monotonic_ns
         began_ns = monotonic_ns()
         table = self.engine.keyspace.databases[0].table
@@ -701,7 +720,7 @@ class Indexer:
         entry.indexing_ns += monotonic_ns() - began_ns
 
     def _index_scanned(self, key: bytes, scan: KeyScan) -> bool:
-        """Index a key for the indexes of a scan that lack it; returns whether there was one."""
+        """Index a key for each index of this scan that lacks it.  Returns whether any index lacked it."""
         is_indexed = False
         for entry in self.covering(key):
             document = entry.current_index.documents.find(key)
@@ -711,7 +730,7 @@ class Indexer:
         return is_indexed
 
     def _index_existing(self, entry: Entry, key: bytes) -> None:
-        """Index a key of a scan.  It comes before all changes: a query that waits for the scan must find it."""
+        """Index a key from a scan, ahead of all queued changes.  A query that waits for the scan must find the key."""
         if entry.long_document is None:
             entry.is_long_from_scan = True
             self._begin_to_index(entry, key)
@@ -751,7 +770,10 @@ def _shortest_prefixes(definition: Definition) -> list[bytes]:
 
 
 def _digest(definition: Definition, values: list[Value], score: float, language: bytes, payload: bytes | None) -> int:
-    """Changes with all that a document is made of, apart from the options of its fields; 62 bits, a short integer."""
+    """A checksum of all that a document is made of, except the options of its fields.
+
+    It has 62 bits, so that it is a short integer in compiled code.
+    """
     analysis = definition.analysis
     settings = (definition.synonym_digest, analysis.min_stemmed, analysis.min_phonetic, analysis.between_texts)
     parts: list[bytes | memoryview] = [b"%d %d %d %d" % settings]
@@ -760,7 +782,7 @@ def _digest(definition: Definition, values: list[Value], score: float, language:
 
 
 def _spell(value: object, parts: list[bytes | memoryview]) -> None:
-    """Append bytes that no other value has."""
+    """Append an encoding of the value to `parts`.  Different values have different encodings."""
     if isinstance(value, (bytes, memoryview)):
         parts.append(b"$%d:" % len(value))
         parts.append(value)

@@ -36,7 +36,7 @@ class IndexedKeys:
 
 
 class KeyListener(WriteListener):
-    """The engine's follower; registered only while there is an index or a dictionary."""
+    """Passes the engine's writes to the indexes.  It is registered only while there is an index or a dictionary."""
 
     def __init__(self, indexed: IndexedKeys) -> None:
         self._indexed = indexed

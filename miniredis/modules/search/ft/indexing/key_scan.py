@@ -10,7 +10,7 @@ KEYS_AT_ONCE: Final = 32
 
 
 class KeyScan:
-    """Returns each key that exists during the whole scan, some of them twice.  Several indexes may share one."""
+    """A scan that returns each key that exists all the while, some keys twice.  Several indexes may share one scan."""
 
     def __init__(self, keys: int) -> None:
         self._keys = keys
@@ -24,7 +24,10 @@ class KeyScan:
         return self._cursor < 0 and not self._waiting
 
     def refill(self, table: Table) -> list[bytes]:
-        """The next keys, to be removed from the end of the list; there may be none although the scan is not done."""
+        """Return the list of the next keys.  The caller pops them from its end.
+
+        The list may be empty although the scan is not done.
+        """
         if not self._waiting and self._cursor >= 0:
             cursor, self._waiting = table.scan(self._cursor, KEYS_AT_ONCE)
             self._waiting.reverse()
