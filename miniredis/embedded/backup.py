@@ -25,12 +25,15 @@ from miniredis.embedded.control import ask_for_backup
 from miniredis.operating_system import sharing
 
 PAUSE_S: Final = 0.01
-#: How the refusals of BGSAVE begin that end by themselves.
+#: The beginnings of the error replies of BGSAVE that mean: try again later.
 BUSY: Final = ("Background save already in progress", "Another child process is active")
 
 
 def back_up(client: Any, folder: Folder, target: str) -> None:
-    """`client` decodes replies.  Raises `OSError` and the errors of redis-py."""
+    """Write a backup of the folder to `target`.
+
+    `client` must decode replies.  Raises `OSError` and the errors of redis-py.
+    """
     client.ping()  # waits for a server that restarts
     try:
         with new_backup(target):
@@ -42,7 +45,10 @@ def back_up(client: Any, folder: Folder, target: str) -> None:
 
 @contextmanager
 def new_backup(target: str) -> Iterator[None]:
-    """Make the folder of a backup, or demand that it is empty.  After a failure it is as it was.  Raises `OSError`."""
+    """Make the folder of a backup, or check that it is empty.  Raises `OSError`.
+
+    After a failure, the folder is left as it was before.
+    """
     is_new = _demand_unused(target)
     if is_new:
         os.makedirs(os.path.dirname(target), exist_ok=True)
@@ -72,7 +78,7 @@ def _copy_own_snapshot(client: Any, folder: Folder, target: str) -> None:
 
 
 def _demand_unused(target: str) -> bool:
-    """Return whether the folder is missing."""
+    """Raise `FileExistsError` if the folder is not empty.  Returns whether the folder is missing."""
     try:
         names = os.listdir(target)
     except FileNotFoundError:

@@ -23,7 +23,7 @@ def register_scheme() -> None:
 class UnixTransport:
     """A mixin for kombu's transport for Redis."""
 
-    #: kombu then leaves the URL in `hostname`, as it does with `redis+socket://`.
+    #: Tells kombu to leave the URL in `hostname`, as it does with `redis+socket://`.
     can_parse_url = True
 
     def __init__(self, client: Any, **options: Any) -> None:
@@ -58,5 +58,5 @@ def _for_celery(url: str) -> str:
 
 @cache
 def _warn_once(number: str) -> None:
-    """kombu ignores redis-py's `?db=1`.  Translating it would strand the tasks that wait in database 0."""
+    """Warn that kombu ignores redis-py's `?db=1`.  Translating it would strand the tasks that wait in database 0."""
     log_warning(f"Celery's broker ignores ?db={number} and uses database 0; ?virtual_host={number} moves the queue.")

@@ -31,18 +31,20 @@ from miniredis.embedded.tcp_port import TcpPort, close_all, received_port
 
 MAX_MESSAGE_BYTES: Final = 1 << 20
 READ_BYTES: Final = 1 << 16
-#: How a server of any release begins the refusal of keywords that a new server might take.
+#: The beginning of the refusal of keywords that a new server might accept.  It is the same in all releases.
 ALREADY_OPEN: Final = "it is already open"
-#: The variable of the server's environment that has its `Launch`; unlike arguments, others cannot read it.
+#: The environment variable that passes the `Launch` to the server.  Other users could read arguments, but not this
+#: variable.
 LAUNCH_VARIABLE: Final = "MINIREDIS_LAUNCH"
 STEP_DOWN: Final = b"\n"
 #: The first line that a server writes to its standard error if it has got the server's lock.
 LOCKED: Final = b"locked"
 #: The last line that a server writes to its standard error if it has started.
 READY: Final = b"ready"
-#: Begins the lines before it that the application must see: what was not loaded, or was repaired.
+#: The prefix of the lines before READY that the application must see.  They say what was not loaded, or was repaired.
 WARNING: Final = b"warning: "
-#: `db.worker_url` appends this to the password.  A user name would be lost with libraries that take only a password.
+#: The suffix that `db.worker_url` appends to the password.  A user name would not work, because some libraries take
+#: only a password.
 WORKER_SUFFIX: Final = ".use-reserve"
 NO_DIRECTIVES: Final[Directives] = {}
 
@@ -53,8 +55,8 @@ class Launch(NamedTuple):
     directives: Directives
     #: The descriptors of the listening Unix sockets, for clients and for this channel; empty to use loopback ports.
     sockets: list[int]
-    #: Whether the server takes its lock and makes `sockets` itself.  A process of release 0.7 or older has done both,
-    #: and may start this code after an upgrade.  It passes the lock as standard input.
+    #: Whether the server takes its lock and makes `sockets` itself.  A process of release 0.7 or older has done both
+    #: for the server, and passes the lock as standard input.  Such a process may start this code after an upgrade.
     takes_lock: bool = False
     #: The `Sockets.outside` of the process, which its URL names; None to use loopback ports.
     outside: str | None = None
@@ -62,7 +64,7 @@ class Launch(NamedTuple):
     knows_secrets: bool = False
     #: Whether `open` got `override=True`.
     overrides: bool = False
-    #: The keywords for which the previous server has stepped down.  They replace all others.
+    #: The keywords for which the previous server has stepped down.  They override the keywords from all other sources.
     replacing: Directives = NO_DIRECTIVES
     #: The password of an older server that shall be replaced.  Standard input is then a connection to that server.
     older_password: str | None = None
@@ -70,7 +72,7 @@ class Launch(NamedTuple):
 
 class Greeting(NamedTuple):
     directives: Directives = NO_DIRECTIVES
-    #: Needed on a loopback port.
+    #: The secret of the folder's control port.  It is needed only on a loopback port.
     secret: str = ""
     #: Whether the process had the database open before this server started; then it is never refused.
     is_returning: bool = False
@@ -78,19 +80,22 @@ class Greeting(NamedTuple):
     install: str = ""
     #: How long the server shall stay after its last user; None leaves that as it is.
     linger_s: float | None = None
-    #: An empty file, beside which the server shall write a backup before it answers.  This opens nothing.
+    #: The path of an empty file, beside which the server shall write a backup before it answers.  Such a greeting does
+    #: not open the database.
     backup: str = ""
     #: Whether the keywords replace those that other processes gave.
     overrides: bool = False
     #: The `server_id` of the last welcome.  That server has applied the keywords already.
     server_id: str = ""
-    #: Whether the process takes news and a copy of the TCP port; those of release 0.6 and older do not.
+    #: Whether the process accepts further welcomes and a copy of the TCP port.  Processes of release 0.6 and older do
+    #: not.
     takes_news: bool = False
     tcp_port: int = 0
     tcp_secret: str = ""
-    #: Asks for a console with this secret, which lasts as long as the connection.  This opens nothing.
+    #: If set, the greeting asks for a console with this secret.  The console lasts as long as the connection.  Such a
+    #: greeting does not open the database.
     console_secret: str = ""
-    #: 0 for any port.
+    #: The port for that console; 0 for any port.
     console_port: int = 0
     #: Whether the process has handed out `db.worker_url`.
     has_workers: bool = False
@@ -102,18 +107,20 @@ class Welcome(NamedTuple):
     password: str = ""
     #: The loopback port for clients; 0 with a Unix socket.
     port: int = 0
-    #: The keywords with passwords, for the start of the next server: no file has them.
+    #: The keywords that contain passwords.  The process keeps them for the start of the next server, since no file has
+    #: them.
     secrets: Directives = NO_DIRECTIVES
-    #: False without a refusal if the server cannot see that file, or is of release 0.4 or older.
+    #: Whether the server has written the backup that `Greeting.backup` asks for.  It is False, without a refusal, if
+    #: the server cannot see that file or is of release 0.4 or older.
     has_backed_up: bool = False
-    #: What the server's installation lacks; each process logs it.
+    #: A warning about what the server's installation lacks.  Each process logs it.
     warning: str = ""
-    #: Differs for each server; empty for those of release 0.6 and older.
+    #: An ID that differs for each server.  Empty for servers of release 0.6 and older.
     server_id: str = ""
     tcp_port: int = 0
     tcp_secret: str = ""
     console_port: int = 0
-    #: Whether the server knows `db.worker_url`; those of release 0.7 and older do not.
+    #: Whether the server knows `db.worker_url`.  Servers of release 0.7 and older do not.
     knows_workers: bool = False
 
 
@@ -126,7 +133,7 @@ def encode(message: Launch | Greeting | Welcome) -> str:
 
 
 def decode(kind: type[Message], text: str | bytes) -> Message:
-    """Fields of later versions are ignored.  Raises ValueError."""
+    """Parse a message.  Fields of later versions are ignored.  Raises ValueError."""
     fields = json.loads(text)
     if not isinstance(fields, dict):
         raise ValueError("a message is an object")
@@ -152,7 +159,10 @@ def receive(connection: socket.socket, kind: type[Line]) -> Line:
 
 
 def receive_with_port(connection: socket.socket, kind: type[Line]) -> tuple[Line, TcpPort | None]:
-    """As `receive`; the caller closes the port.  If a second welcome has come with the first, the second counts."""
+    """Wait for a message, and return it with the TCP port that it carries, if any.  The caller closes the port.
+
+    If a second welcome has arrived with the first, the second is returned.  Raises `OSError`, as `receive` does.
+    """
     received, descriptors = b"", list[int]()
     try:
         while not received.endswith(b"\n"):
@@ -171,7 +181,7 @@ def receive_with_port(connection: socket.socket, kind: type[Line]) -> tuple[Line
         if isinstance(problem, ValueError | RecursionError):
             raise ConnectionResetError("the connection ended without a message") from problem
         raise
-    # Reports of errors may show the message, which is kept for long.
+    # The secret is removed from the message, which is kept for long and may appear in error reports.
     return message._replace(tcp_secret=""), received_port(message.tcp_port, message.tcp_secret, descriptors)
 
 

@@ -17,7 +17,7 @@ class Claim:
     def __init__(self, keywords: Directives) -> None:
         self.keywords = keywords
         self.connection: socket.socket | None = None
-        #: The number of open handles.
+        #: The number of open handles that share this claim.
         self.uses = 0
 
     def connect(self, connection: socket.socket | None) -> None:
@@ -34,12 +34,12 @@ class Use:
         self.linger_s = linger_s
         self.overrides = overrides
         self.claim: Claim | None = None
-        #: Set without a lock, when its handle is closed or its `open` was interrupted.
+        #: Set when the handle of this use is closed, or its `open` was interrupted.  It is set without a lock.
         self.has_ended = False
 
 
 class Claims:
-    """The caller holds the lock of the membership."""
+    """The claims of one membership.  The caller must hold the lock of the membership."""
 
     def __init__(self) -> None:
         self._claims: list[Claim] = []
@@ -51,7 +51,10 @@ class Claims:
         return use.claim is not None and sum(claim.uses for claim in self._claims) == 1
 
     def add(self, use: Use, connection: socket.socket | None) -> None:
-        """`connection` has given the keywords to the server, if there are any."""
+        """Give a use the claim for its keywords.
+
+        `connection` has sent the keywords to the server, if there are any.
+        """
         claim = next((each for each in self._claims if each.keywords == use.keywords), None)
         if claim is None:
             self._claims.append(claim := Claim(use.keywords))
@@ -60,7 +63,7 @@ class Claims:
         use.claim, claim.uses = claim, claim.uses + 1
 
     def remove(self, use: Use) -> None:
-        """Does nothing for a use without a claim."""
+        """Take a use off its claim.  Does nothing for a use without a claim."""
         if (claim := use.claim) is not None:
             use.claim, claim.uses = None, claim.uses - 1
 
@@ -75,7 +78,10 @@ class Claims:
             claim.connect(None)
 
     def unknown_to_server(self) -> list[Claim]:
-        """The claims whose server has ended.  A server sends a claim no news, so a readable one has ended."""
+        """The claims with keywords that the present server has not got.
+
+        A server sends no news on the connection of a claim, so a readable connection has ended.
+        """
         given = [claim for claim in self._claims if claim.keywords]
         return [claim for claim in given if claim.connection is None or is_readable([claim.connection], 0)]
 

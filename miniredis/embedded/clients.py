@@ -25,12 +25,13 @@ from miniredis.redis_py.connections import QuickAsyncConnection, QuickSocketConn
 from miniredis.redis_py.pools import QuickAsyncPool, QuickPool
 
 PAUSE_S: Final = 0.01
-#: How often a connection is tried while no reason for the missing server is known: for at least half a minute.
+#: The most attempts to connect while no reason for the missing server is known.  They take at least half a minute.
 MAX_ATTEMPTS: Final = 3000
-#: The system lacks an option of the socket, so no server would help.
+#: The error numbers which say that the system lacks a socket option.  Waiting for a server would not help.
 REFUSED_OPTION: Final = (errno.ENOPROTOOPT, errno.EOPNOTSUPP)
-#: Options that only the client takes, not its pool; and those that both need.
+#: The options that only the client takes, not its pool.
 OF_CLIENT: Final = ("single_connection_client",)
+#: The options that both the client and its pool need.
 OF_BOTH: Final = ("event_dispatcher", "credential_provider")
 #: Options that mean nothing for a Unix socket.
 OF_TCP: Final = ("socket_keepalive", "socket_keepalive_options", "socket_type")
@@ -44,7 +45,11 @@ class AsyncConnection(QuickAsyncConnection):
     if redis.VERSION[:2] < (5, 1):
 
         async def can_read_destructive(self) -> bool:
-            """Without hiredis these versions report a closed connection as b"", which their pool takes for False."""
+            """Whether the connection has data or was closed.
+
+            Without hiredis, these versions of redis-py return b"" for a closed connection.  Their pool takes that for
+            False.
+            """
             return await super().can_read_destructive() is not False  # type: ignore[misc]
 
 
@@ -57,7 +62,7 @@ class AsyncUnixConnection(AsyncConnection, redis.asyncio.UnixDomainSocketConnect
 
 
 class UnixConnection(QuickSocketConnection, redis.UnixDomainSocketConnection):
-    """redis-py's cache of replies needs a host and a port of every connection."""
+    """A connection on a Unix socket.  It has a host and a port because redis-py's cache of replies needs both."""
 
     host = "localhost"
     port = 0
@@ -131,7 +136,8 @@ def _pool_options(membership: Membership, pool: type, connection: type, options:
     if "credential_provider" in given:
         settings.pop("password", None)
     if _has_maintenance_notifications(pool):
-        # They are for managed servers that move, and some versions fail with them on a Unix socket.
+        # Maintenance notifications are for managed servers that move.  Some versions of redis-py fail with them on a
+        # Unix socket.
         from redis.maint_notifications import MaintNotificationsConfig
 
         settings["maint_notifications_config"] = MaintNotificationsConfig(enabled=False)
@@ -155,7 +161,7 @@ def _settings(membership: Membership) -> dict[str, Any]:
 
 
 def _raise_if_lasting(handle: Handle, problem: redis.ConnectionError, failures: int) -> None:
-    """Return only if the server is missing and another is expected."""
+    """Raise the connection error, unless the server is missing and another server is expected."""
     membership = handle.membership
     if membership.state is State.CLOSED:
         raise redis.ConnectionError(f"the database {membership.folder.path} is closed") from problem

@@ -18,12 +18,12 @@ from miniredis.operating_system import Feature
 
 #: The pause before a lock or a connection is tried again.
 RETRY_S: Final = 0.005
-#: How often to try to connect to a server that holds its lock: for at least half a minute.
+#: The most attempts to connect to a server that holds its lock.  They take at least half a minute.
 MAX_CONNECTS: Final = 6000
 
 
 def sockets_of(folder: Folder) -> Sockets | None:
-    """None on a system without Unix sockets.  Raises `OSError`."""
+    """The sockets of a folder; None on a system without Unix sockets.  Raises `OSError`."""
     return Sockets(folder) if operating_system.has(Feature.UNIX_SOCKETS) else None
 
 
@@ -50,7 +50,7 @@ def connected(address: str | tuple[str, int]) -> socket.socket:
 
 
 def ask_for_backup(folder: Folder, target: str) -> bool:
-    """Let the folder's server write a backup; False if none can be reached that is able to.  Raises `OSError`."""
+    """Ask the folder's server to write a backup; False if no server that can do so is reachable.  Raises `OSError`."""
     try:
         connection, secret = connect(folder, sockets_of(folder))
     except OSError:

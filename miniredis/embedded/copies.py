@@ -36,9 +36,10 @@ def names_with_data(source: str, directives: Directives) -> Directives:
 
 
 def copy_data(source: str, target: str, directives: Directives, may_refer: bool = True) -> Directives:
-    """Give `target` what a start would load, as after a kill, and return defaults for its server.  Raises `OSError`.
+    """Copy to `target` what a start after a kill would load, and return default directives for its server.
 
-    `may_refer` allows symbolic links, which hold a file only once that server has opened it.
+    `may_refer` allows symbolic links.  A link keeps its file from being lost only once that server has opened it.
+    Raises `OSError`.
     """
     folder = Folder(source)
     remembered = _copy_settings(folder, target)
@@ -52,7 +53,7 @@ def copy_data(source: str, target: str, directives: Directives, may_refer: bool 
         _copy_settings(folder, target)
         operating_system.replace_file(os.path.join(target, names.SNAPSHOT), os.path.join(target, snapshot))
     else:
-        with suppress(OSError):  # without it, a gap in the log is only reported
+        with suppress(OSError):  # without the note, a gap in the log is only reported
             if note := folder.read(SYNCED_NOTE):
                 Folder(target).write(SYNCED_NOTE, note)
         take_moment(folder.disk, source, target, directives, may_refer)
@@ -70,13 +71,16 @@ def has_database(path: str, directives: Directives) -> bool:
 
 
 def _has_backed_up(folder: Folder, target: str) -> bool:
-    with suppress(ConnectionError):  # it has just stopped, and saved
+    with suppress(ConnectionError):  # the server has just stopped, and has saved
         return ask_for_backup(folder, target)
     return False
 
 
 def _copy_settings(source: Folder, target: str) -> Directives:
-    """The server reports a damaged file; that of another user may be out of reach."""
+    """Copy the settings file to `target`, and return its directives; empty if it is damaged or may not be read.
+
+    The server reports a damaged file.  The file of another user may be unreadable.
+    """
     with suppress(PermissionError, DamagedSettings):
         if text := source.read(SETTINGS_FILE):
             Folder(target).write(SETTINGS_FILE, text)

@@ -65,7 +65,7 @@ def open(
     given = directives_of(directives)
     handle = Handle(linger, bool(override))
     try:
-        # This import takes half as long as the start of a server, and the first client needs it.
+        # Importing redis takes half as long as the start of a server, and the first client needs it.
         places.join(handle, name, given, readonly, meanwhile=_import_redis)
         membership = handle.membership
         if membership.welcome.warning:
@@ -140,9 +140,10 @@ class Database:
 
     @property
     def worker_url(self) -> str:
-        """As `tcp_url`, for the workers of a job queue: its clients may use the reserve beyond maxdisk and maxmemory.
+        """A URL like `tcp_url` for the workers of a job queue.  Raises `OpenError`.
 
-        From its first use until the last close, clients of the other URLs stop at the limit.  Raises `OpenError`.
+        Its clients may use the reserve beyond maxdisk and maxmemory.  From its first use until the last close, clients
+        of the other URLs stop at the limit.
         """
         login, _, address = self.tcp_url.rpartition("@")
         self._open_handle().name_workers()
@@ -182,7 +183,7 @@ class Database:
         return client
 
     def async_client(self, **options: Any) -> redis.asyncio.Redis:
-        """As `client`, for asyncio.  The caller closes it, in the event loop that used it."""
+        """A client of redis-py for asyncio; see `client`.  The caller closes it, in the event loop that used it."""
         from miniredis.embedded.clients import new_async_client
 
         client = new_async_client(self._open_handle(), options)
@@ -215,7 +216,7 @@ class Database:
             back_up(client, self._membership.folder, target)
 
     def close(self) -> None:
-        """End this use of the database.  The last one returns when the data is saved and the server has ended.
+        """End this use of the database.  The last close returns when the data is saved and the server has ended.
 
         Raises `OSError` if the data could not be saved; the database is closed all the same.
         """

@@ -16,7 +16,7 @@ from miniredis.embedded.sockets import Sockets
 from miniredis.embedded.threads import warn_later
 from miniredis.operating_system import LockMode, sharing
 
-#: How long the end of a process waits for the server to stop; the server goes on without it.
+#: The longest time that an exiting process waits for the server to stop.  After that, the server goes on alone.
 MAX_EXIT_WAIT_S: Final = 60
 KILLED: Final = (
     "its server was killed, so dump.rdb may be out of date; "
@@ -33,7 +33,7 @@ def await_stop(folder: Folder, most_s: float = float("inf")) -> None:
 
 
 def failed_save(folder: Folder) -> str:
-    """A message if the last server has ended without saving."""
+    """The error message if the last server has ended without saving; otherwise empty."""
     with suppress(OSError):
         cause = folder.failed_save()
         if not cause and folder.was_server_killed() and not folder.has_users():
@@ -44,7 +44,7 @@ def failed_save(folder: Folder) -> str:
 
 
 def report_save(folder: Folder) -> None:
-    """Raises `OSError` if the last server could not save."""
+    """Raise `OSError` if the last server could not save.  Otherwise log its advice about a slow close, if any."""
     if failure := failed_save(folder):
         raise OSError(failure)
     with suppress(OSError):
@@ -59,7 +59,10 @@ def report_save_at_exit(folder: Folder) -> None:
 
 
 def remove_sockets(folder: Folder, sockets: Sockets | None) -> None:
-    """The server does this too, but it may have failed, or have another /tmp."""
+    """Remove the sockets if the folder has no users and no server.
+
+    The server does this too, but it may have failed, or may have another /tmp.
+    """
     with suppress(OSError):
         if sockets is not None and (alone := folder.lock_users(LockMode.EXCLUSIVE)) is not None:
             try:
@@ -70,7 +73,10 @@ def remove_sockets(folder: Folder, sockets: Sockets | None) -> None:
 
 
 def remove_temporary(folder: Folder) -> None:
-    """The server does this too, but it may have been killed, and on Windows its files stay while it runs."""
+    """Delete a temporary folder that has no users.
+
+    The server does this too, but it may have been killed.  On Windows its files also stay while it runs.
+    """
     with suppress(OSError):
         if not os.path.isdir(folder.private) or not folder.has_users():
             folder.delete()

@@ -15,20 +15,24 @@ from miniredis.embedded.launch import ROOT, start_server
 from miniredis.embedded.sockets import Sockets
 from miniredis.embedded.tcp_port import TcpPort
 
-#: How many servers in a row may end without a word, as a killed one does, before a start counts as failed.
+#: The number of servers in a row that may end without a message, as a killed server does, before the start counts as
+#: failed.
 MAX_SILENT_STARTS: Final = 5
-#: How many greetings may be cut off, also by the servers that other processes start.
+#: The most attempts to greet a server.  The servers that other processes start can cut a greeting off too.
 MAX_GREETINGS: Final = 100
-#: Why `:memory:` gets no second server.
+#: The cause in the error for `:memory:` when its server has ended.  Such a database gets no second server.
 DATA_LOST: Final = "its server has ended, and the data with it"
 
 
 class Greeter:
-    """It keeps the connection of the latest greeting until `take` or `hang_up`.  Methods raise `OSError`."""
+    """Greets the server of one folder, and keeps the connection of the latest greeting until `take` or `hang_up`.
+
+    Methods raise `OSError`.
+    """
 
     def __init__(self, folder: Folder) -> None:
         self._folder = folder
-        #: None until the folder exists, and on a system without Unix sockets.
+        #: The sockets of the folder.  None until the folder exists, and on a system without Unix sockets.
         self.sockets: Sockets | None = None
         self._connection: socket.socket | None = None
 
@@ -44,7 +48,11 @@ class Greeter:
         meanwhile: Callable[[], object] | None,
         port: TcpPort | None = None,
     ) -> tuple[Welcome, TcpPort | None]:
-        """`launch` is for a new server; None if there must be none.  Raises `OpenError` if it cannot start."""
+        """Greet the server, and return its welcome and the TCP port that it sends, if any.
+
+        If no server answers, one is started with `launch`; None forbids that.  Raises `OpenError` if no server can
+        start.
+        """
         starts = 0
         for _ in range(MAX_GREETINGS):
             self.hang_up()
@@ -61,7 +69,10 @@ class Greeter:
         raise OpenError(self._folder.path, f"its server ends at the start; see {LOG_FILE}")
 
     def ask_to_step_down(self) -> Welcome | None:
-        """After a refusal, as `channel.py` describes.  None if the server was killed, or is of release 0.7 or older."""
+        """Ask the server to step down after a refusal, as `channel.py` describes, and return its answer.
+
+        Returns None if the server was killed, or is of release 0.7 or older.
+        """
         assert self._connection is not None
         with suppress(ConnectionError):
             self._connection.send(channel.STEP_DOWN)
@@ -79,6 +90,6 @@ class Greeter:
                 connection.shutdown(socket.SHUT_RDWR)
 
     def leave_to_parent(self) -> None:
-        """In a forked child.  Does not raise."""
+        """In a forked child, close the copy of the connection without ending it for the parent.  Does not raise."""
         if (connection := self.take()) is not None:
             connection.close()

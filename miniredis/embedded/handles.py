@@ -26,13 +26,14 @@ PORT_RETRY_S: Final = 0.05
 class Handle:
     """One use of a database.  Call `join`, and later `close`.  After an exception in either, call `abandon`."""
 
-    #: Set by `join`.
+    #: The membership of this process for the folder.  `join` sets it.
     membership: Membership
 
     def __init__(self, linger_s: float | None = None, overrides: bool = False) -> None:
         self._new_use = partial(Use, linger_s=linger_s, overrides=overrides)
         self._use: Use | None = None
-        #: Whether a `close` has come to its end.  One that interrupts another, in a signal handler, also waits.
+        #: Whether a call of `close` has finished.  Until then, a `close` in a signal handler that interrupts another
+        #: `close` also waits.
         self._has_left = False
 
     @property
@@ -68,7 +69,7 @@ class Handle:
             self._has_left = True
 
     def abandon(self) -> None:
-        """Close in the background, unless that is done.  This neither waits nor locks."""
+        """Close in the background, unless the handle is closed already.  This neither waits nor takes a lock."""
         if (use := self._use) is not None:
             use.has_ended = True
             if use.claim is not None:  # a `join` that is under way notices `has_ended` itself
@@ -92,7 +93,10 @@ class Handle:
         raise ConnectionRefusedError(str(membership.failure or "the server cannot be reached"))
 
     def tcp_url(self) -> str:
-        """Open the TCP port, unless a process has.  Only for systems with Unix sockets.  Raises `OpenError`."""
+        """Return the URL of the TCP port, and open the port if no process has done so.
+
+        Only for systems with Unix sockets.  Raises `OpenError`.
+        """
         port = self.membership.served_port() or self._open_port()
         if not port.is_reachable():
             cause = "its port is in the network of another container; db.url works here"
@@ -100,7 +104,7 @@ class Handle:
         return port.url()
 
     def name_workers(self) -> None:
-        """Raises `OpenError`."""
+        """Tell the server that `db.worker_url` is in use, unless this process has done so.  Raises `OpenError`."""
         if not self.membership.has_workers:
             self._run(self.membership.name_workers)
 
@@ -129,7 +133,7 @@ class Exit:
 
     def __init__(self, memberships: dict[str, Membership]) -> None:
         self._memberships = memberships
-        self._module = sys.modules.get(__name__)  # keeps it alive until then
+        self._module = sys.modules.get(__name__)  # keeps this module alive until Python clears it
 
     def __del__(self) -> None:
         if sys.is_finalizing():
@@ -139,7 +143,10 @@ class Exit:
 
 
 def _forget(membership: Membership) -> None:
-    """Called with the membership's lock, so that no other thread removes the same entry."""
+    """Remove a membership from `_memberships`.
+
+    The caller holds its lock, so no other thread removes the same entry.
+    """
     if _memberships.get(membership.folder.path) is membership:
         del _memberships[membership.folder.path]
 
@@ -149,7 +156,8 @@ def _after_fork() -> None:
         membership.after_fork()
 
 
-#: By the folder's path.  This keeps them open when the application has dropped its `Database` and uses only a URL.
+#: The path of a folder -> its membership.  This keeps a database open when the application has dropped its `Database`
+#: and uses only a URL.
 _memberships: Final[dict[str, Membership]] = {}
 _exit: Final = Exit(_memberships)
 sharing.after_fork(_after_fork)

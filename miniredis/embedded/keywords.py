@@ -15,23 +15,24 @@ REFUSED: Final = {
     "cluster-local": "miniredis-cluster starts local clusters",
 }
 
-#: Among the keywords that are kept for the next server: the names of those with passwords, whose values are not stored.
-#: It is no directive, so a server of an older version refuses to start instead of running without the passwords.
+#: An entry among the keywords that are kept for the next server.  It lists the names of the keywords with passwords,
+#: whose values are not stored.  It is not a directive, so a server of an older version refuses to start instead of
+#: running without the passwords.
 WITHHELD: Final = "withheld"
-#: `snapshot=False` is passed on and kept like a directive, but is none.
+#: The name under which `snapshot=False` is passed on and kept.  It is handled like a directive, but is not one.
 NO_SNAPSHOT: Final = "no-snapshot"
-#: The keywords of `open` that are no directives.
+#: The keywords of `open` that are not directives.
 OWN_KEYWORDS: Final = ("path", "readonly", "linger", "snapshot", "override")
 
 
 def opens_port(directives: Directives) -> bool:
-    """Whether others can use the server without its URL."""
+    """Whether the directives let others use the server without its URL."""
     endings = ("port", "unixsocket", "endpoint", "replicaof", "slaveof")
     return any(name.endswith(endings) and lines != [["0"]] for name, lines in directives.items())
 
 
 def directives_of(keywords: Mapping[str, object]) -> Directives:
-    """Keywords that are None are left out.  Raises TypeError for one that cannot be a directive."""
+    """Convert keywords to directives, except those that are None.  Raises TypeError if one cannot be a directive."""
     directives: Directives = {}
     for keyword, value in keywords.items():
         name = keyword.replace("_", "-").lower()

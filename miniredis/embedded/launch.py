@@ -20,7 +20,7 @@ from miniredis.embedded.threads import warn_later
 from miniredis.operating_system.orphans import Orphan
 
 SERVER_MODULE: Final = "miniredis.app.folder_server"
-#: Variables that are meant for the application's interpreter alone.
+#: The environment variables that the server does not get: they are meant only for the application's interpreter.
 NOT_INHERITED: Final = ("PYTHONINSPECT", "PYTHONWARNINGS", "PYTHONDEVMODE", "PYTHONTRACEMALLOC", "PYTHONVERBOSE")
 #: The folder that has the package, even if the application changes its current folder or `sys.path` later.
 ROOT: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -32,10 +32,10 @@ def start_server(
     meanwhile: Callable[[], object] | None = None,
     older: socket.socket | None = None,
 ) -> bool:
-    """Wait until a new server is ready, was killed, or has found another.  Return whether it got the server's lock.
+    """Start a server, and wait until it is ready, was killed, or has found another server.
 
-    `meanwhile` is called while it starts.  `older` is a connection to a server that it shall replace.
-    Raises `OSError`, and `OpenError` if it reports a failure.
+    Returns whether it got the server's lock.  `meanwhile` is called while it starts.  `older` is a connection to a
+    server that it shall replace.  Raises `OSError`, and `OpenError` if the server reports a failure.
     """
     arguments = [_interpreter(folder), "-P", "-m", SERVER_MODULE, folder.path]
     lines: list[bytes] = []
@@ -76,7 +76,7 @@ def _environment(launched: channel.Launch) -> dict[str, str]:
 
 
 def _module_path() -> list[str]:
-    """The server must find this copy of miniredis, and the application's modules for `loadmodule`.
+    """The server's module path.  It must have this copy of miniredis, and the application's modules for `loadmodule`.
 
     The application's own folders come last: its `queue.py` or `attr.py` must not replace a module of the server.
     """

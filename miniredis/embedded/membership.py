@@ -48,9 +48,9 @@ class State(Enum):
     #: Only in this state are the users' lock and the connection taken or given up.
     CONNECTING = auto()
     SERVED = auto()
-    #: No server could start.  That is tried again.
+    #: No server could start.  The start is tried again.
     FAILED = auto()
-    #: It has given up the users' lock, so that the server can tell whether it is the only user.
+    #: This process has given up the users' lock, so that the server can tell whether it is the only user.
     ASIDE = auto()
     #: There will never be a server again, but handles are still open.
     LOST = auto()
@@ -69,9 +69,10 @@ NEXT_STATES: Final = {
 
 
 class Membership:
-    """Attributes can be read without the lock.  Changes can wait, so they run as steps of `threads.py`.
+    """The state of one folder in this process.
 
-    `on_end` is called once it takes no further uses.
+    Attributes can be read without the lock.  Changes can wait, so they run as steps of `threads.py`.  `on_end` is
+    called once the membership takes no further uses.
     """
 
     def __init__(self, folder: Folder, purpose: Purpose, on_end: Callable[[Membership], None]) -> None:
@@ -148,7 +149,7 @@ class Membership:
         state_before = self._change(partial(self._leave, use))
         if self.state is State.CLOSED:
             if self._watcher is not None:
-                self._watcher.join()  # the connection lasts until then
+                self._watcher.join()  # the connection lasts until the watcher has ended
             departure.await_stop(self.folder)
         if state_before is None:
             return
@@ -165,7 +166,7 @@ class Membership:
             self._watcher.wake()
 
     def tend(self) -> None:
-        """Do what is due: end abandoned uses, and greet or start the next server."""
+        """Do the work that is due: end abandoned uses, and greet or start the next server."""
         while self._abandoned:
             try:
                 self.leave(self._abandoned.popleft())
@@ -182,7 +183,10 @@ class Membership:
         self._change(lambda: None)
 
     def open_port(self) -> TcpPort | None:
-        """Open the TCP port; None if another process has it and has not given it to the server.  Raises `OpenError`."""
+        """Open the TCP port.  Raises `OpenError`.
+
+        Returns None if another process has the port and has not given it to the server.
+        """
         return self._change(self._open_port)
 
     def name_workers(self) -> None:
@@ -190,7 +194,10 @@ class Membership:
         self._change(self._name_workers)
 
     def leave_at_exit(self) -> None:
-        """As the last `leave`, when Python has frozen all other threads.  One of them may hold the lock."""
+        """Leave the folder at the exit of the process, in place of the last `leave`.
+
+        This takes no lock: Python has frozen all other threads, and one of them may hold the lock.
+        """
         if self._connection is not None and self._users_lock.is_in_folder():
             self._users_lock.release()
             self._disconnect()
@@ -301,13 +308,14 @@ class Membership:
         return True
 
     def _leave(self, use: Use) -> State | None:
-        """If this is the last use, return the state in which it has ended."""
+        """End a use.  If it was the last use, return the state in which it has ended; otherwise None."""
         if not self._claims.is_last(use):
             self._claims.remove(use)
             return None
         self._check_folder()
         with suppress(OSError):
-            # The watcher had no time for this if the kill came just before the close.  The next server saves the data.
+            # Start a server that saves the data.  The watcher had no time to do so if the kill came just before the
+            # close.
             if self.purpose is Purpose.STORAGE and self.failure is None and self.folder.was_server_killed():
                 self._close_port()  # a server of any release can save
                 self._reconnect()
@@ -369,7 +377,10 @@ class Membership:
     # -- the server
 
     def _give_keywords(self, use: Use, meanwhile: Callable[[], object] | None) -> None:
-        """Leaves the connection with the greeter.  Raises `OpenError` and `OSError`."""
+        """Send the keywords of a use to the server.  Raises `OpenError` and `OSError`.
+
+        The connection stays with the greeter, from which the caller takes it.
+        """
         greeting = Greeting(use.keywords, linger_s=use.linger_s, overrides=use.overrides)
         welcome = self._greeter.greet(greeting, self._launch(use), meanwhile)[0]
         if use.overrides and welcome.refusal.startswith(ALREADY_OPEN):
@@ -397,7 +408,10 @@ class Membership:
         self._demand(welcome or Welcome())
 
     def _reconnect(self, meanwhile: Callable[[], object] | None = None) -> None:
-        """Greet the server again, or the next one.  `failure` has the outcome, and an earlier one stays until then."""
+        """Greet the server again, or the next server.
+
+        `failure` has the outcome afterwards.  An earlier failure stays there until the outcome is known.
+        """
         if self.state is State.SERVED:
             self._become(State.CONNECTING)
         try:
@@ -425,7 +439,7 @@ class Membership:
         self._become(State.FAILED, failure)
 
     def _turn_away(self) -> None:
-        """Clients of the TCP port would wait for ever."""
+        """If no server could start, close the connections that wait at the TCP port.  They would wait for ever."""
         if self.state is State.FAILED and (port := self.served_port()):
             port.turn_away()
 
@@ -444,12 +458,15 @@ class Membership:
             elif self._tcp_port is None or self.welcome.tcp_port:
                 if not self._claims.unknown_to_server():
                     return
-            elif not self.welcome.server_id:  # else it does not know yet of the port that the server before it had sent
+            elif not self.welcome.server_id:  # a newer server just does not know yet of the previous server's port
                 self._replace_older_server("db.tcp_url")
         raise OpenError(self.folder.path, f"its servers keep ending; see {LOG_FILE}")
 
     def _follow(self, welcome: Welcome, port: TcpPort | None) -> None:
-        """Watch the new connection.  The old one ends only now, so the server never takes the process for gone."""
+        """Watch the new connection.
+
+        The old one is closed only now, so the server never thinks the process has left.
+        """
         self._demand(welcome)
         self._become(State.CONNECTING)
         if port is None and welcome.server_id != self.welcome.server_id:
@@ -462,7 +479,7 @@ class Membership:
         self._set_connection(self._greeter.take())
 
     def _unread_port(self) -> TcpPort | None:
-        """The port that the ended server has sent, which may be the last copy."""
+        """Read the TCP port that the ended server has sent, if any.  It may be the last copy of the port."""
         with suppress(OSError):
             while self._connection is not None and is_readable([self._connection], 0):
                 if port := channel.receive_with_port(self._connection, Welcome)[1]:
@@ -476,7 +493,7 @@ class Membership:
             warn_later(f"{self.folder.path}: {needed} needs a newer server, so the running one was replaced.")
 
     def _launch(self, use: Use | None = None, is_restart: bool = False) -> Launch | None:
-        """What the next server gets; None if there must be none.  `use` has no claim yet."""
+        """The `Launch` for the next server; None if no server may start.  `use` is a use that has no claim yet."""
         if self._was_served and self.purpose is Purpose.MEMORY:  # an empty database would hide the loss
             return None
         given = {} if use is None else use.keywords

@@ -21,21 +21,25 @@ MEMORY: Final = ":memory:"
 TEMPORARY: Final = re.compile(r"miniredis-\w{8}")
 #: A temporary folder that has had no server for this long was left by a killed process.
 ABANDONED_S: Final = 86400
-#: Attempts to start a reader on links, which fail if a writer deletes a file.  The next attempt uses copies.
+#: The number of attempts to start a reader on links.  Such an attempt fails if a writer deletes a file.  The next
+#: attempt uses copies.
 STARTS_WITH_LINKS: Final = 3
-#: One letter would be a drive of Windows.
+#: Matches the start of a URL.  The scheme needs two characters, since one letter would be a drive of Windows.
 URL: Final = re.compile(r"[a-z][a-z0-9+.-]+://", re.IGNORECASE)
 
 
 def name_of(path: str | os.PathLike[str]) -> str:
-    """`MEMORY`, or an absolute path without links.  A folder that exists is always meant.  Raises `OpenError`."""
+    """The name of a database: `MEMORY`, or an absolute path without links.  Raises `OpenError`.
+
+    If a folder exists at `path`, the path always means that folder.
+    """
     given = os.fsdecode(path)
     if not given:
         raise OpenError("''", "the path is empty")
     if not os.path.isdir(given):
         if given == MEMORY:
             return MEMORY
-        if url := URL.match(given):  # the rest may have a password
+        if url := URL.match(given):  # the rest of the URL may have a password
             raise OpenError(f"{url[0]}...", "it is a URL, not a folder; redis.from_url connects to a server")
         given = os.path.expanduser(given)
     try:
@@ -63,7 +67,7 @@ def join(
 def _join_temporary(
     handle: Handle, name: str, directives: Directives, meanwhile: Callable[[], object] | None, starts: int = 0
 ) -> None:
-    # Imported here: most programs need neither, and they take milliseconds.
+    # Imported here: most programs do not need these modules, and importing them takes milliseconds.
     from tempfile import mkdtemp
 
     from miniredis.data_folder.copying import has_broken_link
@@ -91,7 +95,7 @@ def _join_temporary(
         if isinstance(problem, OpenError):
             raise OpenError(name, problem.cause.replace(folder.path, name)) from None
         raise
-    _delete_abandoned(folder.path)  # a server that had just been killed may still have held its lock before
+    _delete_abandoned(folder.path)  # again: a killed server may still have held its lock the first time
 
 
 def _delete_abandoned(own: str) -> None:

@@ -27,27 +27,28 @@ from miniredis.operating_system import sharing
 
 CLIENTS: Final = "redis.sock"
 CONTROL: Final = "control.sock"
-#: In the order in which they are made: who finds the second can rely on the first.
+#: The names of the sockets, in the order in which they are made.  A process that finds the second can rely on the
+#: first.
 NAMES: Final = (CLIENTS, CONTROL)
-#: Outside: a link to `.miniredis`, which gives the inner sockets a short path.
+#: The name of a link in the outside folder.  It leads to `.miniredis`, and gives the inner sockets a short path.
 SHORTCUT: Final = "inside"
-#: Inside: the file to which the link for knocks leads.
+#: The name of the file inside, to which the link for knocks leads.
 NOTE: Final = "sockets.txt"
-#: Inside: a file that keeps the sockets there.
+#: The name of a file inside.  While it exists, the sockets are always inside.
 ALWAYS_INSIDE: Final = "sockets-inside"
-#: Paths that every library takes from a URL unchanged, and that leave room for the names above in the 104 bytes of a
-#: socket's address on macOS.
+#: Matches the paths that every library takes from a URL unchanged.  They also leave room for the names above in the 104
+#: bytes of a socket's address on macOS.
 PLAIN_PATH: Final = re.compile(r"/[\w./-]{1,82}", re.ASCII)
-#: Release 0.3 reached any other `.miniredis` through a link.
+#: Matches the paths of `.miniredis` that release 0.3 used directly.  It reached any other path through a link.
 PLAIN_IN_0_3: Final = re.compile(r"[\w./-]{1,90}", re.ASCII)
 
 
 class Sockets:
-    """The folder must exist.  Methods raise `OSError` unless they say otherwise."""
+    """The sockets of one folder, which must exist.  Methods raise `OSError` unless they say otherwise."""
 
     def __init__(self, folder: Folder, outside: str | None = None) -> None:
         self._folder = folder
-        #: Empty if no temporary folder can be written.
+        #: The path of the outside folder; empty if no temporary folder can be written.
         self.outside = _make_outside(folder) if outside is None else outside
 
     def path(self, name: str) -> str:
@@ -55,13 +56,16 @@ class Sockets:
         return os.path.join(self.outside or self._folder.private, name)
 
     def are_inside(self) -> bool:
-        """Does not raise."""
+        """Whether the sockets are in `.miniredis`.  Does not raise."""
         with suppress(OSError):
             return stat.S_ISSOCK(os.lstat(self._folder.file(CONTROL)).st_mode)
         return False
 
     def are_there(self) -> bool:
-        """False if somebody has cleaned up the temporary folder.  Does not raise."""
+        """Whether both sockets exist.
+
+        They are gone if somebody has cleaned up the temporary folder.  Does not raise.
+        """
         return all(os.path.exists(self.path(name)) for name in NAMES)
 
     # -- for the holder of the server's lock
@@ -95,19 +99,22 @@ class Sockets:
         return made
 
     def await_knocks(self) -> None:
-        """Put the link in place, unless the sockets are inside."""
+        """Make the link for knocks, unless the sockets are inside."""
         if not self.are_inside():
             self._folder.write(NOTE, f"The sockets are in {self.outside}\n")
             self._folder.remove(CONTROL)
             os.symlink(NOTE, self._folder.file(CONTROL))
 
     def has_knocked(self) -> bool:
-        """Whether the link was followed since the last call, but not to read the note, as a copy does."""
+        """Whether a process has knocked since the last call.
+
+        A knock follows the link without reading the note.  A tool that copies the folder reads the note too.
+        """
         is_followed, is_read = (_was_accessed(self._folder.file(name)) for name in (CONTROL, NOTE))
         return is_followed and not is_read
 
     def remove(self, inside: bool = True) -> None:
-        """Remove as much as possible.  Does not raise."""
+        """Remove the sockets and their links and notes, as far as possible.  Does not raise."""
         paths = [self._folder.file(name) for name in (*NAMES, NOTE)] if inside else []
         paths += [self.path(name) for name in (*NAMES, SHORTCUT)] if self.outside else []
         if inside and os.path.exists(self._folder.file(ALWAYS_INSIDE)):
@@ -121,7 +128,10 @@ class Sockets:
     # -- for any process
 
     def keep_urls_of_0_3(self) -> None:
-        """Mark a folder that only release 0.3 has served: later ones leave their format, or other notes."""
+        """Keep the sockets inside if only release 0.3 has served the folder.
+
+        Later releases leave the file with their format, or other notes.
+        """
         names = set(os.listdir(self._folder.private))
         is_old = "server.lock" in names and not names & {FORMAT_FILE, SYNCED_NOTE, NOTE, ALWAYS_INSIDE, "serving"}
         has_log = os.path.isdir(os.path.join(self._folder.path, "appendonlydir"))
@@ -137,7 +147,10 @@ class Sockets:
         return os.path.join(sharing.folders_for_sockets()[0], name)
 
     def knock(self) -> None:
-        """For a process that cannot connect.  Not all file systems note an access by themselves.  Does not raise."""
+        """Knock, for a process that cannot connect.  Does not raise.
+
+        This sets the access time of the link, since not all file systems do that by themselves.
+        """
         with suppress(OSError):
             os.utime(self._folder.file(CONTROL), follow_symlinks=False)
         with suppress(OSError):
@@ -151,7 +164,7 @@ class Sockets:
                 self._link(name, self._folder.file(name))
 
     def renew(self) -> None:
-        """Systems delete temporary files that look unused."""
+        """Mark the sockets as used, because systems delete temporary files that look unused."""
         self.lead_inside()
         for name in NAMES:
             with suppress(FileNotFoundError):
@@ -168,7 +181,11 @@ class Sockets:
 
 
 def _make_outside(folder: Folder) -> str:
-    """With the inode in its name, a folder that replaces another does not share the sockets of that one's server."""
+    """Make the outside folder, and return its path; empty if no temporary folder can be written.
+
+    The name contains the inode of `.miniredis`.  So a database that replaces another at the same path does not share
+    the sockets of the old server.
+    """
     status = os.stat(folder.private)
     name = f"{status.st_dev:x}-{status.st_ino:x}-{crc32(os.fsencode(folder.path)):08x}"
     for base in sharing.folders_for_sockets():
@@ -192,7 +209,7 @@ def _unlink(path: str) -> None:
 
 
 def _was_accessed(path: str) -> bool:
-    """Sets the access time back, so that the system notes the next access."""
+    """Whether the file was accessed since the last call.  Resets the access time, so that the system notes the next."""
     status = os.lstat(path)
     if status.st_atime_ns:
         os.utime(path, ns=(0, status.st_mtime_ns), follow_symlinks=False)

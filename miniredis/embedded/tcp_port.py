@@ -22,7 +22,8 @@ from miniredis.data_folder.folder import Folder
 from miniredis.operating_system import LockMode, sharing
 
 LOOPBACK: Final = "127.0.0.1"
-#: Below the ports that systems give to outgoing connections, so that a port is still free at the next start.
+#: The ports to choose from.  They are below the ports that systems give to outgoing connections, so that a port is
+#: still free at the next start.
 LOOPBACK_PORTS: Final = range(20_000, 32_768)
 PORT_ATTEMPTS: Final = 100
 SECRET_BYTES: Final = 24
@@ -31,7 +32,10 @@ URL_FILE: Final = "tcp.json"
 
 
 class TcpPort(NamedTuple):
-    """The copy of one process.  It has plain descriptors: a socket object could change the mode of all copies."""
+    """One process's copy of the TCP port.
+
+    It holds plain descriptors, because a socket object could change the blocking mode of all copies.
+    """
 
     number: int
     secret: str
@@ -51,7 +55,7 @@ class TcpPort(NamedTuple):
         return listening
 
     def is_reachable(self) -> bool:
-        """False in a container with a network of its own, where the number of the port is free."""
+        """Whether this process can reach the port.  In a container with a network of its own, it cannot."""
         with suppress(OSError), socket.socket() as probe:
             probe.bind((LOOPBACK, self.number))
             return False
@@ -67,7 +71,7 @@ class TcpPort(NamedTuple):
         close_all(self.descriptors())
 
     def __repr__(self) -> str:
-        """Without the secret, since tracebacks may show local variables."""
+        """Leave out the secret, since tracebacks may show local variables."""
         return f"<TcpPort {self.number}>"
 
 
@@ -93,7 +97,10 @@ def open_port(folder: Folder) -> TcpPort | None:
 
 
 def received_port(number: int, secret: str, descriptors: Sequence[int]) -> TcpPort | None:
-    """The port in a message.  The system drops descriptors if the receiver has reached its limit."""
+    """The port that a message carries; None if it has none, or its descriptors are missing.
+
+    The system drops descriptors if the receiver has reached its limit of open files.
+    """
     if number and secret and len(descriptors) == 2:
         return TcpPort(number, secret, *descriptors)
     close_all(descriptors)
@@ -106,7 +113,10 @@ def close_all(descriptors: Sequence[int]) -> None:
 
 
 def _last_url(folder: Folder) -> tuple[int, str]:
-    """The secret is empty if the file is missing or damaged, or was copied from another folder."""
+    """The port and the secret of the folder's last URL.
+
+    The secret is empty if the file is missing or damaged, or was copied from another folder.
+    """
     with suppress(ValueError, TypeError, AttributeError):
         path, number, secret = json.loads(folder.read(URL_FILE))
         if path == folder.path and number in LOOPBACK_PORTS and len(secret) == 2 * SECRET_BYTES and secret.isalnum():

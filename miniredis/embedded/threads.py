@@ -20,7 +20,8 @@ from miniredis.embedded import uwsgi_host
 
 T = TypeVar("T")
 
-#: A signal that comes just before a wait does not end it, and on Windows none does.
+#: The interval at which a waiting thread checks for signals.  A signal that comes just before a wait does not end the
+#: wait, and on Windows no signal does.
 SIGNAL_CHECK_S: Final = 0.05
 #: The first and the longest pause of a thread that waits for a `StepLock`.
 FIRST_PAUSE_S: Final = 0.0005
@@ -67,7 +68,7 @@ def start(work: Callable[[], object]) -> threading.Thread | None:
 
 
 def run_shielded(step: Callable[[], T]) -> T:
-    """Return or raise what the step does.  If a signal interrupts this call, the step goes on."""
+    """Run a step in its own thread, and return its result or raise its error.  After a signal, the step goes on."""
     results: list[T] = []
     problems: list[BaseException] = []
 
@@ -95,7 +96,10 @@ def run_here(step: Callable[[], T]) -> T:
 
 
 def is_within_step() -> bool:
-    """A destructor or a signal handler can run there.  It must not wait for another step."""
+    """Whether this thread is running a step.
+
+    A destructor or a signal handler can run within a step.  It must not wait for another step.
+    """
     return (os.getpid(), threading.get_ident()) in _running
 
 
@@ -120,6 +124,6 @@ def log_warnings() -> None:
 
 
 def log_warning(text: str) -> None:
-    import logging  # rarely needed, and it takes milliseconds
+    import logging  # imported here: it is rarely needed, and takes milliseconds
 
     logging.getLogger("miniredis").warning("%s", text)

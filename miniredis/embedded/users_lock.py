@@ -11,12 +11,12 @@ from miniredis.embedded.control import RETRY_S
 from miniredis.embedded.sockets import CLIENTS, CONTROL
 from miniredis.operating_system import LockMode, sharing
 
-#: How often a new folder is made again after another process, whose own start has failed, has removed it.
+#: The most attempts to make a new folder.  Another process removes the folder if its own start has failed.
 MAX_CREATIONS: Final = 6
 
 
 class UsersLock:
-    """Methods raise `OSError`."""
+    """This process's share of the users' lock of one folder.  Methods raise `OSError`."""
 
     def __init__(self, folder: Folder) -> None:
         self._folder = folder
@@ -26,7 +26,10 @@ class UsersLock:
         return self._descriptor is not None
 
     def is_in_folder(self) -> bool:
-        """False if the folder was deleted, moved or replaced since it was locked.  Does not raise."""
+        """Whether the lock is held and still belongs to the folder.  Does not raise.
+
+        It no longer does if the folder was deleted, moved or replaced since it was locked.
+        """
         return self._descriptor is not None and self._folder.is_users_lock(self._descriptor)
 
     def enter(self, creates: bool) -> None:
@@ -44,7 +47,7 @@ class UsersLock:
                 return
 
     def acquire(self, is_new: bool = False) -> None:
-        """Waits while a server stops."""
+        """Take the lock, unless it is held already.  Waits while a server stops."""
         while self._descriptor is None:
             if is_new:
                 self._remove_leftovers()
@@ -53,7 +56,7 @@ class UsersLock:
                 time.sleep(RETRY_S)
 
     def release(self) -> None:
-        """A forked child that shares the descriptor stays a user."""
+        """Give up the lock.  A forked child that shares the descriptor stays a user."""
         descriptor, self._descriptor = self._descriptor, None
         if descriptor is not None:
             os.close(descriptor)

@@ -12,14 +12,14 @@ from typing import Final
 from miniredis.embedded import threads
 from miniredis.embedded.channel import READ_BYTES, is_readable
 
-#: The pauses while there is no connection, because restarts fail; the last one repeats.
+#: The pauses between attempts while there is no connection because restarts fail.  The last pause repeats.
 BACKOFF_S: Final = (0.1, 0.5, 1.0, 2.0, 5.0)
 #: The longest sleep.  The sockets must be marked as used from time to time.
 RENEW_S: Final = 3600
 
 
 class Watcher:
-    """Calls `on_wake` in its thread after each sleep.  It belongs to one process, and takes no lock."""
+    """A thread that calls `on_wake` after each sleep.  It belongs to one process, and takes no lock."""
 
     def __init__(self, on_wake: Callable[[], object], connection: socket.socket | None) -> None:
         self._on_wake = on_wake
@@ -27,7 +27,7 @@ class Watcher:
         self._pid = os.getpid()
         self._is_stopped = False
         self._thread: threading.Thread | None = None
-        #: A byte that is sent to the first socket makes the second readable, which ends the sleep.
+        #: A pair of sockets that ends the sleep: a byte that is sent to `_bell` makes `_alarm` readable.
         self._bell, self._alarm = socket.socketpair()
         self._bell.setblocking(False)  # noqa: FBT003
 
@@ -37,22 +37,28 @@ class Watcher:
             self.close()
 
     def is_running(self) -> bool:
-        """After a fork in C, Python believes that the threads of the parent still run."""
+        """Whether the thread runs in this process.
+
+        The process ID is compared because, after a fork in C, Python believes that the parent's threads still run.
+        """
         return self._pid == os.getpid() and self._thread is not None and self._thread.is_alive()
 
     def watch(self, connection: socket.socket | None) -> None:
-        """Sleep on this connection from now on.  A closed one does not end until the thread has stopped polling it."""
+        """Sleep on this connection from now on.
+
+        This wakes the thread, because a closed connection does not end while the thread still polls it.
+        """
         if connection is not self._connection:
             self._connection = connection
             self.wake()
 
     def wake(self) -> None:
         if self._pid == os.getpid():
-            with suppress(OSError):  # it has ended, or has many wake-ups to read
+            with suppress(OSError):  # the watcher has ended, or has many wake-ups to read
                 self._bell.send(b"x")
 
     def stop(self) -> None:
-        """Does not wait."""
+        """Tell the thread to end, without waiting for it."""
         self._is_stopped = True
         self.wake()
 
@@ -62,7 +68,7 @@ class Watcher:
             self._thread.join()
 
     def close(self) -> None:
-        """For a watcher without a thread, such as the copy that a forked child has."""
+        """Close the pair of sockets.  Call this for a watcher without a thread, such as the copy in a forked child."""
         self._bell.close()
         self._alarm.close()
 
