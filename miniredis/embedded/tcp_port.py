@@ -55,7 +55,10 @@ class TcpPort(NamedTuple):
         return listening
 
     def is_reachable(self) -> bool:
-        """Whether this process can reach the port.  In a container with a network of its own, it cannot."""
+        """Whether this process can reach the port.
+
+        In a container with a network of its own it cannot.  The port number is free there, so binding it succeeds.
+        """
         with suppress(OSError), socket.socket() as probe:
             probe.bind((LOOPBACK, self.number))
             return False

@@ -37,7 +37,7 @@ MAX_PAGE_BYTES: Final = 1 << 19
 CACHE_PART: Final = 4
 #: The size of the page cache without hot-memory.
 UNLIMITED_CACHE_BYTES: Final = 16 << 20
-#: Writers never wait for a checkpoint while fewer bytes than this are unsaved.
+#: The least bytes of changed keys that make writers wait, however low `unsaved_limit` is.
 MIN_UNSAVED_BYTES: int = 1 << 20
 
 

@@ -295,7 +295,8 @@ class Checkpoints:
     def _is_pressed(self) -> bool:
         """Whether changed values must go to disk.
 
-        Also true after a failure, so that a retry ends it with its cause.
+        This is also true after a failure.  The write is then tried again, so that the failure ends when its cause is
+        gone.
         """
         return not self.is_passive and (self.room.needs_checkpoint() or bool(self.failure))
 
