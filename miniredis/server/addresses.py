@@ -1,22 +1,32 @@
 """The addresses of clients.  This module is compiled.
 
 An address is an object of Twisted, or the tuple that the module `socket` has for an IP address.  The hub keeps the
-tuple until somebody asks for the object, which takes as long to create as a command takes to run.
+tuple, which is quicker to read.
 """
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Final
 
 from twisted.internet.address import IPv4Address, IPv6Address, UNIXAddress
 
 from miniredis.dispatch.clients.connection import ClientConnection
 
+_IPV4: Final[Any] = IPv4Address
+_NEW: Final[Any] = _IPV4.__new__
+
 
 def twisted_address(address: Any) -> Any:
     if type(address) is not tuple:
         return address
-    return IPv6Address("TCP", *address) if len(address) == 4 else IPv4Address("TCP", *address)
+    if len(address) == 4:
+        return IPv6Address("TCP", *address)
+    # Each client needs one, and the constructor takes as long to validate "TCP" as a command takes to run.
+    made = _NEW(_IPV4)
+    made.type = "TCP"
+    made.host = address[0]
+    made.port = address[1]
+    return made
 
 
 def host_of(address: Any) -> Any:

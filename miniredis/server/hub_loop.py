@@ -245,6 +245,3 @@ class HubConnection(TurnTaker):
 
     def send_small(self, data: bytes) -> None:
         """As `send_pieces`, for one piece that a single call can send."""
-
-    def close_after_output(self) -> None:
-        """Close the connection when the kernel has all output."""

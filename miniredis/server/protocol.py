@@ -23,6 +23,7 @@ from miniredis.dispatch.acl.protected_mode import refusal_by_address
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.private_names import unsent_bytes
+from miniredis.server.accept_loop import open_hub_session
 from miniredis.server.addresses import set_addresses
 from miniredis.server.hub import HubReader
 from miniredis.server.interfaces import IDirectSessions
@@ -64,7 +65,11 @@ class SessionProtocol(Protocol):
     # -- called by the transport
 
     def connectionMade(self) -> None:
-        factory, transport, below = self.factory, self.transport, self._lowest_transport()
+        transport = self.transport
+        if type(transport) is HubTransport:
+            open_hub_session(self, transport, getattr(self.dataReceived, "__func__", None) is _PASS_ON)
+            return
+        factory, below = self.factory, self._lowest_transport()
         peer, turns = transport.getPeer(), below.hub if isinstance(below, HubTransport) else factory.turns
         connection = open_session(self, turns, peer, transport.getHost())
         if connection is None:
@@ -72,7 +77,7 @@ class SessionProtocol(Protocol):
         connection.is_tls = getattr(transport, "is_tls", False)
         self._first_peer = None if below is transport else peer
         if isinstance(below, HubTransport):
-            below.attach(connection, below is transport and getattr(self.dataReceived, "__func__", None) is _PASS_ON)
+            below.attach(connection, may_bypass=False)
         elif not connection.is_unix and getattr(below, "socket", None):
             with suppress(OSError):  # the peer has already disconnected
                 operating_system.tune_client_socket(below.socket, factory.keepalive_s())
@@ -158,6 +163,8 @@ class SessionProtocol(Protocol):
             return
         self.transport.unregisterProducer()  # otherwise TLS would wait for more data and not close
         self.transport.loseConnection()
+        if type(self.transport) is HubTransport:
+            return
         below = self._lowest_transport()
         if below is not self.transport:
             below.loseConnection()  # TLS would wait for the client's notice
@@ -183,12 +190,6 @@ class SessionProtocol(Protocol):
 
 #: The hub saves the call of this method, unless a subclass or a wrapper wants to see the input.
 _PASS_ON: Final = SessionProtocol.dataReceived
-#: The hub saves the calls of these, unless one of them was replaced; accept_loop.py must follow a change of theirs.
-PLAIN_BUILD_PROTOCOL: Final[object] = ServerFactory.buildProtocol
-PLAIN_METHODS: Final[list[tuple[str, object]]] = [
-    (name, getattr(SessionProtocol, name))
-    for name in ("makeConnection", "connectionMade", "dataReceived", "readConnectionLost", "close_transport")
-]
 
 
 def _admit_all(host: str) -> bytes:

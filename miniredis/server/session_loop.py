@@ -51,8 +51,6 @@ class SessionConnection(TurnTaker):
         transport: object = protocol.transport
         #: The hub's transport is called without the interpreter, and takes any amount of output without copying it.
         self._direct: HubConnection | None = transport if isinstance(transport, HubConnection) else None
-        #: Whether the protocol's methods need not be called to end the connection; see accept_loop.py.
-        self.is_plain = False
         #: Output that waits for room in any other transport.
         self._queue: OutputQueue | None = None
         #: Whether the transport has asked for a pause in the output.
@@ -283,10 +281,7 @@ class SessionConnection(TurnTaker):
     def _close_transport(self) -> None:
         if not self._is_closing:
             self._is_closing = True
-            if self.is_plain and self._direct is not None:
-                self._direct.close_after_output()
-            else:
-                self.protocol.close_transport(abort=False)
+            self.protocol.close_transport(abort=False)
 
     def _end_session(self) -> None:
         self.is_lost = True

@@ -58,8 +58,8 @@ class HubTransport(HubConnection):
         #: Whether input may go straight to `client`: `dataReceived` would only pass it on.
         self.may_bypass = False
         self.disconnecting = False
-        self._peer = peer
-        self._host = host
+        self.peer_name = peer
+        self.host_name = host
         self._producer: Any = None
         self._is_paused = False
         self._unsent: OutputQueue | None = None
@@ -88,12 +88,10 @@ class HubTransport(HubConnection):
         self._close(Failure(ConnectionAborted()))
 
     def getPeer(self) -> Any:
-        self._peer = twisted_address(self._peer)
-        return self._peer
+        return twisted_address(self.peer_name)
 
     def getHost(self) -> Any:
-        self._host = twisted_address(self._host)
-        return self._host
+        return twisted_address(self.host_name)
 
     def getHandle(self) -> Any:
         if self._sock is None:
@@ -194,8 +192,6 @@ class HubTransport(HubConnection):
         if is_broken:
             self._close(Failure(ConnectionLost()))
             self.proceed()
-        elif self.client is not None and self.client.is_plain and not (self.client.is_lost or self.disconnecting):
-            self.client.end_input()
         elif IHalfCloseableProtocol.providedBy(self.protocol):
             self.protocol.readConnectionLost()
         elif self.client is not None:  # Twisted's wrappers do not pass a half-close on
@@ -277,10 +273,6 @@ class HubTransport(HubConnection):
                 self._producer.stopProducing()
 
     # -- the end
-
-    def close_after_output(self) -> None:
-        self.unregisterProducer()
-        self.loseConnection()
 
     def _close(self, reason: object) -> None:
         """Close the socket.  The protocol learns of it at the end of the turn, never within a call of its own."""

@@ -6,11 +6,13 @@ import errno
 import os
 import select
 import socket
+import sys
 from collections.abc import Iterator
 from functools import partial
 from typing import Any
 
 import pytest
+from twisted.internet.address import IPv4Address, IPv6Address
 from twisted.internet.endpoints import serverFromString
 from twisted.internet.epollreactor import EPollReactor
 from twisted.internet.error import CannotListenError, ConnectionDone, ConnectionLost
@@ -42,7 +44,7 @@ from miniredis.server.endpoint import HubEndpoint, ordinary_endpoint
 from miniredis.server.hub import HubReader, hub_of
 from miniredis.server.interfaces import IDirectSessions
 from miniredis.server.listener import SessionPort
-from miniredis.server.protocol import PLAIN_METHODS, SessionFactory, SessionProtocol
+from miniredis.server.protocol import SessionFactory, SessionProtocol
 from miniredis.server.transport_loop import HubTransport
 from miniredis.testing.memory import MemoryServer
 
@@ -463,41 +465,42 @@ def test_redis_clients_have_a_protocol_on_the_transport_of_the_hub(edge: Edge, s
     assert server.factory.hub.logPrefix() == "hub"
 
 
-class Subclass(SessionProtocol):
-    pass
-
-
-@pytest.mark.interpreted
-@pytest.mark.parametrize("host", ["127.0.0.1", "::1", ""])
-def test_a_plain_protocol_gets_the_state_that_its_methods_give_a_subclass(edge: Edge, server: Server, host) -> None:
-    def state_of(each: object, **expected: object) -> dict[str, object]:
-        assert {name: getattr(each, name) for name in expected} == expected
-        return {name: value for name, value in vars(each).items() if isinstance(value, (int, bytes))}
-
-    port, states = edge.listen(server.factory, host), []
-    for kind in (SessionProtocol, Subclass):
-        server.factory.protocol = kind
-        with socket.create_connection((host or "127.0.0.1", port.getHost().port)) as client:
-            edge.turn()
-            [protocol] = server.factory.protocols
-            connection, transport = protocol.connection, protocol.transport
-            assert type(protocol) is kind and connection.is_plain == (kind is SessionProtocol)
-            for ours, theirs in (
-                (transport.getPeer(), client.getsockname()),
-                (transport.getHost(), client.getpeername()),
-            ):
-                assert (ours.host, ours.port) == theirs[:2]
-            state = state_of(connection, peer=address_text(transport.getPeer()), fd=transport.fd)
-            state |= state_of(transport, protocol=protocol, client=connection, _producer=protocol)
-            state |= state_of(protocol, factory=server.factory, _first_peer=None)
+@pytest.mark.parametrize(("host", "kind"), [("127.0.0.1", IPv4Address), ("::1", IPv6Address), ("", IPv4Address)])
+def test_the_factory_and_the_transport_have_the_addresses_of_twisted(edge: Edge, server: Server, host, kind) -> None:
+    port, peers, build = edge.listen(server.factory, host), [], server.factory.buildProtocol
+    server.factory.buildProtocol = lambda peer: peers.append(peer) or build(peer)
+    with socket.create_connection((host or "127.0.0.1", port.getHost().port)) as client:
         edge.turn()
-        edge.turn()
-        assert not protocol.connected and protocol.session is None and transport.getHandle().fileno() == -1
-        states.append(state | dict.fromkeys(["peer", "is_plain", "fd", "registered_at"]))
-    assert states[0] == states[1]
+        [protocol] = server.factory.protocols
+        peer, local = kind("TCP", *client.getsockname()), kind("TCP", *client.getpeername())
+        assert [*peers, protocol.transport.getPeer(), protocol.transport.getHost()] == [peer, peer, local]
+        assert vars(peers[0]) == vars(peer) and protocol.connection.peer == address_text(peer)
+    edge.turn()
+    edge.turn()
+    assert not protocol.connected and protocol.session is None and protocol.transport.getHandle().fileno() == -1
 
 
-@pytest.mark.parametrize("name", [*dict(PLAIN_METHODS), "connectionLost", "session_ended", "buildProtocol"])
+def test_each_client_passes_the_unchanged_methods_of_twisted(edge: Edge, server: Server) -> None:
+    """A profiler sees what a tracer sees that has wrapped them before the server was imported."""
+    port, calls, earlier = edge.listen(server.factory), [], sys.getprofile()
+    sys.setprofile(lambda frame, event, _: event == "call" and calls.append(frame.f_code))
+    try:
+        client = edge.connect(port)
+        client.send(b"PING\r\n")
+        assert edge.read(client, 7) == b"+PONG\r\n"
+    finally:
+        sys.setprofile(earlier)
+    methods = SessionFactory.buildProtocol, SessionProtocol.makeConnection, SessionProtocol.connectionMade
+    assert [calls.count(method.__code__) for method in methods] == [1, 1, 1]
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        *("buildProtocol", "makeConnection", "connectionMade", "dataReceived", "readConnectionLost"),
+        *("close_transport", "connectionLost", "session_ended"),
+    ],
+)
 def test_a_method_that_was_replaced_in_its_class_is_called(edge: Edge, server: Server, monkeypatch, name: str) -> None:
     owner, calls = SessionFactory if name == "buildProtocol" else SessionProtocol, []
     method = getattr(owner, name)
