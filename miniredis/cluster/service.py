@@ -14,16 +14,16 @@ from twisted.internet.task import LoopingCall
 from miniredis.cluster.bus.bus import Bus
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.disk import NodesFile, NodesFileInUse
-from miniredis.cluster.host import EngineEnvironment
+from miniredis.cluster.host import EngineEnvironment, settings_of
 from miniredis.cluster.protocol.node import ClusterNode, Link
-from miniredis.cluster.protocol.nodes_file import BadNodesFile
+from miniredis.cluster.protocol.nodes_file import BadNodesFile, with_own_flag
 from miniredis.cluster.protocol.participant import TICK_MS, Participant
 from miniredis.config.saved_text import NotText
 from miniredis.config.values import Refused
 from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import ProblemKind
-from miniredis.server.listener import ListenFailed, bind_addresses, skip_optional
+from miniredis.server.listener import ListenFailed, bind_addresses, is_local_address, skip_optional
 
 MIN_CONNECT_S: Final = 0.5
 #: The interval at which nodes.conf is checked, and saved again after a failure.
@@ -90,7 +90,7 @@ class ClusterService(Service):
         try:
             self.file.lock()
             if self.cluster is None:  # after a stop, the engine still has its node
-                self.cluster = Cluster(self.engine, self.world, self.file.read(), port, config.int("tls-port"))
+                self.cluster = Cluster(self.engine, self.world, self._read_file(port), port, config.int("tls-port"))
         except NodesFileInUse as problem:
             raise ClusterFailed(f"the cluster config file {problem} is already used by a different server") from problem
         except (BadNodesFile, NotText) as problem:
@@ -117,6 +117,23 @@ class ClusterService(Service):
                 "reach its port.",
             )
         config.follow(["cluster-link-sendbuf-limit", "tls-cluster"], self._apply_settings)
+
+    def _read_file(self, port: int) -> bytes:
+        ours = settings_of(self.engine, port, self.engine.config.int("tls-port"))
+
+        def is_ours(node: ClusterNode) -> bool:
+            has_ports = (node.port, node.tls_port) == (ours.port, ours.tls_port)
+            return has_ports and (node.ip == ours.ip or is_local_address(node.ip.decode("latin-1")))
+
+        text = self.file.read()
+        mended = with_own_flag(text, is_ours)
+        if mended != text:
+            self.engine.log(
+                "warning",
+                f"No line of {self.file.path} has the flag myself: taking the one with this node's address. If the "
+                "node had slots, give them back with CLUSTER ADDSLOTSRANGE.",
+            )
+        return mended
 
     def _check_protection(self) -> None:
         """Raise `Refused` if the bus must authenticate its peers but does not."""

@@ -70,6 +70,8 @@ def replicaof(ctx: Context, argv: list[bytes]) -> object:
     if port is None or not 0 <= port <= 65535:
         raise error(b"Invalid master port")
     host = argv[1].decode("utf-8", "replace")
+    if session.connection.came_to(argv[1], port):
+        raise error(b"A server cannot be its own replica: that is the address of this server")
     if replication.primary_address() == (host, port) and not replication.primary_link.retry_delay.reason:
         engine.log("notice", "REPLICAOF names the master that we follow already.")
         return Status(b"OK Already connected to specified master")

@@ -115,6 +115,8 @@ class PrimaryConnection(ConnectionUser):
         #: Whether PSYNC contains FAILOVER: our replica is to take over, and we become its replica.
         self.asks_failover: bool = False
         self.failover_refused: Callable[[str], None] = lambda reason: None
+        #: Restores the role that we had before REPLICAOF; None once another server has answered.
+        self.undo_order: Callable[[], None] | None = None
         #: Whether the stream comes from miniredis 0.1; see formats/first_release.py.
         self.follows_first_release: bool = False
         #: Whether the stream comes from Redis 8.8 or later; see formats/newer_redis.py.
@@ -174,6 +176,7 @@ class PrimaryConnection(ConnectionUser):
 
     def _forget_primary(self) -> None:
         self.drop()
+        self.undo_order = None
         self.retry_delay.forget()
         for kind in (PRIMARY_LINK, FULL_SYNC, REPLICATION_STOPPED):
             self.engine.problems.retain(kind)

@@ -28,6 +28,7 @@ BUSY_WAIT_S: Final = 0.01
 #: The end of a slice that runs until its work is done.
 NO_END_NS: Final = 1 << 62
 STORE_REMEDY: Final = "Make dir writable and free room in it, or set repl-diskless-load swapdb, which needs no file."
+OWN_ADDRESS_REMEDY: Final = "Name the primary with REPLICAOF, or run REPLICAOF NO ONE if this server is the primary."
 DISK_REMEDY: Final = "The next full sync replaces the value. Check the disk of this replica."
 
 
@@ -64,8 +65,30 @@ class PrimaryLink(PrimaryConnection):
                 self._apply(self.engine.timer.mark_ns + self.engine.scheduler.urgent_budget_ns)
         elif self.incoming is not None:
             self._take_payload(data)
+        elif self.state == LinkState.HANDSHAKE and self._has_reached_itself():
+            self._leave_itself()
         else:
+            self.undo_order = None
             self._take_lines(data)
+
+    def _has_reached_itself(self) -> bool:
+        """Whether the other end of the link is one of our clients.  A host name does not show that beforehand."""
+        link = self._link
+        assert link is not None
+        for session in self.engine.clients.sessions.values():
+            if link.local and session.connection.peer == link.local and session.connection.local == link.peer:
+                return True
+        return False
+
+    def _leave_itself(self) -> None:
+        """Undo an order.  A replica by configuration stays one: it may have inherited the address of its primary."""
+        cause = f"{self.address()} is the address of this server"
+        undo = self.undo_order
+        if undo is None:
+            self.retry(cause, OWN_ADDRESS_REMEDY)
+        else:
+            self.engine.log("warning", f"REPLICAOF is undone: {cause}")
+            undo()
 
     def _take_lines(self, data: bytes) -> None:
         """Process the replies of the handshake, and the header line of a snapshot."""

@@ -319,7 +319,9 @@ class ServerReplication(Replication):
         """REPLICAOF.  A member that is cut off from its group keeps its data."""
         if not self.may_have_last_copy():
             self.allow_other_group()
+        before = self.primary_address() if self.engine.role.is_replica else None
         self.follow(host, port)
+        self.primary_link.undo_order = self._lead if before is None else lambda: self.follow(*before)
 
     def redirect(self, host: str, port: int) -> None:
         """Follow the server to which our primary has handed over."""

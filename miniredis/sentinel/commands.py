@@ -7,7 +7,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.dispatch.contexts import engine_of
+from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.engine_commands.info import clients_section, cpu_section, problems_section, server_section, stats_section
 from miniredis.engine_commands.info_lines import info_line
 from miniredis.resp.errors import ReplyError, error, not_an_integer, wrong_number_of_arguments
@@ -189,6 +189,8 @@ def monitor(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"Invalid quorum")
     if port is None:
         raise error(b"Invalid port")
+    if session_of(ctx).connection.came_to(argv[3], port):
+        raise error(b"That is the address of this sentinel; name the primary")
     return service_of(ctx).monitor(argv[2].decode("latin-1"), argv[3].decode("latin-1"), port, quorum)
 
 

@@ -63,6 +63,16 @@ def skip_optional(problems: Problems, failure: CannotListenError) -> str:
     return subject
 
 
+def is_local_address(ip: str) -> bool:
+    """Whether this machine has an IP address."""
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET) as probe:
+            probe.bind((ip, 0))
+    except OSError:
+        return False
+    return bool(ip)
+
+
 def bind_tcp(host: str, port: int, backlog: int, keepalive_s: int | None = None) -> socket.socket:
     """A listening socket, with the options of a client's if `keepalive_s` is given.  Raises OSError."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET

@@ -13,6 +13,7 @@ from miniredis.cluster.protocol import messages
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.messages import Fail, Gossip, Ping, PingKind, Publish, Update, Vote, VoteRequest
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, PFAIL, PRIMARY, ClusterNode, Link
+from miniredis.cluster.protocol.nodes_file import own_id, with_own_flag
 from miniredis.config.config import Config
 from miniredis.testing.memory import MemoryServer
 
@@ -403,3 +404,22 @@ def test_a_message_too_long_for_the_bus_is_published_only_locally(monkeypatch: p
     first.call("PUBLISH", "news", "x" * 1000)
     assert len(first.sent) == before
     assert "too long for the other nodes" in first.logged()
+
+
+def test_a_node_that_meets_itself_keeps_its_name_its_address_and_its_slots() -> None:
+    joined = formed(2)
+    node, _ = nodes_of(joined)
+    node.view.myself.ip = b"10.0.0.1"
+    assert node.call("CLUSTER", "MEET", "127.0.0.1", node.port) == b"+OK\r\n"
+    joined.run(3)
+    assert node.view.find(node.id) is node.view.myself and len(node.view.nodes) == 2
+    assert node.view.myself.ip == b"10.0.0.1" and b" myself,master " in node.saved[-1]
+    assert node.call("SET", "{b}", "1") == b"+OK\r\n"
+
+
+def test_only_a_single_line_with_our_address_gets_the_flag_myself() -> None:
+    lines = [b"%b 10.0.0.%d:6379@16379 master - 0 0 0 connected" % (b"%d" % n * 40, n) for n in (1, 2)]
+    text = b"\n".join([*lines, b"vars currentEpoch 0 lastVoteEpoch 0\n"])
+    mended = with_own_flag(text, lambda node: node.ip == b"10.0.0.2")
+    assert own_id(mended) == b"2" * 40 and with_own_flag(mended, lambda node: node.ip == b"10.0.0.1") == mended
+    assert with_own_flag(text, lambda node: True) == with_own_flag(text, lambda node: False) == text

@@ -150,13 +150,14 @@ class Heartbeats(Sender):
         header = message.header
         kind = message.kind
         if kind != PingKind.PONG:
-            wants_ip = (kind == PingKind.MEET or not view.myself.ip) and not self.world.settings.ip
+            is_met = kind == PingKind.MEET and header.node_id != view.myself.id
+            wants_ip = (is_met or not view.myself.ip) and not self.world.settings.ip
             if wants_ip and link.local_ip and view.myself.ip != link.local_ip:
                 # The address at which other nodes reach us is the right one.
                 view.myself.ip = link.local_ip
                 view.save_later()
                 view.routes_changed = True
-            if kind == PingKind.MEET and sender is None and header.node_id != view.myself.id:
+            if is_met and sender is None:
                 self.membership.was_met(header, link)
             self.send(link, self._ping(PingKind.PONG, sender))
         node = link.node

@@ -90,6 +90,10 @@ class Membership:
         """
         view = self.view
         if node.is_in_handshake:
+            if header.node_id == view.myself.id:
+                # Scripts send CLUSTER MEET for each address of a list, also for the node's own.
+                view.remove(node)
+                return False
             if sender is not None:
                 # The node is already known by its name.
                 if self.update_address(sender, header, link):

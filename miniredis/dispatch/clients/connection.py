@@ -29,6 +29,10 @@ class ClientConnection:
         #: Whether its requests are running now; if one is a busy script, only other clients are served meanwhile.
         self.is_running = False
 
+    def came_to(self, host: bytes, port: int) -> bool:
+        """Whether the client has reached this server at that address."""
+        return self.local in (b"%b:%d" % (host, port), b"[%b]:%d" % (host, port))
+
     def wake(self) -> None:
         """Send new output, and continue with waiting requests, outside of the session's own turn."""
 
