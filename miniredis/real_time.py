@@ -12,7 +12,10 @@ from importlib.util import find_spec, module_from_spec
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
-__all__ = ["clock", "steady_wall_ns", "untouched"]
+__all__ = ["CLOCK_THREAD", "clock", "steady_wall_ns", "untouched"]
+
+#: The name of the thread that notices steps of the wall clock (app/steady_reactor.py).
+CLOCK_THREAD = "miniredis clock"
 
 
 def untouched(name: str) -> Any:

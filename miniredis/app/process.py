@@ -89,7 +89,7 @@ class ServerProcess(OrderedService):
         super().__init__(self.server.engine)
         self.add_child("miniredis", self.server)
         self.on_reload.append(self.server.tls.reload)
-        self.supervisor = Supervisor(self.config.text("supervised"), reactor)
+        self.supervisor = Supervisor(self.config.text("supervised"), self.server.steady_reactor)
         self.engine.platform.supervised = self.supervisor.name
         self.server.on_ready += [self.supervisor.ready, self._release_code_pages]
         self.engine.process.shutdown = self._shut_down

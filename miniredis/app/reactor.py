@@ -15,7 +15,7 @@ from importlib.machinery import ModuleSpec
 from pkgutil import resolve_name
 from typing import Any
 
-from miniredis import operating_system
+from miniredis import operating_system, real_time
 
 HIDDEN = "OpenSSL"
 
@@ -41,7 +41,13 @@ def hidden_openssl() -> Iterator[None]:
 
 
 def new_reactor() -> Any:
-    """The best reactor for this system, without installing it as the global one."""
+    """The best reactor for this system, without installing it as the global one.  Its timers are monotonic."""
+    reactor = _best_reactor()
+    reactor.seconds = real_time.clock.monotonic
+    return reactor
+
+
+def _best_reactor() -> Any:
     *preferred, last = operating_system.REACTORS
     for name in preferred:
         with suppress(ImportError):

@@ -28,6 +28,7 @@ from miniredis.app.services.clients import ClientsService, PubSubService
 from miniredis.app.services.ordered import OrderedService
 from miniredis.app.services.upkeep import GC_THRESHOLDS as GC_THRESHOLDS
 from miniredis.app.services.upkeep import UpkeepService
+from miniredis.app.steady_reactor import SteadyReactor, follows_wall_clock
 from miniredis.app.users import check_default_password
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
@@ -79,6 +80,8 @@ class MiniRedisService(OrderedService):
         """`source`, `random` and `disk` are for tests: a controlled clock, a seeded random source, a failing disk."""
         self.config = config
         self.reactor = reactor
+        #: The reactor as the server uses it: its timers do not follow the wall clock.
+        self.steady_reactor = reactor = SteadyReactor(reactor) if follows_wall_clock(reactor) else reactor
         #: Writes the configuration, the users, nodes.conf and the state of a group.
         self.disk = disk or Disk()
         self._log = Logger(namespace="miniredis")
@@ -109,7 +112,7 @@ class MiniRedisService(OrderedService):
         self.on_ready += [partial(self.log, level, text) for level, text in notes]
 
     def _add_children(self, disk: Disk | None) -> None:
-        engine, reactor, figures = self.engine, self.reactor, ProcessFigures()
+        engine, reactor, figures = self.engine, self.steady_reactor, ProcessFigures()
         self.ports = PortsService(self.factory, reactor)
         self.tls = self.ports.tls
         self.persistence = PersistenceService(engine, reactor, disk or TimedDisk(figures.syncs))
@@ -137,8 +140,9 @@ class MiniRedisService(OrderedService):
 
     def _new_replication(self) -> ReplicationService:
         writers, when_loaded = self.persistence.persistence.snapshots.writers, self.persistence.when_loaded
+        reactor = self.steady_reactor
         service = ReplicationService(
-            self.engine, self.reactor, self._start_child, may_fork, available_bytes, writers, when_loaded, self.disk
+            self.engine, reactor, self._start_child, may_fork, available_bytes, writers, when_loaded, self.disk
         )
         service.replication.history.random = SystemRandom()  # servers of tests share their seed
         service.network.wrap = self.tls.wrap_link
@@ -147,7 +151,7 @@ class MiniRedisService(OrderedService):
     def _new_sentinel(self) -> SentinelService:
         from miniredis.sentinel.service import SentinelService  # here, to save the memory of other servers
 
-        service = SentinelService(self.engine, self.reactor)
+        service = SentinelService(self.engine, self.steady_reactor)
         service.wrap = self.tls.wrap_link
         self.tls.sentinel_host = service.announced_host
         return service
@@ -156,7 +160,7 @@ class MiniRedisService(OrderedService):
         from miniredis.cluster.service import ClusterService  # here, to save the memory of other servers
 
         service = ClusterService(
-            self.engine, self.reactor, self._failed, self.tcp_port, self.persistence.when_loaded, self.disk
+            self.engine, self.steady_reactor, self._failed, self.tcp_port, self.persistence.when_loaded, self.disk
         )
         service.bus.wrap_answering = self.tls.wrap_bus
         service.bus.wrap = self.tls.wrap_bus_link
@@ -197,6 +201,8 @@ class MiniRedisService(OrderedService):
         if self.tunes_collector:
             self.upkeep.manage_memory(self._has_snapshot)
         super().startService()
+        if isinstance(self.steady_reactor, SteadyReactor):
+            self.steady_reactor.start_watching()
         if self.sentinel is None:
             self.persistence.when_loaded(self._ready)
         else:
@@ -265,11 +271,12 @@ class MiniRedisService(OrderedService):
             run_stop_steps(self.engine, [("answering the last requests", self.factory.answer_rest)])
 
     def stopService(self) -> Deferred[None]:
-        return (
-            super()
-            .stopService()
-            .addCallback(lambda _: self.log("warning", "miniredis is now ready to exit, bye bye..."))
-        )
+        return super().stopService().addCallback(self._stopped)
+
+    def _stopped(self, _: object) -> None:
+        if isinstance(self.steady_reactor, SteadyReactor):
+            self.steady_reactor.stop_watching()
+        self.log("warning", "miniredis is now ready to exit, bye bye...")
 
     def stop_steps(self) -> list[StopStep]:
         """Stop the children; once no more clients can come, answer those that are there."""

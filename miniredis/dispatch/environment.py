@@ -44,6 +44,17 @@ class TimeSource:
         return self.wall_us() // 1000
 
 
+class SteadyClock:
+    """Unix time as it was at the creation, plus the monotonic time since.  No step of the wall clock changes an age."""
+
+    def __init__(self, time: TimeSource) -> None:
+        self._time = time
+        self._offset_ms: int = time.wall_ms() - time.monotonic_ns() // 1_000_000
+
+    def now_ms(self) -> int:
+        return self._offset_ms + self._time.monotonic_ns() // 1_000_000
+
+
 class Microseconds:
     """Reads a clock of nanoseconds.  Each turn does that, so the division is in a compiled module."""
 

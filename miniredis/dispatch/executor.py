@@ -167,6 +167,7 @@ class Engine(Server):
         """Start a turn of the event loop: its commands all see this time."""
         self.keyspace.clock.now_ms = self.time.wall_ms()
         self.timer.mark_ns = self.time.monotonic_ns()
+        self.keyspace.clock.steady_ms = self.timer.mark_ns // 1_000_000
         self.delivery.gathers = False  # resets it even if the last client's turn ended with an unexpected exception
 
     def run_interlude(self, turn: Callable[[], None]) -> None:
@@ -305,7 +306,7 @@ class Engine(Server):
         """
         decoder = session.decoder
         out = session.out
-        session.active_ms = self.keyspace.clock.now_ms
+        session.active_ms = self.keyspace.clock.steady_ms
         if session.drawn is not None and not session.closing and session.append_drawn(session.drawn):
             return True
         self.clients.running = session

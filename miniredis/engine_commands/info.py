@@ -62,7 +62,7 @@ def human(size: int) -> str:
 def server_section(engine: Engine) -> Fields:
     platform = engine.platform
     now_ms = engine.keyspace.clock.now_ms
-    uptime_s = max(now_ms - engine.stats.started_ms, 0) // 1000
+    uptime_s = max(engine.keyspace.clock.steady_ms - engine.stats.started_steady_ms, 0) // 1000
     return [
         ("redis_version", REDIS_VERSION),
         ("redis_git_sha1", "00000000"),
@@ -126,7 +126,7 @@ def _outside_cluster(engine: Engine, fields: Fields) -> Fields:
 
 def clients_section(engine: Engine) -> Fields:
     is_paused = engine.pause.is_on()
-    now_ms = engine.keyspace.clock.now_ms
+    now_ms = engine.keyspace.clock.steady_ms
     connected = blocked = watching = active = most_input = most_output = 0
     for session in engine.clients.sessions.values():
         connected += not session.is_replica

@@ -10,6 +10,8 @@ class KeyspaceClock:
 
     def __init__(self) -> None:
         self.now_ms: int = 0
+        #: The monotonic time of the same turn, for ages and timeouts.
+        self.steady_ms: int = 0
         #: The running command is of a client with CLIENT NO-TOUCH: do not record the use of keys.
         self.is_no_touch = False
 

@@ -25,6 +25,7 @@ from miniredis.persistence.info import provide_info
 from miniredis.persistence.loading import LoadError, Loading
 from miniredis.persistence.persistence import Persistence
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
+from miniredis.real_time import CLOCK_THREAD
 
 PROGRESS_EVERY_NS: Final = 5_000_000_000
 #: The threads that read values from disk.
@@ -241,9 +242,10 @@ class PersistenceService(Service):
 
 
 def has_other_threads() -> bool:
-    """Whether Python has a thread besides this one and those of persistence, which hold no lock that a child needs."""
+    """Whether Python has a thread besides this one and the server's own, which hold no lock that a child needs."""
     this = threading.current_thread()
-    return any(each is not this and "PoolThread-persistence-" not in each.name for each in threading.enumerate())
+    names = [each.name for each in threading.enumerate() if each is not this]
+    return any("PoolThread-persistence-" not in name and name != CLOCK_THREAD for name in names)
 
 
 def _outcome(work: Callable[[], None]) -> OSError | None:

@@ -56,6 +56,8 @@ class Snapshots:
         #: Whether save points apply; checkpoints/room.py decides.
         self.has_room: Callable[[], bool] = lambda: True
         self.last_save_s: int = engine.keyspace.now_ms // 1000
+        #: The same moment on the monotonic clock, for the save points.
+        self._saved_steady_s: int = engine.keyspace.clock.steady_ms // 1000
         self.last_ok: bool = True
         #: Why `save` has last failed.
         self.last_problem: str = ""
@@ -388,13 +390,13 @@ class Snapshots:
 
     def _is_due(self) -> bool:
         now_s = self.engine.keyspace.now_ms // 1000
-        changes = self.changes()
+        changes, age_s = self.changes(), self.engine.keyspace.clock.steady_ms // 1000 - self._saved_steady_s
         if not self.last_ok and 0 <= now_s - self.last_try_s <= RETRY_S:
             return False
         if self.refuses_writes():  # without writes, no save point may ever come
             return True
         for seconds, least in self.save_points():
-            if changes >= max(least, 1) and now_s - self.last_save_s > seconds:
+            if changes >= max(least, 1) and age_s > seconds:
                 self.engine.log("notice", f"{least} changes in {seconds} seconds. Saving...")
                 return True
         return False
@@ -431,6 +433,7 @@ class Snapshots:
         self.note_known(path)
         self.engine.storage.dirty_at_save = dirty
         self.last_save_s = self.engine.keyspace.now_ms // 1000
+        self._saved_steady_s = self.engine.keyspace.clock.steady_ms // 1000
         self.last_ok = True
         self.engine.problems.remove(SNAPSHOT)
         self.failures = 0

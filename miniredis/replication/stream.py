@@ -120,7 +120,7 @@ class PrimaryStream:
         if is_replica:
             # Only the primary decides when keys expire.
             keyspace.set_expire_policy(EXPIRE_IGNORE)
-        session.active_ms = keyspace.clock.now_ms
+        session.active_ms = keyspace.clock.steady_ms
         timer = engine.timer
         timer.begin(session)
         more = False

@@ -23,6 +23,7 @@ from miniredis import operating_system
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError
 from miniredis.data_folder.disk import Disk
+from miniredis.dispatch.environment import SteadyClock
 from miniredis.dispatch.executor import Engine
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.replies import OK
@@ -49,6 +50,8 @@ class SentinelService(Service):
     def __init__(self, engine: Engine, reactor: Any) -> None:
         self.engine = engine
         self.reactor = reactor
+        #: A time of 0 means "long ago", which it is not for the monotonic clock of a machine that has just started.
+        self._clock = SteadyClock(engine.time)
         self.sentinel = Sentinel(self, engine.random, own_port(engine.config))
         self.wrap: Wrap = without_tls
         self._loop = self._new_loop()
@@ -62,7 +65,7 @@ class SentinelService(Service):
         read_state(self.sentinel, engine.config.lines("sentinel"), self.now_ms())
 
     def now_ms(self) -> int:
-        return self.engine.time.wall_ms()
+        return self._clock.now_ms()
 
     # -- start and stop
 

@@ -234,7 +234,7 @@ class SessionConnection(TurnTaker):
     def note_progress(self) -> None:
         """The client has read some of the output that waited: a slow reader is not idle."""
         self.engine.stats.counters.writes += 1
-        self.session.active_ms = self.engine.keyspace.clock.now_ms
+        self.session.active_ms = self.engine.keyspace.clock.steady_ms
 
     def resume_output(self) -> None:
         """The transport has sent all that it had."""

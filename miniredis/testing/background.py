@@ -14,7 +14,6 @@ from typing import Any, Final
 from twisted.internet.defer import maybeDeferred
 from twisted.python.failure import Failure
 
-from miniredis import real_time
 from miniredis.app.reactor import new_reactor
 from miniredis.testing.real_threads import real_module, real_threads
 
@@ -31,8 +30,6 @@ class Background:
     def __init__(self) -> None:
         with real_threads():
             self.reactor = new_reactor()
-        # The reactor's own clock runs even if a test has frozen the time.
-        self.reactor.seconds = real_time.clock.monotonic
         self.process_id = os.getpid()
         self._threading = real_module("threading")
         started = self._threading.Event()

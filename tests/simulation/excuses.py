@@ -126,10 +126,10 @@ def _message_was_not_confirmed(case: Case) -> bool:
 
 
 def _was_idle(case: Case) -> bool:
-    """Whether the server's clock may have shown `timeout` since the request before."""
+    """Whether `timeout` has passed since the request before."""
     timeout_s, earlier = int(case.site.settings.get("timeout", 0)), case.connection.requests
     times = [each.sent_s for each in earlier if each.sent_s < case.since_s] or [case.since_s]
-    return timeout_s > 0 and (case.site.world.now - times[-1] > timeout_s or case.machine.clock_set_s >= times[-1])
+    return timeout_s > 0 and case.site.world.now - times[-1] > timeout_s
 
 
 @proves(rb"^(NOAUTH|WRONGPASS)")

@@ -115,8 +115,9 @@ async def stall_machine(site, machine, seconds: float) -> None:
 
 
 async def set_clock(site, chance) -> None:
+    """Step the wall clock, and step it in the other direction soon after."""
     machine = chance.choice(site.machines)
-    machine.clock_error_s, machine.clock_set_s = chance.choice([-30, -1, 0.5, 3]), STILL
+    machine.clock_error_s, machine.clock_set_s = chance.choice([-3600, -30, -1, 0.5, 3]), STILL
     site.world.tell("operator", f"the clock of {machine} is wrong by {machine.clock_error_s} s")
     await site.world.sleep(0.3)
     machine.clock_error_s, machine.clock_set_s = 0, site.world.now

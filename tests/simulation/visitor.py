@@ -134,8 +134,7 @@ class Visitor(Client):
             machine = connection.machine
             if not connection.is_lost and connection.process.is_alive:
                 return f"{machine} does not close a connection of {self.name} for {reason}"
-            is_struck = machine.had(Cause, connection.made_s) or machine.clock_set_s >= connection.made_s
-            if connection.lost_s < earliest_s and not is_struck:
+            if connection.lost_s < earliest_s and not machine.had(Cause, connection.made_s):
                 return f"{machine} has closed a connection of {self.name} too early for {reason}"
         self._leftovers.clear()
         return ""

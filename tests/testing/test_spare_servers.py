@@ -18,7 +18,7 @@ from miniredis.testing.in_memory import spare_servers
 OF_THE_MOMENT = {
     "now_ms", "mark_ns", "_from_s", "started_ms", "active_ms", "connected_ms", "is_shared", "by_name", "_by_name",
     "_uncalled", "run_id", "import_commands", "_sampled_ms", "_stage", "argv", "_found", "generation", "_latest",
-    "_now_ms", "_now_object",
+    "_now_ms", "_now_object", "steady_ms", "started_steady_ms",
 }  # fmt: skip
 PLAIN = (int, float, str, bytes, bool, type(None), set, frozenset, bytearray)
 

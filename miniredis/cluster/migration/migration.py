@@ -6,6 +6,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, Final
 
 from miniredis.cluster.protocol.ranges import Ranges, format_range, mask_of, slots_in
+from miniredis.dispatch.environment import SteadyClock
 from miniredis.resp.replies import MapReply
 
 if TYPE_CHECKING:
@@ -48,14 +49,12 @@ class Migration:
         self.state = MigrationState.CONNECTING
         self.message = b""
         self.is_over = False
-        self.created_ms = self.started_ms = self._now_ms()
+        self.clock = SteadyClock(cluster.engine.time)
+        self.created_ms = self.started_ms = self.clock.now_ms()
         self.updated_s = self.acked_s = self.created_ms // 1000
         #: When writes were paused, and when the migration ended; -1: not yet.
         self.paused_ms = -1
         self.ended_ms = -1
-
-    def _now_ms(self) -> int:
-        return self.cluster.engine.time.wall_ms()
 
     def is_in_term(self) -> bool:
         """Whether this node has been the primary since the migration began, and no failover is under way."""
@@ -64,7 +63,7 @@ class Migration:
     def enter(self, state: MigrationState, message: bytes = b"") -> None:
         self.state = state
         self.message = message
-        now_ms = self._now_ms()
+        now_ms = self.clock.now_ms()
         self.updated_s = now_ms // 1000
         if state == MigrationState.FAILOVER_PAUSED:
             self.paused_ms = now_ms

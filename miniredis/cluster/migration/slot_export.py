@@ -164,7 +164,7 @@ class Export(Migration):
         return self.stream.buffered_bytes() + (self.target.asked_bytes if self.target is not None else 0)
 
     def acknowledged(self) -> None:
-        self.acked_s = self._now_ms() // 1000
+        self.acked_s = self.clock.now_ms() // 1000
 
     def _will_fetch(self, replies: Replies) -> None:
         """A Redis has created an import task; it connects to us now (`Migrations.serve`)."""

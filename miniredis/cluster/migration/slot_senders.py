@@ -151,12 +151,12 @@ class ForeignSender(SlotSender):
         self.is_ready = False  # the target has received the snapshot, and waits for the pause of writes
         self.has_announced_end = False  # the target knows that writes are paused and all changes are sent
         self._is_snapshot_sent = False
-        self._progress_ms = self.engine.time.wall_ms()
+        self._progress_ms = export.clock.now_ms()
         self._announced_epoch = -1
 
     def step(self) -> float | None:
         export, stream = self.export, self.stream
-        now_ms = self.engine.time.wall_ms()
+        now_ms = export.clock.now_ms()
         if export.has_lost_slots() and export.is_granted:
             export.succeed()
             return None

@@ -100,7 +100,7 @@ class ClientLimits:
         if not session.decoder.authenticated:
             hard = min(hard, UNAUTHENTICATED_BYTES) if hard > 0 else UNAUTHENTICATED_BYTES
         self.recount(session)
-        now_ms = self._clients.keyspace.clock.now_ms
+        now_ms = self._clients.keyspace.clock.steady_ms
         is_over = 0 < hard <= unsent
         if soft == 0 or unsent < soft:
             session.over_soft_since_ms = -1
@@ -162,7 +162,7 @@ class ClientLimits:
 
         Each call checks only a part of many clients, so that thousands of idle ones do not delay the others.
         """
-        now_ms = self._clients.keyspace.clock.now_ms
+        now_ms = self._clients.keyspace.clock.steady_ms
         if not self._unchecked:
             self._unchecked = list(self._clients.sessions.values())
             self._at_once = max(MIN_CHECKED, len(self._unchecked) // self._config.int("hz") + 1)

@@ -140,7 +140,7 @@ def memory_of(session: Session, clients: ClientTable) -> int:
 
 def describe(session: Session, clients: ClientTable) -> bytes:
     """The client's line in CLIENT LIST, without the line end."""
-    now_ms = clients.keyspace.clock.now_ms
+    now_ms = clients.keyspace.clock.steady_ms
     port = session.connection
     pending = session.decoder.pending_bytes()
     out_bytes = output_bytes(session)
@@ -280,10 +280,10 @@ def _filter(clients: ClientTable, option: bytes, value: bytes, written: bytes) -
         return lambda session: session.context.db.index == number
     if option == b"maxage":
         number = _positive(value, written)
-        return lambda session: session.context.now_ms - session.connected_ms >= number * 1000
+        return lambda session: session.context.keyspace.clock.steady_ms - session.connected_ms >= number * 1000
     if option == b"idle":
         number = _positive(value, written)
-        return lambda session: session.context.now_ms - session.active_ms >= number * 1000
+        return lambda session: session.context.keyspace.clock.steady_ms - session.active_ms >= number * 1000
     if option == b"flags":
         if any(letter not in FLAG_LETTERS for letter in value):
             raise error(b"Unknown flags found in the provided filter: " + value)

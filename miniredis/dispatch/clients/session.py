@@ -117,7 +117,7 @@ class Session(Client):
         #: Called after the connection has closed, for features that store something about the client.
         self.on_closed: list[Callable[[Session], None]] = []
         # Fields of CLIENT LIST.
-        self.connected_ms: int = server.keyspace.clock.now_ms
+        self.connected_ms: int = server.keyspace.clock.steady_ms
         self.active_ms: int = self.connected_ms
         self.library_name = b""
         self.library_version = b""

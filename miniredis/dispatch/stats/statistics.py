@@ -143,6 +143,7 @@ class ServerStatistics:
         self.command_log = CommandLog()
         self.latency = LatencyMonitor()
         self.started_ms: int = time.wall_ms()
+        self.started_steady_ms: int = time.monotonic_ns() // 1_000_000
         self.counters = ServerCounters()
         self.error_counts: dict[bytes, int] = {}
         self.rates = Rates()
@@ -231,3 +232,4 @@ class ServerStatistics:
         for command in self._commands.by_name.values():
             command.reset_statistics()
         self.started_ms = now_ms
+        self.started_steady_ms = self._keyspace.clock.steady_ms
