@@ -130,8 +130,8 @@ class ClusterService(Service):
         if mended != text:
             self.engine.log(
                 "warning",
-                f"No line of {self.file.path} has the flag myself: taking the one with this node's address. If the "
-                "node had slots, give them back with CLUSTER ADDSLOTSRANGE.",
+                f"No line of {self.file.path} has the flag myself: taking the one with this node's address. It "
+                "gets back the slots in which it has keys; give it the others with CLUSTER ADDSLOTSRANGE.",
             )
         return mended
 

@@ -70,6 +70,6 @@ async def test_a_node_that_has_met_itself_in_release_0_7_starts_with_its_name_an
     service = await servers.start(servers.new(**directives))
     client = await servers.connect(service)
     assert service.cluster.cluster.view.myself.id.decode() == name
-    await client.execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    await client.execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 12538, 12540, 16383)  # all but that of the key
     await servers.until(lambda: service.cluster.cluster.view.is_up)
     assert await client.get("key") == "value"

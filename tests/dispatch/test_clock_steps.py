@@ -21,4 +21,4 @@ def test_ages_and_the_timeout_of_idle_clients_ignore_a_step(step_s):
     for passed_s, is_kept in ((50, True), (10, False)):
         server.advance(passed_s)
         server.engine.client_limits.check_clients()
-        assert (idle.session.id in server.engine.clients.sessions) == is_kept
+        assert idle.session.closing != is_kept
