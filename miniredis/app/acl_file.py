@@ -5,6 +5,7 @@ from __future__ import annotations
 from miniredis.config.reader import ConfigError
 from miniredis.config.saved_text import NotText, plain_text
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.file_claim import FileClaim
 from miniredis.dispatch.acl.acl import AccessControl, AclError
 
 BOTH = (
@@ -23,7 +24,9 @@ def read_users(path: str) -> bytes:
         raise AclError(f"The file '{path}' cannot be read: {problem}".encode("utf-8", "surrogateescape")) from problem
 
 
-def keep_users_in_file(acl: AccessControl, path: str, has_user_lines: bool, disk: Disk | None = None) -> None:
+def keep_users_in_file(
+    acl: AccessControl, path: str, has_user_lines: bool, disk: Disk | None = None, claim: FileClaim | None = None
+) -> None:
     """Load the users from `path` and enable ACL LOAD and SAVE; do nothing if `path` is empty.  Raises `ConfigError`."""
     if not path:
         return
@@ -31,7 +34,7 @@ def keep_users_in_file(acl: AccessControl, path: str, has_user_lines: bool, disk
         raise ConfigError("", 0, b"", BOTH)
     acl.file_name = path.encode("utf-8", "surrogateescape")
     acl.read_file = lambda: read_users(path)
-    acl.write_file = lambda text: (disk or Disk()).save_state(path, text, is_private=True, is_shared=True)
+    acl.write_file = lambda text: (disk or Disk()).save_state(path, text, is_private=True, is_shared=True, claim=claim)
     try:
         acl.load_text(acl.read_file())
     except OSError as problem:

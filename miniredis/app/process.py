@@ -21,7 +21,7 @@ from typing import Any, Final
 from twisted.internet.defer import Deferred
 
 from miniredis import operating_system
-from miniredis.app.configuration.config_file import ConfigFile
+from miniredis.app.configuration.config_file import ConfigFile, drop_foreign_identity
 from miniredis.app.launcher import STANDARD_ERROR
 from miniredis.app.log import LogFile, ServerLog
 from miniredis.app.memory import WORTH_BYTES, growth_switch
@@ -33,6 +33,7 @@ from miniredis.app.service import ListenFailed, MiniRedisService
 from miniredis.app.services.ordered import OrderedService
 from miniredis.app.supervisor import Supervisor
 from miniredis.config.reader import ConfigError
+from miniredis.data_folder.file_claim import FileClaim
 from miniredis.data_folder.folder import Folder
 from miniredis.dispatch.environment import is_failed_allocation
 from miniredis.dispatch.gates import GATE_BUSY
@@ -80,12 +81,17 @@ class ServerProcess(OrderedService):
         self._folder_lock: int | None = None
         self._choose_port()
         self.log = ServerLog(self.config, open_log_file(start.log_path), self._role)
+        claim = FileClaim(start.config_file)
+        if claim.is_shared:
+            drop_foreign_identity(self.config, start.config_file)
         try:
             self.server = MiniRedisService(self.config, reactor)
             # All threads of this process are the server's.
             self.server.persistence.persistence.snapshots.writers.has_other_threads = lambda: False
         except ConfigError as problem:
+            claim.release()
             fatal(self.config.located(problem))
+        self.server.claims.append(claim)
         super().__init__(self.server.engine)
         self.add_child("miniredis", self.server)
         self.on_reload.append(self.server.tls.reload)
@@ -97,7 +103,7 @@ class ServerProcess(OrderedService):
         self.engine.process.restart = self._restart
         self.server.on_fatal = self._die
         self.log.on_unhandled = self._check_unhandled
-        self._config_file = ConfigFile(start, self.engine, self.server.disk)
+        self._config_file = ConfigFile(start, self.engine, self.server.disk, claim)
         if start.config_file:
             self.engine.process.config_file = start.config_file
             self.engine.process.rewrite_config = self._config_file.rewrite

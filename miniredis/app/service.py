@@ -33,6 +33,7 @@ from miniredis.app.users import check_default_password
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.file_claim import FileClaim
 from miniredis.dispatch.acl.protected_mode import PROTECTED, TOO_MANY_CLIENTS, refusal  # noqa: F401 (released names)
 from miniredis.dispatch.environment import Microseconds, TimeSource
 from miniredis.operating_system.free_memory import available_bytes
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
     from miniredis.cluster.service import ClusterService
     from miniredis.sentinel.service import SentinelService
 
+CLAIM_CHECK_MS = 1000
 LEVELS = {
     "debug": LogLevel.debug,
     "verbose": LogLevel.info,
@@ -95,9 +97,11 @@ class MiniRedisService(OrderedService):
         engine.log.write_event = self.log_event
         engine.platform = describe_platform()
         engine.process.on_fatal = self._failed
-        keep_users_in_file(
-            engine.acl, config.string("aclfile"), bool(config.lines("user") or config.lines("role")), disk
-        )
+        #: The files that other servers may use too.
+        self.claims = [FileClaim(config.string("aclfile"))]
+        self._next_claim_check_ms = 0
+        has_user_lines = bool(config.lines("user") or config.lines("role"))
+        keep_users_in_file(engine.acl, config.string("aclfile"), has_user_lines, disk, self.claims[0])
         check_default_password(engine.acl, config, engine.problems)
         #: Called when the server cannot continue: its data cannot be loaded, or cannot be saved as configured.
         self.on_fatal: Callable[[str], object] = self._stop_at_once
@@ -131,12 +135,24 @@ class MiniRedisService(OrderedService):
         self._behind_ports = list(self)
         self.add_child("ports", self.ports)
 
-        self.upkeep.rounds += [self.persistence.persistence.poll, self.replication.tick, self.tls.tick]
+        self.upkeep.rounds += [
+            self.persistence.persistence.poll,
+            self.replication.tick,
+            self.tls.tick,
+            self._check_claims,
+        ]
         figures.batches = self.clients.hub_batches
         migration_links = ReactorLinks(reactor)
         migration_links.wrap = self.tls.wrap_bus_link
         engine.parts.add(migration_links)
         engine.platform.kept_links = migration_links.kept_count
+
+    def _check_claims(self) -> None:
+        now_ms = self.engine.keyspace.clock.steady_ms
+        if now_ms >= self._next_claim_check_ms:
+            self._next_claim_check_ms = now_ms + CLAIM_CHECK_MS
+            for claim in self.claims:
+                claim.check()
 
     def _new_replication(self) -> ReplicationService:
         writers, when_loaded = self.persistence.persistence.snapshots.writers, self.persistence.when_loaded
@@ -274,6 +290,8 @@ class MiniRedisService(OrderedService):
         return super().stopService().addCallback(self._stopped)
 
     def _stopped(self, _: object) -> None:
+        for claim in self.claims:
+            claim.release()
         if isinstance(self.steady_reactor, SteadyReactor):
             self.steady_reactor.stop_watching()
         self.log("warning", "miniredis is now ready to exit, bye bye...")

@@ -16,9 +16,10 @@ from typing import Final
 from miniredis.app.configuration.password_files import read_password
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, Line
-from miniredis.dispatch.acl.acl import DEFAULT, PASSWORD_FILE, AccessControl, AclError
+from miniredis.dispatch.acl.acl import DEFAULT, AccessControl, AclError
 from miniredis.dispatch.acl.acl_rules import RuleError
 from miniredis.dispatch.acl.acl_users import User
+from miniredis.dispatch.acl.filed_passwords import PASSWORD_FILE, WITHDRAWN
 from miniredis.dispatch.problems import ProblemKind, Problems
 
 INHERIT: Final = b"inherit-passwords"
@@ -53,7 +54,10 @@ def check_default_password(acl: AccessControl, config: Config, problems: Problem
     if user.no_password:
         raise ConfigError("", 0, b"", f"{cause}. {FILE_IGNORED.remedy}".encode())
     acl.note_password_file(DEFAULT, password, config.text("requirepass-file"))
-    if not user.accepts(password):
+    if acl.has_withdrawn_password(user):
+        cause = "requirepass-file has a password that a command has withdrawn"
+        problems.enter(FILE_IGNORED, "", cause, "Put the present password into that file, and restart.")
+    elif not user.accepts(password):
         problems.enter(FILE_IGNORED, "", cause.replace("would have", "has"))
 
 
@@ -75,7 +79,8 @@ def user_lines(config: Config) -> list[list[bytes]]:
 
 
 def _is_password_rule(rule: bytes) -> bool:
-    return rule.lower().startswith((b">", b"<", b"#", b"!", PASSWORD_FILE)) or rule.lower() in (b"nopass", b"resetpass")
+    rule = rule.lower()
+    return rule.startswith((b">", b"<", b"#", b"!", PASSWORD_FILE, WITHDRAWN)) or rule in (b"nopass", b"resetpass")
 
 
 def _load_roles(acl: AccessControl, config: Config) -> None:
@@ -140,6 +145,8 @@ class IncludedUsers:
     def _own_line(self, kind: str, user: User, now: User | None) -> list[bytes]:
         """The words that the main file needs; none if it leaves the user to others."""
         key = (kind, user.name)
+        if kind == "user" and self._acl.has_withdrawn_password(user):
+            return self._acl.stored_words(user)
         if now is not None and (key not in self._agreed or now.describe() == user.describe()):
             self._agreed[key] = now
         sources = [each for each in (self._agreed.get(key), now) if each is not None]
@@ -163,7 +170,8 @@ class IncludedUsers:
         """
         acl, config = self._acl, self._config
         has_includes = any(line.name == "include" for line in config.loaded_lines)
-        if has_includes or "requirepass" in config.passwords_from_files or not acl.config_lines():
+        is_from_file = "requirepass" in config.passwords_from_files
+        if is_from_file or (has_includes and not acl.has_password_file(DEFAULT)) or not acl.config_lines():
             return [acl.default_by_requirepass()]
         return []
 

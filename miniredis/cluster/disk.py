@@ -9,6 +9,7 @@ from miniredis import operating_system
 from miniredis.config.saved_text import plain_text
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import NOT_REPLACEABLE, Disk
+from miniredis.data_folder.file_claim import FileClaim
 
 
 class NodesFileInUse(Exception):
@@ -22,6 +23,7 @@ class NodesFile:
         self.path = path
         self._disk = disk or Disk()
         self._lock = -1
+        self._claim: FileClaim | None = None
 
     def lock(self) -> None:
         """Lock the file.  Raises `NodesFileInUse` or `OSError`.
@@ -36,7 +38,7 @@ class NodesFile:
             has_lock_file = self._disk.exists(self.path + ".lock")
             self._lock = self._disk.open_read(self.path + ".lock" if has_lock_file else self.path)
         try:
-            if operating_system.try_lock(self._lock):
+            if operating_system.try_lock(self._lock) and self._lock_mounted():
                 return
         except OSError:  # the file system has no locks
             self.unlock()
@@ -44,7 +46,16 @@ class NodesFile:
         self.unlock()
         raise NodesFileInUse(self.path)
 
+    def _lock_mounted(self) -> bool:
+        """Lock the file itself too: containers that mount it alone each have a lock file of their own."""
+        if operating_system.is_at(self._lock, self.path):
+            return True
+        self._claim = FileClaim(self.path)
+        return not self._claim.is_shared
+
     def unlock(self) -> None:
+        if self._claim is not None:
+            self._claim.release()
         if self._lock >= 0:
             operating_system.close_locked(self._lock)
             self._lock = -1

@@ -10,6 +10,8 @@ appended after a marker line.  Reading the result gives the present configuratio
 
 from __future__ import annotations
 
+from collections.abc import Container
+
 from miniredis.config.config import Config
 from miniredis.config.directive import Directive
 from miniredis.config.reader import MARKER as MARKER
@@ -80,11 +82,17 @@ class Baseline:
 
 
 def rewrite(
-    text: bytes, config: Config, find_files: FindFiles, with_defaults: bool = False, baseline: Baseline | None = None
+    text: bytes,
+    config: Config,
+    find_files: FindFiles,
+    with_defaults: bool = False,
+    baseline: Baseline | None = None,
+    unstored: Container[str] = (),
 ) -> bytes:
     """Write the present values into `text`, from which `config` was read.  Raises `ConfigError` if it is invalid.
 
-    `with_defaults`: add lines also for directives that have their default value.
+    `with_defaults`: add lines also for directives that have their default value.  `unstored`: directives whose
+    lines stay as they are.
     """
     lines = text.split(b"\n")
     while lines and not lines[-1].strip():
@@ -98,7 +106,7 @@ def rewrite(
     written: list[Directive] = []
     for directive in config.directives():
         name, value = directive.name, _stored_value(config, directive)
-        if name == "include" or name in config.passwords_from_files:
+        if name == "include" or name in config.passwords_from_files or name in unstored:
             continue
         if name == "replicaof" and config.flag("cluster-enabled"):  # nodes.conf has it; here it would stop the start
             continue

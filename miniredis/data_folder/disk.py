@@ -13,6 +13,7 @@ from typing import Final
 
 from miniredis import operating_system
 from miniredis.data_folder import names
+from miniredis.data_folder.file_claim import FileClaim
 
 #: Runs a function in a thread, then calls back in the server's thread with the OSError that it raised, or None.
 InThread = Callable[[Callable[[], None], Callable[[OSError | None], None]], None]
@@ -241,9 +242,11 @@ class Disk:
                 self.unlink(temporary)
             raise
 
-    def save_state(self, path: str, text: bytes, is_private: bool = False, is_shared: bool = False) -> None:
+    def save_state(
+        self, path: str, text: bytes, is_private: bool = False, is_shared: bool = False, claim: FileClaim | None = None
+    ) -> None:
         """As `replace`, for a small file of lines that an operator may have mounted alone, such as sentinel.conf."""
-        with self.overwriting_if_refused(path, text):
+        with self.overwriting_if_refused(path, text, claim):
             self.replace(path, text, is_private=is_private, is_shared=is_shared)
 
     def may_save(self, path: str) -> bool:
@@ -255,13 +258,15 @@ class Disk:
             return False
 
     @contextmanager
-    def overwriting_if_refused(self, path: str, text: bytes) -> Iterator[None]:
+    def overwriting_if_refused(self, path: str, text: bytes, claim: FileClaim | None = None) -> Iterator[None]:
         """Write `text` in place if the block fails because the file cannot be replaced.  The file keeps its mode."""
         try:
             yield
         except OSError as refusal:
             if refusal.errno not in NOT_REPLACEABLE or not self.is_file(path):
                 raise
+            if claim is not None:
+                claim.demand_alone()
             operating_system.overwrite_text(path, text)
 
     def put_in_place(self, temporary: str, path: str) -> None:

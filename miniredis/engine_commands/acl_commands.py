@@ -7,6 +7,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CATEGORIES, CommandGroup
+from miniredis.data_folder.file_claim import remedy_for
 from miniredis.dispatch.acl.acl import DEFAULT, AclError
 from miniredis.dispatch.acl.acl_rules import RuleError, has_blanks
 from miniredis.dispatch.acl.acl_users import (
@@ -321,7 +322,7 @@ def acl_save(ctx: Context, argv: list[bytes]) -> object:
     try:
         write(b"".join([line + b"\n" for line in engine.acl.file_lines()]))
     except OSError as problem:
-        engine.problems.enter(NOT_SAVED, "", f"ACL SAVE failed: {problem.strerror or problem}")
+        engine.problems.enter(NOT_SAVED, "", f"ACL SAVE failed: {problem.strerror or problem}", remedy_for(problem))
         raise error(
             b"There was an error trying to save the ACLs. Please check the server logs for more information"
         ) from problem

@@ -10,6 +10,7 @@ from miniredis.config.config import SetFailed
 from miniredis.config.directive import Directive
 from miniredis.config.reader import ConfigError
 from miniredis.config.values import Choice, Flag, Integer, Text
+from miniredis.data_folder.file_claim import remedy_for
 from miniredis.dispatch.acl.protected_commands import is_local
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
@@ -168,7 +169,7 @@ def write_configuration(engine: Engine, with_defaults: bool = False) -> object:
             rewrite()
     except OSError as problem:
         reason = problem.strerror or str(problem)
-        engine.problems.enter(NOT_REWRITTEN, "", f"CONFIG REWRITE failed: {reason}")
+        engine.problems.enter(NOT_REWRITTEN, "", f"CONFIG REWRITE failed: {reason}", remedy_for(problem))
         raise error(b"Rewriting config file: " + reason.encode()) from problem
     except ConfigError as wrong:
         cause = f"CONFIG REWRITE failed: {wrong.where} line {wrong.number}: {wrong}"

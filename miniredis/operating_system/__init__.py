@@ -9,6 +9,7 @@ compiled ones could not: mypyc turns a branch for another platform into an error
 from miniredis.operating_system.features import REACTORS, Feature, has, system_name
 from miniredis.operating_system.files import (
     HAS_BACKSLASH_PATHS,
+    REPLACES_OPEN_FILES,
     allocate,
     boot_id,
     copy_permissions,
@@ -161,6 +162,7 @@ __all__ = [
     "restore_signal_mask",
     "signal_at_end_of_parent",
     "take_signals",
+    "REPLACES_OPEN_FILES",
     "REUSES_ADDRESSES",
     "Epoll",
     "GatheringSocket",

@@ -28,6 +28,8 @@ NO_FULL_SYNC: Final = (errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOTTY, errno.EINV
 NO_FOLDER_SYNC: Final = (errno.EINVAL, errno.EBADF, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOSYS)
 #: Whether users write paths with backslashes, which a configuration file must then not take for escapes.
 HAS_BACKSLASH_PATHS: Final = sys.platform == "win32"
+#: Whether a file that this process keeps open can be replaced.
+REPLACES_OPEN_FILES: Final = sys.platform != "win32"
 
 
 def open_file(path: str | os.PathLike[str], flags: int, mode: int = 0o644) -> int:

@@ -22,8 +22,9 @@ class LockMode(Enum):
 
 
 def try_lock(descriptor: int, mode: LockMode = LockMode.EXCLUSIVE) -> bool:
-    """Lock a file that this descriptor has not locked yet; False if another one has the lock.
+    """Lock a file; False if another descriptor has the lock.
 
+    Except on Windows, this may change the mode of the descriptor's lock.  If that fails, the descriptor has none.
     Raises `OSError` if the file system has no locks.
     """
     if sys.platform == "win32":

@@ -23,8 +23,10 @@ from miniredis import operating_system
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.file_claim import REMEDY, FileShared
 from miniredis.dispatch.environment import SteadyClock
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.replies import OK
 from miniredis.sentinel import health, watch
@@ -42,6 +44,7 @@ WATCHDOG_S = 1.0
 SILENT_LEVELS = ("debug",)
 #: The list of problems is brought up to date once in this many ticks.
 TICKS_A_REPORT = 5
+FILE_SHARED = ProblemKind("sentinel_file_shared", REMEDY)
 
 
 class SentinelService(Service):
@@ -203,6 +206,11 @@ class SentinelService(Service):
         if self.engine.process.rewrite_config is not None:
             try:
                 self.engine.process.rewrite_config()
+            except FileShared as refusal:
+                # It goes on voting, as Redis does.  After a restart it has a new ID.
+                self.sentinel.is_file_shared = True
+                self.engine.problems.enter(FILE_SHARED, "", f"The state is lost at a restart: {refusal.strerror}")
+                return
             except ConfigError as problem:  # somebody has edited the file, or one that it includes
                 raise OSError(errno.EINVAL, f"it is no longer valid: {problem}") from problem
             self.engine.log("notice", "Sentinel new configuration saved on disk")
@@ -260,7 +268,7 @@ class SentinelService(Service):
 
 def save_and_reply(sentinel: Sentinel) -> object:
     """The reply to a command that has changed the state.  The change stays also if it cannot be saved."""
-    if not sentinel.save():
+    if not sentinel.save() or sentinel.is_file_shared:
         raise error(b"Failed to save config file. Check server logs.")
     return OK
 

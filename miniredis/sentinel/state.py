@@ -85,6 +85,8 @@ class Sentinel:
         self.ticked_ms: int = 0
         #: Why the last attempt to save the state has failed; empty if it has not.
         self.save_failure = ""
+        #: Other sentinels use the same file, so nothing is saved.
+        self.is_file_shared = False
         self.crash_after_election = False
         self.crash_after_promotion = False
 

@@ -35,6 +35,11 @@ class Installation:
         self.started.append(ServerProcess(start, MemoryReactorClock()))
         return self.started[-1]
 
+    def stop_all(self) -> None:
+        """Let the servers give up their files, as at their end."""
+        for claim in [claim for each in self.started for claim in each.server.claims]:
+            claim.release()
+
     def run(self, request: str) -> object:
         """Run a command on the server that was started last; an error is returned as its text."""
         engine, argv = self.started[-1].engine, request.encode().split()
@@ -61,3 +66,4 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Installati
     yield installation
     for each in installation.started:
         each.log.close()
+    installation.stop_all()

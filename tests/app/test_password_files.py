@@ -101,6 +101,59 @@ def test_a_stored_password_in_place_of_requirepass_file_is_a_problem_and_no_fail
     assert site.accepted("default", "s3cret", "second") == ["second"]
 
 
+@pytest.mark.parametrize(
+    ("texts", "user", "change"),
+    [
+        ({"main": "user shop on password-file=secret"}, "shop", "ACL SETUSER shop >second <s3cret"),
+        (
+            {"main": "aclfile users", "users": "user shop on password-file=secret"},
+            "shop",
+            "ACL SETUSER shop reset on >second",
+        ),
+        (
+            {"main": "include users", "users": "user shop on password-file=secret"},
+            "shop",
+            "ACL SETUSER shop >second <s3cret",
+        ),
+        ({"main": "user default on password-file=secret ~* &* +@all"}, "default", "CONFIG SET requirepass second"),
+        (
+            {"main": "aclfile users", "users": "user default on password-file=secret"},
+            "default",
+            "CONFIG SET requirepass second",
+        ),
+        ({"main": "requirepass-file secret"}, "default", "CONFIG SET requirepass second"),
+    ],
+)
+@pytest.mark.parametrize("in_file", ["s3cret", "second"], ids=["command first", "file first"])
+def test_a_withdrawn_password_never_logs_in_and_the_file_still_counts(
+    site: Installation, texts: dict[str, str], user: str, change: str, in_file: str
+) -> None:
+    site.write(secret="s3cret", **texts)
+    site.start()
+    site.write(secret=in_file)
+    site.run(change)
+    for content, accepted in ((in_file, "second"), (in_file, "second"), ("second", "second"), ("third", "third")):
+        site.run("CONFIG REWRITE")
+        site.run("ACL SAVE")
+        stored = "".join(map(site.read, texts))
+        assert "second" not in stored and "s3cret" not in stored
+        assert site.read("secret") != "second" or not has_copy(stored, "second")
+        site.write(secret=content)
+        site.start()
+        assert site.accepted(user, "s3cret", "second", "third") == [accepted]
+    assert site.problems() == []
+
+
+def test_a_password_beside_the_file_outlasts_a_change_of_the_other(site: Installation) -> None:
+    site.write(main="user shop on >fixed password-file=secret", secret="s3cret")
+    site.start()
+    site.run("ACL SETUSER shop >second <s3cret")
+    site.run("CONFIG REWRITE")
+    site.write(secret="third")
+    site.start()
+    assert site.accepted("shop", "fixed", "s3cret", "second", "third") == ["fixed", "third"]
+
+
 def test_clients_cannot_name_a_password_file(site: Installation) -> None:
     site.write(main="", secret="s3cret")
     site.start()

@@ -8,9 +8,11 @@ from typing import Final
 from miniredis.app.configuration.password_files import differing_from_files
 from miniredis.app.programs.options import Start, find_files, read_file
 from miniredis.app.users import INHERIT, IncludedUsers, log_in_alike
+from miniredis.config.config import Config
 from miniredis.config.reader import Line
 from miniredis.config.rewriter import Baseline, rewrite
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.file_claim import FileClaim
 from miniredis.dispatch.acl.acl import DEFAULT
 from miniredis.dispatch.acl.acl_rules import RuleError
 from miniredis.dispatch.executor import Engine
@@ -23,8 +25,20 @@ OVERRIDDEN: Final = ProblemKind(
 )
 
 
+def drop_foreign_identity(config: Config, path: str) -> None:
+    """Leave out the lines of a shared file that hold for one sentinel only: its ID, and its peers, such as us."""
+    foreign = [
+        line.words
+        for line in config.given_lines("sentinel")
+        if line.where == path and line.words and line.words[0].lower() in (b"myid", b"known-sentinel")
+    ]
+    if foreign:
+        config.assign_lines("sentinel", [words for words in config.lines("sentinel") if words not in foreign])
+
+
 class ConfigFile:
-    def __init__(self, start: Start, engine: Engine, disk: Disk) -> None:
+    def __init__(self, start: Start, engine: Engine, disk: Disk, claim: FileClaim) -> None:
+        self._claim = claim
         self._path = start.config_file
         self._engine = engine
         self._disk = disk
@@ -39,9 +53,11 @@ class ConfigFile:
     def rewrite(self, with_defaults: bool = False) -> None:
         """Raises `OSError` and `ConfigError`."""
         config = self._engine.config
-        text = rewrite(read_file(self._path), config, self._find_files, with_defaults, self._baseline)
+        # The line of the default user replaces requirepass, whose value is or will be that of the user's file.
+        unstored = ["requirepass"] if self._engine.acl.has_password_file(DEFAULT) else []
+        text = rewrite(read_file(self._path), config, self._find_files, with_defaults, self._baseline, unstored)
         lines = self._baseline.read_files(text, self._find_files)
-        self._disk.save_state(self._path, text, is_shared=True)
+        self._disk.save_state(self._path, text, is_shared=True, claim=self._claim)
         self._baseline.note_saved(config, lines)
         self.list_overridden(lines)
         for name in differing_from_files(config):

@@ -33,7 +33,7 @@ from miniredis.config.directive import FROM_FILE
 from miniredis.config.reader import ConfigError
 from miniredis.config.rewriter import rewrite, written_line
 from miniredis.config.values import Refused
-from miniredis.dispatch.acl.acl import PASSWORD_FILE
+from miniredis.dispatch.acl.filed_passwords import PASSWORD_FILE
 from miniredis.modules.files import is_file_name
 
 FIRST_PORT: Final = 30001

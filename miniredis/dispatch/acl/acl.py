@@ -29,6 +29,7 @@ from miniredis.dispatch.acl.acl_users import (
     User,
     hash_password,
 )
+from miniredis.dispatch.acl.filed_passwords import PASSWORD_FILE, FiledPasswords
 from miniredis.dispatch.clients.clients import ClientTable, describe
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_ACL, GATE_MULTI, GATE_NO_AUTH
@@ -40,8 +41,6 @@ from miniredis.resp.errors import ReplyError
 DEFAULT: Final = b"default"
 #: The user name with which one Redis 8 cluster node authenticates to another; no ACL user can have a space in its name.
 NODE: Final = b"internal connection"
-#: A rule of files only: in ACL SETUSER it would let clients test guesses about the server's files.
-PASSWORD_FILE: Final = b"password-file="
 EVERYTHING: Final = [b"on", b"nopass", b"allkeys", b"allchannels", b"allcommands"]
 
 REASONS: Final[dict[int, bytes]] = {
@@ -97,8 +96,8 @@ class AccessControl(Rule):
         self.file_name = b""
         #: Returns the password in a file, or raises `Refused`.
         self.read_password: Callable[[bytes], bytes] | None = None
-        #: For each user: the rules `#hash` for its passwords from files -> the paths of these files.
-        self._password_files: dict[bytes, dict[bytes, bytes]] = {}
+        #: By name, for the users that have password files.
+        self._password_files: dict[bytes, FiledPasswords] = {}
         #: Local addresses whose clients need not give `requirepass`: the sockets that only a folder's owner can reach.
         self.private_addresses: set[bytes] = set()
         #: Local addresses whose clients must first give a secret, whatever the users allow -> that secret.
@@ -304,8 +303,13 @@ class AccessControl(Rule):
         if known is None:
             self.users[name] = changed
         else:
+            self._note_change(known)
             known.take(changed)
             self._act_on_clients(known)
+
+    def _note_change(self, user: User) -> None:
+        if user.name in self._password_files:
+            self._password_files[user.name].earlier.update(user.passwords)
 
     def set_role(self, name: bytes, words: list[bytes]) -> None:
         """As `set_user`, for a role."""
@@ -333,6 +337,7 @@ class AccessControl(Rule):
         user = self.users.pop(name, None)
         if user is None:
             return False
+        self._password_files.pop(name, None)
         for session in list(self._clients.sessions.values()):
             if session.user is user:
                 self._disconnect(session)
@@ -340,6 +345,7 @@ class AccessControl(Rule):
 
     def set_default_password(self, password: bytes) -> None:
         """Set the default user's password as `requirepass` does; an empty password means that none is needed."""
+        self._note_change(self.default)
         apply_rules(self.default, [b"resetpass", b">" + password] if password else [b"nopass"], self.all_channels)
         self._act_on_clients(self.default)
 
@@ -379,46 +385,63 @@ class AccessControl(Rule):
 
     def stored_words(self, user: User) -> list[bytes]:
         """The name and the rules of a user, with the paths of its password files in place of their hashes."""
-        files = self._password_files.get(user.name, {})
-        for path in set(files.values()):
-            try:  # the password may have been changed both in the file and by ACL SETUSER
-                files[self._rule_from_file(path)] = path
+        words = user.describe().split(b" ")
+        files = self._files_now(user)
+        if files is None:
+            return [user.name, *words]
+        flags = user.flags()
+        return [user.name, *flags, *files.stored_rules(user.passwords), *words[len(flags) + len(user.passwords) :]]
+
+    def _files_now(self, user: User) -> FiledPasswords | None:
+        """The password files of a user, read again; None if it has none, or needs no password."""
+        files = self._password_files.get(user.name)
+        if files is None or user.no_password:
+            return None
+        for path in list(files.present):
+            try:
+                files.note(path, self._hash_in_file(path))
             except RuleError:
                 continue  # the rule stays, and the next start names the cause
-        words = [user.name]
-        for word in user.describe().split(b" "):
-            if word not in files:
-                words.append(word)
-            elif PASSWORD_FILE + files[word] not in words:
-                words.append(PASSWORD_FILE + files[word])
-        return words
+        return files
+
+    def has_password_file(self, name: bytes) -> bool:
+        return name in self._password_files and not self.users[name].no_password
+
+    def has_withdrawn_password(self, user: User) -> bool:
+        """Whether a file of the user still has a password that a command has withdrawn."""
+        files = self._files_now(user)
+        return files is not None and len(files.withdrawn(user.passwords)) > 0
 
     def note_password_file(self, name: bytes, password: bytes, path: bytes) -> None:
-        """This password of the user came from a file."""
-        self._password_files.setdefault(name, {})[b"#" + hash_password(password)] = path
+        """If the user has this password, it came from a file."""
+        hashed, passwords = hash_password(password), self.users[name].passwords
+        if hashed in passwords:
+            files = self._password_files.setdefault(name, FiledPasswords())
+            files.note(path, hashed)
+            files.fixed.update([each for each in passwords if each not in files.seen])
 
-    def _rule_from_file(self, path: bytes) -> bytes:
+    def _hash_in_file(self, path: bytes) -> bytes:
         if self.read_password is None:
             raise RuleError(PASSWORD_FILE + path, b"This server reads no files")
         try:
-            return b"#" + hash_password(self.read_password(path))
+            return hash_password(self.read_password(path))
         except Refused as refused:
             raise RuleError(PASSWORD_FILE + path, refused.reason) from refused
 
-    def _with_passwords(self, name: bytes, words: list[bytes]) -> list[bytes]:
-        """The rules of a file, with the passwords of the files that they name.  Raises `RuleError`."""
-        rules = list(words)
-        for at, word in enumerate(words):
-            if word.lower().startswith(PASSWORD_FILE):
-                path = word[len(PASSWORD_FILE) :]
-                rules[at] = self._rule_from_file(path)
-                self._password_files.setdefault(name, {})[rules[at]] = path
-        return rules
+    def _with_passwords(self, words: list[bytes], known: dict[bytes, FiledPasswords]) -> list[bytes]:
+        """The rules after the name in a line, with the passwords of their files.  Raises `RuleError`."""
+        paths = [word[len(PASSWORD_FILE) :] for word in words[1:] if word.lower().startswith(PASSWORD_FILE)]
+        if not paths:
+            return words[1:]
+        files = known.setdefault(words[0], FiledPasswords())
+        for path in paths:
+            files.note(path, self._hash_in_file(path))
+        return files.resolve(words[1:])
 
     def user_of_line(self, words: list[bytes]) -> User:
         """A user that the server does not get, as a `user` line defines it.  Raises `RuleError`."""
         user = User(words[0], self._commands, self.all_channels)
-        apply_rules(user, self._with_passwords(words[0], words[1:]), self.all_channels, self.roles)
+        apply_rules(user, self._with_passwords(words, {}), self.all_channels, self.roles)
         return user
 
     def default_by_requirepass(self) -> User:
@@ -437,7 +460,8 @@ class AccessControl(Rule):
         """The `user` lines for CONFIG REWRITE: none if an ACL file is used or if `requirepass` describes all users."""
         if self.read_file is not None:
             return []
-        if len(self.users) == 1 and self.default.describe() == self.default_by_requirepass().describe():
+        is_plain = self.default.describe() == self.default_by_requirepass().describe()
+        if len(self.users) == 1 and is_plain and not self.has_password_file(DEFAULT):
             return []
         return [self.stored_words(self.users[name]) for name in sorted(self.users)]
 
@@ -457,7 +481,7 @@ class AccessControl(Rule):
             seen.add(name)
             user = self.users.setdefault(name, User(name, self._commands, self.all_channels))
             try:
-                rules = self._with_passwords(name, words[1:])
+                rules = self._with_passwords(words, self._password_files)
                 apply_rules(user, [b"reset", *rules] if user is self.default else rules, self.all_channels, self.roles)
             except RuleError as problem:
                 rule = b", rule '" + problem.rule + b"'" if problem.rule else b""
@@ -470,7 +494,7 @@ class AccessControl(Rule):
         loaded: dict[bytes, User] = {}
         errors: list[bytes] = []
         roles: dict[bytes, User] = {}
-        earlier_files, self._password_files = self._password_files, {}
+        files: dict[bytes, FiledPasswords] = {}
         lines = list(enumerate(text.split(b"\n"), start=1))
         # Roles first, so that a user may name one of a later line.
         for number, raw in sorted(lines, key=lambda line: line[1].lstrip()[:4].lower() != b"role"):
@@ -497,7 +521,7 @@ class AccessControl(Rule):
                 if is_role:
                     apply_role_rules(user, words[2:], self.all_channels)
                 else:
-                    apply_rules(user, self._with_passwords(name, words[2:]), self.all_channels, roles)
+                    apply_rules(user, self._with_passwords(words[1:], files), self.all_channels, roles)
             except RuleError as problem:
                 if problem.reason.startswith(b"Unmatched"):
                     errors.append(place + b": Unmatched parenthesis in selector definition.")
@@ -508,13 +532,13 @@ class AccessControl(Rule):
                 )
                 errors.append(place + b": " + operation + problem.reason + b". ")
         if errors:
-            self._password_files = earlier_files
             raise AclError(
                 b"".join(errors)
                 + b"WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
             )
         self.roles = roles
         self._replace_users(loaded)
+        self._password_files = files
 
     def _replace_users(self, loaded: dict[bytes, User]) -> None:
         """Replace all users.  Clients keep their user by name; clients of deleted users are disconnected."""
