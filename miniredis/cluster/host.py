@@ -47,6 +47,8 @@ DROP_SLICE = 500
 DOCUMENTS_AT_ONCE = 4
 #: The data age of a replica that has received no data of its primary.
 NO_DATA_MS = 1 << 40
+#: The connections of a process that ends close within this time of each other.
+CLOSING_MS = 500
 #: The name of the note with the slot record.
 RECORD_NOTE = b"slots"
 NO_RECORD = SlotRecord()
@@ -213,6 +215,14 @@ class EngineEnvironment(Environment):
             return False
         # A later sync that has failed may have left nothing.
         return self.view.myself.is_primary or self.is_in_step() or (self._was_synced and self.used_mask() != 0)
+
+    def may_stand_in(self) -> bool:
+        """Whether this node has not lost its primary, or has heard nothing of it since."""
+        replication, primary = self.engine.role.replication, self.view.myself.primary if self.view else None
+        if replication is None or primary is None or replication.is_link_up():
+            return True
+        heard_ms = max(replication.heard_ms(), primary.heard_ms + self.wall_offset_ms())
+        return heard_ms <= replication.link_down_since_ms() + CLOSING_MS
 
     def history(self) -> bytes:
         return self.engine.role.replication.replication_id() if self.engine.role.replication is not None else b""

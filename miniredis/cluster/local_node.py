@@ -34,7 +34,7 @@ class LocalNode:
         self.participant = Participant(world, self.view)
         self.ownership = Ownership(world, self.participant)
         self.login = NodeLogin(engine, self.view)
-        self.query_links = SharedLinks(world)
+        self.query_links = SharedLinks(world, self.login)
         self.mailboxes = Mailboxes(engine)
         #: Fields of CLUSTER INFO that the bus counts: name and current value.
         self.bus_figures: list[tuple[str, Callable[[], int]]] = []

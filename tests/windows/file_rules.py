@@ -14,6 +14,8 @@ from contextlib import suppress
 
 import pytest
 
+from miniredis import operating_system
+
 Identity = tuple[int, int]
 
 
@@ -35,6 +37,7 @@ class FileRules:
         self._real = {name: getattr(os, name) for name in ("open", "replace", "unlink", "fdatasync") if name in dir(os)}
         for name in self._real:
             monkeypatch.setattr(os, name, getattr(self, name))
+        monkeypatch.setattr(operating_system, "REPLACES_OPEN_FILES", False)
 
     def _descriptors(self, identity: Identity | None) -> list[int]:
         numbers = [int(name) for name in os.listdir("/dev/fd")] if identity else []

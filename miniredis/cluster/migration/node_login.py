@@ -1,8 +1,8 @@
 """How a node logs in at another one.
 
-The user of replication may have no more rights than PSYNC, REPLCONF and PING, and a slot migration writes keys.  So the
-caller also names itself with a token.  The other node asks the node of that name, at the address that the bus has for
-it, whether the token is its own, and then gives the connection the rights of a node.
+The user of replication may have no more rights than PSYNC, REPLCONF and PING, but queries read keys and migrations
+write them.  So the caller also names itself with a token.  The other node asks the node of that name, at the address
+that the bus has for it, whether the token is its own, and then gives the connection the rights of a node.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ ANSWER_S: Final = 10.0
 LOGIN_OPTION: Final = b"node-login"
 TOKEN_OPTION: Final = b"node-token"
 NO_NODE: Final = b"The connection is not that of a known node"
+NO_PASSWORD: Final = b"ERR Another node requires a password: set masterauth on this node"
 REQUESTS_FAILING: Final = ProblemKind(
     "node_requests_failing",
     "Check that the node runs, and masteruser, masterauth and tls-cluster on both nodes.",
@@ -46,6 +47,23 @@ def authentication(config: Config) -> list[list[bytes]]:
         return []
     user = config.text("masteruser")
     return [[b"AUTH", user, password] if user else [b"AUTH", password]]
+
+
+def check_login(commands: list[list[bytes]], replies: list[object]) -> ReplyError | None:
+    """The error for clients if the password is missing or wrong.  Raises `NotSent` if the token is not accepted.
+
+    After any other refusal the connection has the rights of its user: that of another server, or one without REPLCONF.
+    """
+    for argv, reply in zip(commands, replies, strict=True):
+        if not isinstance(reply, ReplyError):
+            continue
+        if argv[0] == b"AUTH" and argv[1] != NODE:
+            return reply
+        if reply.code() == b"NOAUTH":
+            return ReplyError(NO_PASSWORD)
+        if NO_NODE in reply.message:
+            raise NotSent(reply.message.decode(errors="replace"))
+    return None
 
 
 def ask_once(engine: Engine, node: ClusterNode, argv: list[bytes], done: Callable[[object], None]) -> None:
@@ -86,9 +104,9 @@ class NodeLogin:
         engine.role.node_options |= {LOGIN_OPTION: self._log_in, TOKEN_OPTION: self._check_token}
 
     def commands(self, node: ClusterNode) -> list[list[bytes]]:
-        """The login commands that a slot migration sends first; the replies do not matter."""
+        """The commands that open a connection to this node."""
         commands = authentication(self.engine.config)
-        if not self.engine.config.text("masteruser"):
+        if node.server_kind() and not self.engine.config.text("masteruser"):
             return commands
         if node.server_kind() == b"redis":
             return [*commands, [b"AUTH", NODE, self.view.internal_secret]]
@@ -114,7 +132,8 @@ class NodeLogin:
         def checked(answer: object) -> None:
             if answer == 1:
                 self.engine.acl.authenticate(session, NODE, self.view.internal_secret)
-            cause = b": " + answer.message if isinstance(answer, ReplyError) else b""
+            # The error for an unknown command repeats its arguments, and so the token.
+            cause = b": " + answer.message.partition(b", with args")[0] if isinstance(answer, ReplyError) else b""
             reply.callback(OK if answer == 1 else error(NO_NODE + cause))
 
         ask_once(self.engine, node, [b"REPLCONF", TOKEN_OPTION, b"%s %s" % (self.view.myself.id, token)], checked)

@@ -5,9 +5,10 @@
    the others and names their owners.  Declined slots are ordered again, from those owners or after a pause.
 3. *Moves by keys.*  The source answers for the keys that it still has, and lists them.  *Afterwards* the target answers
    for the slot without the listed keys.  A key that was not listed had reached the target before.
-4. *Replicas* answer for a primary that fails or is silent.  Their copy is older but complete, so 1 to 3 hold.
-5. A shard is *down* if no replica has a copy, and the bus has lost its primary or hears as little of it as the query.
-   Only then does the result have a gap.  If slots stay open for any other reason, the query fails.
+4. *Replicas* answer for a primary that fails or is silent, if they were in step when it fell silent.  A replica knows
+   whether it has lost its link earlier.  The asking node compares its offset with the last that the primary announced.
+5. A shard is *down* if no replica has a copy or may have one, and the bus has lost its primary or hears as little of it
+   as the query.  Only then does the result have a gap.  If slots stay open for any other reason, the query fails.
 
 Nodes up to release 0.6 answer for whatever they have.  If one takes part, so do all others, and nothing is checked.
 """
@@ -22,11 +23,12 @@ from twisted.internet.defer import Deferred, DeferredList, maybeDeferred
 
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.migration.moving import NotConnected, NotSent
+from miniredis.cluster.migration.node_login import NO_PASSWORD
 from miniredis.cluster.ownership.record import format_mask
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import mask_of
 from miniredis.cluster.queries.shared_links import TimedOut
-from miniredis.cluster.queries.shares import ALL_SLOTS, Order, Share, mask_in, reply_for
+from miniredis.cluster.queries.shares import ALL_SLOTS, OFFSET, Order, Share, mask_in, reply_for
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import ReplyError
@@ -94,6 +96,10 @@ class Answer:
         self.reply = reply
         parts: list[Any] = report or [True, [], [], []]
         self.has_copy, self.declined, self.leaving, self.notes = parts
+
+    def offset(self) -> int:
+        """The offset in the replication stream of a replica.  Those up to release 0.7 tell it only on the bus."""
+        return next((int(note[1]) for note in self.notes if note[0] == OFFSET), self.node.offset)
 
 
 class Gathered:
@@ -324,11 +330,16 @@ class Gathering:
                     self._note_refusal(primary, node, problem)
                     raise
                 obstacle = problem if node is primary else obstacle
-                if node is primary and isinstance(problem, TimedOut) and patience_s < question.patience_s:
+                if isinstance(problem, TimedOut) and patience_s < question.patience_s:
                     attempts.append((node, question.patience_s))
+                has_copy = has_copy or (node is not primary and _is_delay(problem) and self._is_heard(node))
                 continue
             if node is myself and not self._is_first_turn:
                 self._cluster.engine.reads.deliver_removals()  # no command is running that would
+            if node is not primary and answer.reply is not None and answer.offset() < primary.offset:
+                question.discard(answer)
+                has_copy = True
+                continue
             slots = self._take(answer, slots, is_final=node is primary)
             if not slots or node is primary:
                 self._cluster.engine.problems.remove(SHARD_MISSING, _address(primary))
@@ -342,8 +353,8 @@ class Gathering:
         return is_replica and self._question.is_unprepared(refusal)
 
     def _note_refusal(self, primary: ClusterNode, node: ClusterNode, refusal: ReplyError) -> None:
-        is_login = refusal.code() in (b"NOAUTH", b"WRONGPASS") or NOT_ALLOWED.match(refusal.message)
-        if is_login and node is not self._view.myself:
+        is_login = refusal.code() in (b"NOAUTH", b"WRONGPASS") or refusal.message == NO_PASSWORD
+        if (is_login or NOT_ALLOWED.match(refusal.message)) and node is not self._view.myself:
             self._cause = f"{_address(node)}: {_reason(refusal)}"
             self._note_missing(primary)
 
@@ -396,6 +407,11 @@ class Gathering:
                 self._result.silent = primary
             else:
                 self._result.lacks_shard = True
+
+
+def _is_delay(problem: Exception) -> bool:
+    """Whether a node that runs has given no answer yet, so that it is unknown what it has."""
+    return not isinstance(problem, ReplyError) or problem.code() == b"BUSY" or problem.message.startswith(NO_ROOM)
 
 
 def _reason(obstacle: Exception) -> str:

@@ -14,7 +14,7 @@ from twisted.python.failure import Failure
 
 from miniredis.cluster.host import EngineEnvironment
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
-from miniredis.cluster.migration.node_login import authentication
+from miniredis.cluster.migration.node_login import NodeLogin, check_login
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.queries.shares import COLLECT, SHARE
 from miniredis.dispatch.environment import DelayedCall
@@ -66,7 +66,7 @@ class Line:
         target = self.target = await links.connect_shared(host, port, CONNECT_S)
         if self._is_closed:
             return NotSent()
-        return (await target.ask(greeting, MAX_WAIT_S))[0] if greeting else None
+        return check_login(greeting, await target.ask(greeting, MAX_WAIT_S)) if greeting else None
 
     def _opened(self, result: object) -> None:
         problem = result.value if isinstance(result, Failure) else result
@@ -105,8 +105,10 @@ class SharedLink:
         self.is_kept = True
         #: The commands that the node does not know, and until when that is believed.
         self.unknown: dict[bytes, int] = {}
+        # The login as a node waits for the other's event loop.  PING needs no rights, and must not wait for that.
+        probing = access[0], access[1], [argv for argv in access[2] if argv[0] == b"AUTH"]
         self._lines = self._requests, self._replies, self._probes = [
-            Line(engine, access) for _ in range(CONNECTIONS_PER_NODE)
+            Line(engine, each) for each in (access, access, probing)
         ]
         self._mailbox = b"%032x" % engine.random.getrandbits(128)
         #: The open requests, each with the seconds of silence that it bears; and those that have got a ticket.
@@ -209,8 +211,9 @@ class SharedLink:
 class SharedLinks:
     """The links of this node to all others, and the descriptors that are set aside for them."""
 
-    def __init__(self, world: EngineEnvironment) -> None:
+    def __init__(self, world: EngineEnvironment, login: NodeLogin) -> None:
         self._world = world
+        self._login = login
         self._links: dict[ClusterNode, SharedLink] = {}
         self._reserved = 0
         self._is_stopped = False
@@ -219,7 +222,7 @@ class SharedLinks:
     def to(self, node: ClusterNode) -> SharedLink:
         engine = self._world.engine
         # Connections to other nodes use TLS if the cluster bus does.
-        access = node.ip, node.port_by(engine.config.flag("tls-cluster")), authentication(engine.config)
+        access = node.ip, node.port_by(engine.config.flag("tls-cluster")), self._login.commands(node)
         old = self._links.get(node)
         if old is not None and not old.is_closed and old.access == access:
             return old

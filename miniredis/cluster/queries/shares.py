@@ -34,6 +34,8 @@ from miniredis.resp.replies import Preencoded
 ALL_SLOTS: Final = (1 << SLOTS) - 1
 SHARE: Final = b"SLOTS"
 COLLECT: Final = b"COLLECT"
+#: The note of a replica that is followed by its offset in the replication stream.
+OFFSET: Final = b"offset"
 #: In place of the wanted slots: all keys that the node does not hide, which is how releases up to 0.6 answer.
 WHATEVER_IS_THERE: Final = b"*"
 
@@ -114,7 +116,7 @@ class Share:
         self._has_copy = world.has_copy()
         wanted = ALL_SLOTS if order.wanted is None else order.wanted
         self._leaving = []
-        if not self._has_copy:
+        if not self._has_copy or (order.wanted is not None and not world.may_stand_in()):
             self.visible = covered = 0
         elif order.wanted is None:
             self.visible, covered = ALL_SLOTS & ~world.foreign, ALL_SLOTS
@@ -144,7 +146,9 @@ class Share:
             self._declined.append([text_of(slots), b""])
 
     def report(self) -> list[object]:
-        return [int(self._has_copy), self._declined, self._leaving, self.notes]
+        view = self.world.view
+        offset = [[OFFSET, self.world.offset()]] if view is not None and view.myself.is_replica else []
+        return [int(self._has_copy), self._declined, self._leaving, [*self.notes, *offset]]
 
 
 def keys_in(database: Database, slot: int) -> list[bytes]:

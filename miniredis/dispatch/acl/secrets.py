@@ -26,6 +26,8 @@ def without_secrets(command: Command, argv: list[bytes]) -> list[bytes]:
         return _after(argv, (b"auth",), 2)
     if name == b"migrate":
         return _after(_after(argv, (b"auth",), 1), (b"auth2",), 2)
+    if name == b"replconf":
+        return _after(argv, (b"node-login", b"node-token"), 1)
     if name == b"config|set":
         shown = list(argv)
         for index in range(2, len(argv) - 1, 2):

@@ -77,6 +77,8 @@ class LabelQuery:
         self.ctx = ctx
         self.argv = argv
         self.filters: list[LabelFilter] = []
+        #: Whether another node has asked for the rows.
+        self.is_for_node = False
 
     def chosen(self) -> list[tuple[bytes, Series]]:
         return _read(self.ctx, self.argv, self.filters)
@@ -231,6 +233,8 @@ class NameQuery(LabelQuery):
         return engine_of(self.ctx).acl.allows_keys(session_of(self.ctx), self.argv, [key], READ)
 
     def chosen(self) -> list[tuple[bytes, Series]]:
+        if self.is_for_node:  # its client may have more rights than this connection
+            return _readable(self.ctx, self.argv, self.filters)
         return [(key, series) for key, series in matching(self.ctx.db, self.filters) if self._may_read(key)]
 
     def reply(self) -> object:
@@ -353,6 +357,7 @@ def _run_here(ctx: Context, argv: list[bytes], wants_rows: bool = True) -> objec
     own, session.last_command = session.last_command, command
     try:
         query = _parse_query(ctx, command.full_name, argv)
+        query.is_for_node = wants_rows
         return query.rows() if wants_rows else query.reply()
     finally:
         session.last_command = own

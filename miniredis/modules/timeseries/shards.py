@@ -10,7 +10,6 @@ from operator import itemgetter
 from typing import Any, Final
 
 from miniredis.cluster.cluster import Cluster
-from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.queries.gathering import Gathered, Question, gather, has_all_slots
 from miniredis.cluster.queries.shares import Share, parse_order, with_report
 from miniredis.commands.context import Context
@@ -39,13 +38,6 @@ class LabelQuestion(Question):
 
     def answer_here(self, share: Share) -> object:
         return _rows_of_share(share, self._rows())
-
-    async def prepare(self, node: ClusterNode, refusal: ReplyError) -> bool | ReplyError:
-        """The user of replication may have no more rights than it needs for that: ask for those of a node."""
-        login = self.cluster.login.commands(node)[1:]
-        if refusal.code() != b"NOPERM" or not login:
-            return False
-        return not isinstance(await self.cluster.query_links.to(node).send(login[0], self.patience_s), ReplyError)
 
 
 def ask_shards(

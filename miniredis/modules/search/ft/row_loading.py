@@ -56,6 +56,8 @@ class Load(Step):
         self._hidden = [name for name in definition.special_fields() if definition.field(name) is None]
         #: The columns that earlier steps have computed, which LOAD * does not overwrite.
         self._kept: set[int] = set(columns.computed)
+        #: No earlier step uses a column beyond this many.
+        self.earlier_columns: int = len(columns.names)
         if columns.document_place < 0:
             columns.document_place = columns.hidden_place()
         self._has_fields = fields is not None

@@ -386,3 +386,97 @@ def test_a_node_that_has_given_its_last_slot_away_answers_for_nobody_until_it_ha
     assert not world.cluster(leaving).world.has_copy()
     assert Client(leaving).call("_FT.SHARD FT.SEARCH i *").startswith(b"-MASTERDOWN")
     assert [count_at(server) for server in (leaving, heir)] == [b"*1\r\n:10\r\n"] * 2
+
+
+def patient_shards():
+    """No node suspects another within seconds, so there is no failover."""
+    world = shards_with_documents()
+    for node in world.nodes.values():
+        node.call("CONFIG", "SET", "cluster-node-timeout", 20_000)
+    return world
+
+
+def replicas_of(world, primary):
+    view = world.cluster(primary).view
+    return [world.servers[node.port] for node in view.myself.replicas]
+
+
+def count_after(world, server, seconds, then):
+    """Begin a query, let time pass, call `then`, and return the reply."""
+    client = Client(server)
+    early = client.port.call(*b"FT.SEARCH i * LIMIT 0 0".split())
+    world.run(seconds)
+    assert early + client.received() == b""
+    then()
+    world.run(1)
+    return client.received()
+
+
+def test_a_replica_that_stalls_is_waited_for():
+    world = patient_shards()
+    asked, lost = world.primary(0), world.primary(1)
+    replicas = replicas_of(world, lost)
+    lost.end(Restart.CRASH)
+    assert count_at(asked) == b"*1\r\n:10\r\n"
+    for replica in replicas:
+        replica.is_paused = True
+    assert count_after(world, asked, 4, lambda: setattr(replicas[-1], "is_paused", False)) == b"*1\r\n:10\r\n"
+
+
+@pytest.mark.parametrize("knows_it", [True, False])
+def test_an_outdated_replica_does_not_answer_for_a_busy_primary(knows_it, monkeypatch):
+    world = patient_shards()
+    asked, busy = world.primary(0), world.primary(1)
+    for replica in replicas_of(world, busy):
+        if knows_it:
+            replica.call("CONFIG", "SET", "masterauth", "outdated")
+        else:  # its link seems up, but nothing arrives
+            monkeypatch.setattr(replica.engine.role.replication.primary_link, "link_received", lambda data: None)
+    if knows_it:
+        busy.call("CLIENT", "KILL", "TYPE", "replica")
+    world.run(3 if knows_it else 0)
+    [key] = re.findall(rb"{\d+}0", busy.call("KEYS", "*"))
+    assert busy.call("HSET", key + b"new", "n", 1) == b":1\r\n"
+    world.run(0 if knows_it else 11)
+    busy.is_paused = True
+    assert count_after(world, asked, 4, lambda: setattr(busy, "is_paused", False)) == b"*1\r\n:11\r\n"
+
+
+# -- logins
+
+
+def library_with_user(rights):
+    library = Library()
+    for node in library.nodes:
+        node.call("ACL", "SETUSER", "nodes", "on", ">word", *rights.split())
+        node.call("CONFIG", "SET", "masteruser", "nodes", "masterauth", "word", "slowlog-log-slower-than", 0)
+    return library
+
+
+@pytest.mark.parametrize("first", [b"TS.QUERYLABELS VALUES own", b"FT.SEARCH i * SORTBY n", b"FT.DICTADD d word"])
+def test_queries_need_only_the_rights_of_replication_and_leave_no_token_in_logs(first):
+    library = library_with_user("+psync +replconf +ping")
+    for query in (first, b"TS.MGET FILTER kind=x", b"FT.AGGREGATE i * LOAD 1 n SORTBY 1 @n"):
+        assert library.ask(*query.split(), node=0) == library.expected(*query.split())
+    logs = b"".join(node.call("SLOWLOG", "GET", 999) + node.logged().encode() for node in library.nodes)
+    assert b"node-login" in logs and b"node-token" in logs and not re.search(rb"[0-9a-f]{64}", logs)
+
+
+def test_labels_that_a_node_may_not_read_are_an_error():
+    library = library_with_user("+@timeseries +@read ~doc:*")
+    assert library.ask(b"TS.QUERYLABELS", b"VALUES", b"own", node=0).startswith(b"-")
+
+
+def test_a_missing_masterauth_is_named():
+    library = Library()
+    asked, *others = library.nodes
+    for node in others:
+        node.call("CONFIG", "SET", "requirepass", "word")
+    asked.call("CONFIG", "SET", "masterauth", "wrong")
+    assert library.ask(b"TS.MGET", b"FILTER", b"kind=x", node=0).startswith(b"-WRONGPASS")
+    asked.call("CONFIG", "SET", "masterauth", "")
+    assert b"set masterauth" in library.ask(b"TS.MGET", b"FILTER", b"kind=x", node=0)
+    assert {each.kind for each in asked.engine.problems.listed()} == {SHARD_MISSING}
+    asked.call("CONFIG", "SET", "masterauth", "word")
+    assert library.ask(b"TS.QUERYINDEX", b"kind=x", node=0) == library.expected(b"TS.QUERYINDEX", b"kind=x")
+    assert not asked.engine.problems.listed()

@@ -19,6 +19,7 @@ from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
 from miniredis.modules.search.ft.aggregating import CursorRead, make_aggregation, next_page, open_plan
+from miniredis.modules.search.ft.coordinator.early_loads import EarlyLoads, RedoLoad
 from miniredis.modules.search.ft.coordinator.scopes import MISSED
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, cut_mark, patience_s, shared_options
 from miniredis.modules.search.ft.coordinator.shard_rows import ROWS_A_REQUEST, ClusterReader, ShardRows
@@ -137,11 +138,11 @@ class PlanSplit:
         #: The columns of the rows that a shard sends.
         self.columns: Columns = self._shared.columns if isinstance(self._shared, GroupBy) else plan.columns
 
-    def _loads(self) -> list[Step]:
+    def _loads(self) -> list[Load]:
         """LOAD steps after the shared step: only shards can read documents, and may do so earlier."""
         if self._shared is None or isinstance(self._shared, GroupBy):
             return []
-        found: list[Step] = []
+        found: list[Load] = []
         for step in self._after:
             if isinstance(step, GroupBy):
                 break
@@ -151,15 +152,18 @@ class PlanSplit:
 
     def steps_of_shard(self) -> list[Step]:
         part = [] if self._shared is None or isinstance(self._shared, Nearest) else [self._shared.for_shard()]
-        return [*self._before, *part, *self._loads()]
+        loads = self._loads()
+        return [*self._before, *part, *([EarlyLoads(loads)] if loads else [])]
 
     def steps_of_merging(self) -> list[Step]:
         if self._shared is None:
             return []
         self._shared.merge_shards()
         loads = self._loads()
-        steps: list[Step] = [self._shared, *[step for step in self._after if step not in loads]]
-        count_after_filters(steps)  # again, without the loads
+        steps: list[Step] = [self._shared]
+        for step in self._after:
+            steps.append(RedoLoad(step.columns, loads.index(step)) if isinstance(step, Load) else step)
+        count_after_filters(steps)  # again, with these steps
         return steps
 
     def counts_rows(self) -> bool:

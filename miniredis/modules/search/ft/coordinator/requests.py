@@ -8,8 +8,9 @@ from typing import Final
 from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
 
+from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Target, TargetLinks
-from miniredis.cluster.migration.node_login import authentication
+from miniredis.cluster.migration.node_login import check_login
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.queries.shared_links import CONNECT_S, MAX_WAIT_S, TimedOut
 from miniredis.commands.context import Context
@@ -51,8 +52,8 @@ async def ask_node(engine: Engine, node: ClusterNode, argv: list[bytes], timeout
     links = engine.parts.find(TargetLinks)
     if links is None:
         raise NotConnected
-    greeting = authentication(engine.config)
-    credentials = greeting[0][1:] if greeting else []
+    greeting = engine.parts.get(Cluster).login.commands(node)
+    credentials = [word for command in greeting for word in command[1:]]
     # Connections to other nodes use TLS if the cluster bus does.
     port = node.port_by(engine.config.flag("tls-cluster"))
     while True:
@@ -60,16 +61,18 @@ async def ask_node(engine: Engine, node: ClusterNode, argv: list[bytes], timeout
         try:
             if target.credentials != credentials or (target.is_reused and argv[0] == CHANGE):
                 # A change must not be sent twice: check first that the reused connection is alive.
-                [answer] = await target.ask(greeting or [[b"PING"]], timeout_s)
-                if isinstance(answer, ReplyError):
+                opening = greeting if target.credentials != credentials else [[b"PING"]]
+                if refusal := check_login(opening, await target.ask(opening, timeout_s)):
                     target.close()
-                    return answer
+                    return refusal
                 target.credentials = credentials
             if argv[0] == READ:
                 [reply] = await _ask_while_alive(engine, node, target, argv, timeout_s)
             else:
                 [reply] = await target.ask([argv], timeout_s)
         except NotSent:
+            if not target.has_ended:
+                target.close()
             if target.has_timed_out:
                 raise TimedOut from None  # it may have run, and so must not be sent again
             if target.is_reused:

@@ -17,6 +17,7 @@ from miniredis.modules.search.aggregation.pipeline import RowSource
 from miniredis.modules.search.aggregation.wire_values import rows_from_wire
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.display_values import with_display
+from miniredis.modules.search.ft.coordinator.early_loads import undo_loads
 from miniredis.modules.search.ft.coordinator.scopes import MISSED
 from miniredis.modules.search.ft.coordinator.search_merging import Answers
 from miniredis.modules.search.ft.coordinator.shards import SearchQuestion
@@ -152,7 +153,10 @@ class ClusterReader(RemoteRows):
     def _take(self, answer: Answer) -> None:
         names, rows, total, failure, cut, cursor = answer.reply
         self._answers.note(cut)
-        self._source.waiting.extend(placed_rows(self._source.columns, names, rows_from_wire(rows, with_display)))
+        columns = self._source.columns
+        self._source.waiting.extend(
+            undo_loads(columns, placed_rows(columns, names, rows_from_wire(rows, with_display)))
+        )
         self._missed += [key for note in answer.notes if note[0] == MISSED for key in note[1:]]
         if not self._source.counts_rows:
             self._source.counted += total
