@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from twisted.internet.base import DelayedCall, ReactorBase
+from twisted.internet.task import LoopingCall
 from zope.interface import directlyProvides, providedBy
 
 from miniredis import real_time
@@ -33,6 +34,7 @@ class SteadyReactor:
         self.seconds: Callable[[], float] = real_time.clock.monotonic
         #: For each pending call, the timer of the real reactor.
         self._alarms: dict[DelayedCall, Any] = {}
+        self._rounds: dict[LoopingCall, DelayedCall] = {}
         self._is_check_due = False
         #: The furthest that the wall clock was ahead when a timer was set, since the last check.
         self._highest_offset_s = self._offset_s()
@@ -44,6 +46,11 @@ class SteadyReactor:
         return getattr(self._reactor, name)
 
     def callLater(self, delay: float, function: Callable[..., Any], *args: object, **kwargs: object) -> DelayedCall:
+        if isinstance(function, LoopingCall):
+            # An early round does no harm, so the real reactor has the call itself, where tools look for it.
+            self._note_offset()
+            self._rounds[function] = self._reactor.callLater(delay, function)
+            return self._rounds[function]
         call = DelayedCall(self.seconds() + delay, function, args, kwargs, self._disarm, self._rearm, self.seconds)
         self._arm(call)
         return call
@@ -51,8 +58,11 @@ class SteadyReactor:
     def _offset_s(self) -> float:
         return float(self._reactor.seconds() - self.seconds())
 
-    def _arm(self, call: DelayedCall) -> None:
+    def _note_offset(self) -> None:
         self._highest_offset_s = max(self._highest_offset_s, self._offset_s())
+
+    def _arm(self, call: DelayedCall) -> None:
+        self._note_offset()
         self._alarms[call] = self._reactor.callLater(max(call.getTime() - self.seconds(), 0), self._ring, call)
 
     def _disarm(self, call: DelayedCall) -> None:
@@ -67,7 +77,10 @@ class SteadyReactor:
         self._is_check_due = False
         offset_s = self._offset_s()
         highest_s, self._highest_offset_s = self._highest_offset_s, offset_s
+        self._rounds = {loop: call for loop, call in self._rounds.items() if call.active()}
         if offset_s < highest_s - SMALLEST_STEP_S:
+            for call in self._rounds.values():
+                call.reset(0)
             for call in list(self._alarms):
                 self._rearm(call)
 

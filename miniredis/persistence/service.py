@@ -15,6 +15,7 @@ from twisted.application.service import Service
 from twisted.logger import Logger
 from twisted.python.threadpool import ThreadPool
 
+from miniredis import real_time
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.log_lock import LogLock
 from miniredis.dispatch.executor import Engine
@@ -25,7 +26,6 @@ from miniredis.persistence.info import provide_info
 from miniredis.persistence.loading import LoadError, Loading
 from miniredis.persistence.persistence import Persistence
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
-from miniredis.real_time import CLOCK_THREAD
 
 PROGRESS_EVERY_NS: Final = 5_000_000_000
 #: The threads that read values from disk.
@@ -245,7 +245,7 @@ def has_other_threads() -> bool:
     """Whether Python has a thread besides this one and the server's own, which hold no lock that a child needs."""
     this = threading.current_thread()
     names = [each.name for each in threading.enumerate() if each is not this]
-    return any("PoolThread-persistence-" not in name and name != CLOCK_THREAD for name in names)
+    return any("PoolThread-persistence-" not in name and name != real_time.CLOCK_THREAD for name in names)
 
 
 def _outcome(work: Callable[[], None]) -> OSError | None:

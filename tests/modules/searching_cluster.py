@@ -37,7 +37,7 @@ class NodeTarget(Target):
         return self.ask_encoded(b"".join(map(encode_command, commands)), len(commands), timeout_s)
 
     def ask_encoded(self, data: bytes, count: int, timeout_s: float) -> Deferred[Replies]:
-        if self.node.is_down or self.node.port in self.links.refusing or self.has_ended:
+        if self.node.is_down or self.node.port in self.links.refusing or self.has_ended or self.client.is_closed:
             self.close()
             return fail(NotSent())
         deferred: Deferred[Replies] = Deferred()

@@ -122,6 +122,10 @@ class NodeLogin:
 
     def _log_in(self, session: Session, value: bytes) -> object:
         if not session.gates & GATE_ACL:
+            unproven = self.engine.acl.unproven_nodes
+            if session.id not in unproven:
+                unproven.add(session.id)
+                session.on_closed.append(lambda closed: unproven.discard(closed.id))
             return OK
         node_id, _, token = value.partition(b" ")
         node = self.view.find(node_id)

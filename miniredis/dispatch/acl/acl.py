@@ -102,6 +102,8 @@ class AccessControl(Rule):
         self.private_addresses: set[bytes] = set()
         #: Local addresses whose clients must first give a secret, whatever the users allow -> that secret.
         self.port_secrets: dict[bytes, bytes] = {}
+        #: The IDs of other nodes' sessions that needed no proof, since their user may do everything.
+        self.unproven_nodes: set[int] = set()
         self.default: User = self._new_default()
         self.users[DEFAULT] = self.default
 
@@ -357,6 +359,8 @@ class AccessControl(Rule):
                 channels = [*session.channels, *session.shard_channels]
                 if session.subscriptions() > 0 and not user.may_listen(channels, list(session.patterns)):
                     self._disconnect(session)
+                elif session.gates & GATE_ACL and session.id in self.unproven_nodes:
+                    self._disconnect(session)  # its next connection proves that it is a node's
 
     def _disconnect(self, session: Session) -> None:
         """Close a connection; the client whose command is running gets its reply first."""

@@ -68,7 +68,7 @@ class Quantile(Reducer):
             groups, values = unpacked(groups, values)
         for index in range(len(groups)):
             number = number_of(values[index])
-            if number is not None:
+            if number is not None and number == number:  # NaN has no rank
                 self._numbers[groups[index]].append(number * 1.0)  # a plain float, without its text in replies
 
     def finish(self, group: int) -> bool:

@@ -54,7 +54,8 @@ def shop() -> SearchingCluster:
         values, vector = document(random, number), [number * 13 % 60, 0]
         words = [str(word).encode() for pair in values.items() for word in pair]
         made.write(b"HSET", b"h:%d" % number, *words, b"v", pack("2f", *vector))
-        made.write(b"JSON.SET", b"j:%d" % number, b"$", json.dumps(values | {"v": vector}).encode())
+        tags = {"tag": ["red", "Blue"]} if number % 9 == 0 else {}
+        made.write(b"JSON.SET", b"j:%d" % number, b"$", json.dumps(values | tags | {"v": vector}).encode())
     return made
 
 
@@ -119,7 +120,7 @@ class Steps:
         random, names = self.random, sorted({*self.numbers, *self.texts})
         keys = random.sample(names, min(random.choice([0, 1, 1, 2]), len(names)))
         number, text = random.choice(self.numbers), random.choice(names)
-        reducers = ["COUNT 0", f"COUNT_DISTINCT 1 @{text}", f"QUANTILE 2 @{number} 0.5"]
+        reducers = ["COUNT 0", f"COUNT_DISTINCT 1 @{text}", f"COUNT_DISTINCTISH 1 @{text}", f"QUANTILE 2 @{number} 0.5"]
         reducers += [f"{name} 1 @{number}" for name in ("SUM", "MIN", "MAX", "AVG")]
         if len(self.unique) == 1:
             reducers.append(f"FIRST_VALUE 4 @{text} BY @{self.unique[0]} {random.choice(['ASC', 'DESC'])}")
@@ -169,3 +170,8 @@ def test_generated_aggregations_equal_those_of_a_single_server(shop: SearchingCl
         assert found == expected, " ".join(words)
         with_rows += isinstance(expected, tuple) and len(expected[1]) > 0
     assert with_rows >= AGGREGATIONS_A_SEED // 3
+
+
+def test_a_quantile_leaves_out_what_is_not_a_number(shop: SearchingCluster) -> None:
+    steps = b"APPLY case(@id<30,@id,0/0) AS n GROUPBY 0 REDUCE QUANTILE 2 @n 1 AS most".split()
+    assert parsed(shop.ask(b"FT.AGGREGATE", b"h", b"*", *steps))[1] == [b"most", b"29"]

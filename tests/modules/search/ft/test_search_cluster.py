@@ -394,7 +394,7 @@ def test_rows_on_their_way_between_shards_are_not_counted_kept_or_cut_short() ->
 
 def test_an_error_of_one_shard_is_the_reply(searching: SearchingCluster) -> None:
     for command in ("FT.SEARCH i *", "FT.AGGREGATE i *", "FT.INFO i", "FT.CREATE j SCHEMA t TEXT"):
-        searching.nodes[2].call("ACL", "SETUSER", "default", "-@search")
+        searching.nodes[2].call("ACL", "SETUSER", "default", "-@search", "-replconf")
         reply = searching.ask(*command.encode().split(), node=0)
         searching.nodes[2].call("ACL", "SETUSER", "default", "+@all")
         assert reply.startswith(b"-NOPERM"), command

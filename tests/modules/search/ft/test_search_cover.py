@@ -480,3 +480,11 @@ def test_a_missing_masterauth_is_named():
     asked.call("CONFIG", "SET", "masterauth", "word")
     assert library.ask(b"TS.QUERYINDEX", b"kind=x", node=0) == library.expected(b"TS.QUERYINDEX", b"kind=x")
     assert not asked.engine.problems.listed()
+
+
+def test_open_links_log_in_again_when_their_user_loses_rights():
+    library, query = library_with_user("+@all ~* &*"), [b"TS.QUERYINDEX", b"kind=x"]
+    assert library.ask(*query, node=0) == library.expected(*query)
+    for node in library.nodes:
+        node.call("ACL", "SETUSER", "nodes", "resetkeys", "-@all", "+psync", "+replconf", "+ping")
+    assert library.ask(*query, node=0) == library.expected(*query)
