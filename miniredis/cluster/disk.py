@@ -80,7 +80,12 @@ class NodesFile:
         """Save the file.  Without `sync` a power cut may bring the old one back.  Raises `OSError`."""
         if sync:
             self._disk.save_state(self.path, text)
-            return
+        else:
+            self._save_unsynced(text)
+        if self._claim is not None:
+            self._claim.release_if_replaced()
+
+    def _save_unsynced(self, text: bytes) -> None:
         temporary = self.path + names.TEMPORARY
         with self._disk.overwriting_if_refused(self.path, text):
             with self._disk.synced_file(temporary, like=self.path) as write:  # or the name could outlast the bytes

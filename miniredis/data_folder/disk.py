@@ -268,6 +268,9 @@ class Disk:
             if claim is not None:
                 claim.demand_alone()
             operating_system.overwrite_text(path, text)
+        else:
+            if claim is not None:
+                claim.check()  # the lock moves to the new file
 
     def put_in_place(self, temporary: str, path: str) -> None:
         """Give a synced file or directory its name, and wait until that is on disk."""

@@ -43,8 +43,7 @@ class FileClaim:
         """Look for other servers; call it now and then."""
         if not os.path.isfile(self._path) or not operating_system.REPLACES_OPEN_FILES:
             return
-        if self._descriptor >= 0 and not operating_system.is_at(self._descriptor, self._path):
-            self.release()
+        self.release_if_replaced()
         try:
             if self._descriptor < 0:
                 self._descriptor = operating_system.open_file(self._path, os.O_RDONLY)
@@ -60,6 +59,10 @@ class FileClaim:
         self.check()
         if self.is_shared:
             raise FileShared(self._path)
+
+    def release_if_replaced(self) -> None:
+        if self._descriptor >= 0 and not operating_system.is_at(self._descriptor, self._path):
+            self.release()
 
     def release(self) -> None:
         """Give up the lock; the next `check` takes it again."""
