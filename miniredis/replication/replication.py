@@ -7,6 +7,7 @@ that has replicas itself uses both.  They share the history (history.py): the ID
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from miniredis.dispatch.admission import STALE_DATA
@@ -321,7 +322,7 @@ class ServerReplication(Replication):
             self.allow_other_group()
         before = self.primary_address() if self.engine.role.is_replica else None
         self.follow(host, port)
-        self.primary_link.undo_order = self._lead if before is None else lambda: self.follow(*before)
+        self.primary_link.undo_order = self._lead if before is None else partial(self.follow, before[0], before[1])
 
     def redirect(self, host: str, port: int) -> None:
         """Follow the server to which our primary has handed over."""
