@@ -15,6 +15,7 @@ from twisted.application.service import Service
 from twisted.logger import Logger
 from twisted.python.threadpool import ThreadPool
 
+from miniredis import real_time
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.log_lock import LogLock
 from miniredis.dispatch.executor import Engine
@@ -241,9 +242,10 @@ class PersistenceService(Service):
 
 
 def has_other_threads() -> bool:
-    """Whether Python has a thread besides this one and those of persistence, which hold no lock that a child needs."""
+    """Whether Python has a thread besides this one and the server's own, which hold no lock that a child needs."""
     this = threading.current_thread()
-    return any(each is not this and "PoolThread-persistence-" not in each.name for each in threading.enumerate())
+    names = [each.name for each in threading.enumerate() if each is not this]
+    return any("PoolThread-persistence-" not in name and name != real_time.CLOCK_THREAD for name in names)
 
 
 def _outcome(work: Callable[[], None]) -> OSError | None:
