@@ -60,13 +60,16 @@ class Workers:
 
     def note_take(self, client_id: int, finds_job: bool) -> None:
         habit = self._habit_of(client_id)
-        self._last_worker, self._active_until_ms = client_id, self._clients.keyspace.now_ms + VERDICT_MS
+        self._last_worker, self._active_until_ms = client_id, self._clients.keyspace.clock.steady_ms + VERDICT_MS
         habit.worker_until_ms, habit.producer_until_ms = self._active_until_ms, 0
         self._takes += int(finds_job)
 
     def are_active(self) -> bool:
         """A worker that is still connected may be busy with a long job."""
-        return self._clients.keyspace.now_ms < self._active_until_ms or self._last_worker in self._clients.sessions
+        return (
+            self._clients.keyspace.clock.steady_ms < self._active_until_ms
+            or self._last_worker in self._clients.sessions
+        )
 
     def may_register(self, client_id: int, size: int) -> bool:
         """Counts a request of this size; 0 only asks."""
@@ -75,11 +78,11 @@ class Workers:
         return habit.registration_bytes <= REGISTRATION_BYTES
 
     def is_producer(self, client_id: int) -> bool:
-        return self._clients.keyspace.now_ms < self._habit_of(client_id).producer_until_ms
+        return self._clients.keyspace.clock.steady_ms < self._habit_of(client_id).producer_until_ms
 
     def share_of_job(self, client_id: int, origin: Origin) -> int:
         """A client tries to add a job; returns the eighths of the reserve for it."""
-        habit, now_ms = self._habit_of(client_id), self._clients.keyspace.now_ms
+        habit, now_ms = self._habit_of(client_id), self._clients.keyspace.clock.steady_ms
         if origin is Origin.WORKER or now_ms < habit.worker_until_ms:
             return OF_WORKER
         habit.registration_bytes = REGISTRATION_BYTES + 1

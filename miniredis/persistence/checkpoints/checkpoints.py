@@ -302,7 +302,7 @@ class Checkpoints:
 
     def is_due(self, tail: int) -> bool:
         """Whether a checkpoint is worth its cost.  `tail` is the size of the commands since the last checkpoint."""
-        store, config, now_ms = self.store, self._engine.config, self._engine.keyspace.now_ms
+        store, config, now_ms = self.store, self._engine.config, self._engine.keyspace.clock.steady_ms
         if tail != self._tail:
             self._tail, self._tail_ms = tail, now_ms
         backings = [backing for _, backing in store.current()]
@@ -415,7 +415,7 @@ class Checkpoints:
 
     def spill(self, keyspace: Keyspace) -> None:
         """Move the changed values of a keyspace to disk, and block meanwhile.  If that fails, they stay in memory."""
-        if self._engine.keyspace.now_ms < self._retry_ms:
+        if self._engine.keyspace.clock.steady_ms < self._retry_ms:
             return
         self._finish_writing()
         form = self._form(keyspace)
@@ -435,7 +435,7 @@ class Checkpoints:
         task.run(self.segments.write(steps(), form.output, is_merge=False, cools=True))
 
     def is_spill_due(self) -> bool:
-        return self._engine.keyspace.now_ms >= self._retry_ms and self._is_pressed()
+        return self._engine.keyspace.clock.steady_ms >= self._retry_ms and self._is_pressed()
 
     def note_spilled(self, problem: Exception | None) -> None:
         self.failure = self._note_outcome("spill", "Values cannot be moved to disk", problem)
@@ -450,7 +450,7 @@ class Checkpoints:
         if not self.room.explains(problem):
             self._engine.problems.enter(SEGMENTS, operation, f"{what}: {problem}")
         if not self.room.on_write_error(problem):
-            self._retry_ms = self._engine.keyspace.now_ms + RETRY_MS
+            self._retry_ms = self._engine.keyspace.clock.steady_ms + RETRY_MS
         return str(problem)
 
     # -- merges
@@ -460,8 +460,8 @@ class Checkpoints:
 
     def next_merge(self) -> Merge | None:
         """The steps of the next merge; None if no merge is due."""
-        if not self.is_passive and self._engine.keyspace.now_ms >= self._retry_ms:
-            if self._engine.keyspace.now_ms >= self._retry_ms + UNREADABLE_MS:
+        if not self.is_passive and self._engine.keyspace.clock.steady_ms >= self._retry_ms:
+            if self._engine.keyspace.clock.steady_ms >= self._retry_ms + UNREADABLE_MS:
                 for segment in self.store.segments.values():
                     segment.unreadable_at = -1
             is_short = self.room.wants_no_waste(self.is_closing)

@@ -65,7 +65,7 @@ class Reserve:
 
     def keep(self, needed: int) -> None:
         """Resize the file in the background, so that it has at least `needed` bytes and not much more."""
-        now_ms = self._engine.keyspace.now_ms
+        now_ms = self._engine.keyspace.clock.steady_ms
         is_enough = now_ms < self._retry_ms if self._retry_ms else needed <= self._size <= 2 * needed
         if self._step is not None or is_enough:
             return
@@ -124,8 +124,8 @@ class Reserve:
 
     def watch_disk(self, is_near: bool) -> None:
         """Update `room_bytes` in the background.  `is_near` says that little room is left, so each change matters."""
-        now_ms, dirty = self._engine.keyspace.now_ms, self._engine.effects.dirty
-        if self._is_looking or not (is_near or (dirty != self._dirty and abs(now_ms - self._look_ms) >= LOOK_MS)):
+        now_ms, dirty = self._engine.keyspace.clock.steady_ms, self._engine.effects.dirty
+        if self._is_looking or not (is_near or (dirty != self._dirty and now_ms - self._look_ms >= LOOK_MS)):
             return
         self._is_looking, self._look_ms, self._dirty = True, now_ms, dirty
         disk, folder, path, before = self._files.disk, self._files.folder(), self._path(), self.room_bytes

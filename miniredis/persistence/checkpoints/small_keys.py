@@ -51,7 +51,7 @@ class SmallKeys:
     def should_leave(self) -> bool:
         """Whether the segments should be given up."""
         keyspace = self._engine.keyspace
-        if not self.are_below(LEAVING_BYTES) or keyspace.now_ms < self._retry_ms:
+        if not self.are_below(LEAVING_BYTES) or keyspace.clock.steady_ms < self._retry_ms:
             return False
         cold = sum(db.size() - each.warm.size() - each.changed.size() for db, each in self._store.current())
         return (keyspace.total_keys() - cold) * USED_PART >= keyspace.total_keys() or self._room.excess_of_lists() > 0
@@ -74,7 +74,7 @@ class SmallKeys:
                 if self._engine.time.monotonic_ns() >= end_ns:
                     return 0.0
         except UnreadableValue:
-            self._retry_ms = self._engine.keyspace.now_ms + RETRY_MS
+            self._retry_ms = self._engine.keyspace.clock.steady_ms + RETRY_MS
         self._wake()
         return None
 

@@ -77,6 +77,7 @@ def test_a_merge_reads_a_segment_again(begin, monkeypatch, error):
         run(server, "SET a 3; BGREWRITEAOF")
         server.checkpoint()
     assert server.said("Segments cannot be merged")
+    server.set_wall_ms(1_700_000_000_000)  # the pause does not follow a clock that is set back
     server.poll(600)
     run(server, "BGREWRITEAOF")
     server.checkpoint()
