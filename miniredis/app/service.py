@@ -20,6 +20,7 @@ from twisted.python.failure import Failure
 from miniredis import REDIS_VERSION, __version__, real_time
 from miniredis.app.acl_file import keep_users_in_file
 from miniredis.app.assembly import build_engine
+from miniredis.app.checklist import Checklist
 from miniredis.app.configuration.password_files import read_password_files
 from miniredis.app.platform import describe_platform, unavailable_directives
 from miniredis.app.ports.activation import Inherited
@@ -39,6 +40,7 @@ from miniredis.persistence.child import Child, may_fork, start_silent_child
 from miniredis.persistence.service import PersistenceService
 from miniredis.persistence.start_files import follow_folder
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
+from miniredis.replication.health import ReplicationHealth
 from miniredis.replication.service import ReplicationService
 from miniredis.server.clock import monotonic_ns
 from miniredis.server.listener import ListenFailed as ListenFailed
@@ -47,6 +49,7 @@ from miniredis.web.figures import ProcessFigures, TimedDisk
 from miniredis.web.service import WebService
 
 if TYPE_CHECKING:
+    from miniredis.cluster.cluster import Cluster
     from miniredis.cluster.service import ClusterService
     from miniredis.sentinel.service import SentinelService
 
@@ -114,6 +117,7 @@ class MiniRedisService(OrderedService):
         self.tls = self.ports.tls
         self.persistence = PersistenceService(engine, reactor, disk or TimedDisk(figures.syncs))
         self.persistence.on_failed = self._failed
+        self.checklist = Checklist(engine)
         self.replication = self._new_replication()
 
         self.upkeep = self.add_child("upkeep", UpkeepService(engine, reactor, figures))
@@ -129,6 +133,7 @@ class MiniRedisService(OrderedService):
         self.add_child("ports", self.ports)
 
         self.upkeep.rounds += [self.persistence.persistence.poll, self.replication.tick, self.tls.tick]
+        self.upkeep.rounds.append(self.checklist.tick)
         figures.batches = self.clients.hub_batches
         migration_links = ReactorLinks(reactor)
         migration_links.wrap = self.tls.wrap_bus_link
@@ -142,6 +147,9 @@ class MiniRedisService(OrderedService):
         )
         service.replication.history.random = SystemRandom()  # servers of tests share their seed
         service.network.wrap = self.tls.wrap_link
+        service.node_network.wrap = self.tls.wrap_bus_link
+        self.tls.on_links_changed.append(service.settings_changed)
+        self.checklist.replication, self.checklist.logins = ReplicationHealth(service.replication), service.logins
         return service
 
     def _new_sentinel(self) -> SentinelService:
@@ -150,6 +158,8 @@ class MiniRedisService(OrderedService):
         service = SentinelService(self.engine, self.reactor)
         service.wrap = self.tls.wrap_link
         self.tls.sentinel_host = service.announced_host
+        self.tls.on_links_changed.append(service.renew_links)
+        self.checklist.sentinel = service.health
         return service
 
     def _new_cluster(self) -> ClusterService:
@@ -160,7 +170,12 @@ class MiniRedisService(OrderedService):
         )
         service.bus.wrap_answering = self.tls.wrap_bus
         service.bus.wrap = self.tls.wrap_bus_link
+        self.tls.on_bus_changed += [service.bus.renew_links, self.replication.logins.repeat]
+        service.on_joined = self._check_cluster
         return service
+
+    def _check_cluster(self, cluster: Cluster) -> None:
+        self.checklist.cluster = cluster.health
 
     def log(self, level: str, text: str) -> None:
         self._log.emit(LEVELS[level], "{text}", text=text, redis_level=level)

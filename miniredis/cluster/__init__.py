@@ -19,8 +19,8 @@
     binary_codec       their encoding in the binary protocol of Redis and Valkey
     seal               signs frames with `cluster-secret`
     bus                the connections: each is a `LineReceiver`, which reads binary frames in raw mode
-    service            the port and the timers; `disk`: writes and locks `nodes.conf`; `health`: lists silent peers and
-                       a stuck failover as standing problems
+    service            the port and the timers; `disk`: writes and locks `nodes.conf`; `health`: the answers to the
+                       periodic check of the server
     environment, host  what a node needs of its server: keys of a slot, replication, clients to redirect
     moving, link       MIGRATE moves single keys; CLUSTER SETSLOT (`slot_commands`) then assigns the slot
     slot_migration     CLUSTER MIGRATESLOTS moves slots with all their keys at once; `slot_export`: the source's side;

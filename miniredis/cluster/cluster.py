@@ -62,7 +62,8 @@ class Cluster(LocalNode):
         self.orders = Orders(self.ownership)
         self.inquiries = Inquiries(self.ownership)
         world.on_tick += [self.migrations.tick, self.ownership.tick, self.inquiries.tick]
-        world.on_tick += [Orphans(self.ownership).tick, Resignation(self).tick, ClusterHealth(self).tick]
+        world.on_tick += [Orphans(self.ownership).tick, Resignation(self).tick]
+        self.health = ClusterHealth(self)
         self.participant.enter_problem = engine.problems.enter
         engine.role.node_options[RECORD_OPTION] = self._answer_inquiry
         engine.parts.add(self)

@@ -1,39 +1,68 @@
-"""The standing problems of a node that follow from its view: peers that do not answer, and a failover that is stuck."""
+"""The answers of a cluster node to the periodic check (app/checklist.py); they follow from its view."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
+from miniredis.cluster.host import RECORD_NOTE
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.protocol.elections import Obstacle
-from miniredis.cluster.protocol.node import NOADDR, ClusterNode
-from miniredis.dispatch.problems import ProblemKind
+from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, NOFAILOVER, PFAIL, ClusterNode
+from miniredis.cluster.protocol.ranges import Ranges, ranges_of
+from miniredis.dispatch.problems import Finding, ProblemKind
+from miniredis.keyspace.slots import SLOTS
 from miniredis.server.outgoing import CLOSED, remedy_for
 
 LINK_FAILING: Final = ProblemKind(
     "cluster_link_failing",
-    "Start that node, or open the way to its bus port.  If it is gone for good, remove it with CLUSTER FORGET.",
+    "Start that node.  If it runs, open the way to its bus port, or correct its cluster-announce-ip and "
+    "cluster-announce-bus-port.",
 )
-#: As in Redis, a handshake is not repeated after the node timeout.
-MEET_FAILED: Final = ProblemKind(
-    "cluster_meet_failed", "Check the address and its bus port, then repeat CLUSTER MEET.", expiry_ms=600_000
+MEET_FAILED: Final = ProblemKind("cluster_meet_failed", "Check the address and its bus port, then repeat CLUSTER MEET.")
+NO_ADDRESS: Final = ProblemKind(
+    "primary_address",
+    "Start that node, and run CLUSTER MEET with its address.  If it is gone for good, send CLUSTER FAILOVER TAKEOVER "
+    "to this replica.",
+    grace_ms=10_000,
+)
+UNSERVED: Final = ProblemKind(
+    "cluster_slots_unserved",
+    "If their primary still runs, join it with CLUSTER MEET.  Otherwise give them to a primary with CLUSTER "
+    "ADDSLOTSRANGE, or run redis-cli --cluster fix.",
+    grace_ms=10_000,
+)
+OPEN_SLOT: Final = ProblemKind(
+    "cluster_slot_open",
+    "Finish the move with redis-cli --cluster fix.  If no key has moved, CLUSTER SETSLOT slot STABLE on both nodes "
+    "cancels it.",
+)
+BAD_RECORD: Final = ProblemKind(
+    "slot_record_unreadable", "Upgrade this node, or let the shard's primary write the record again by moving a slot."
 )
 NO_TAKEOVER: Final = ProblemKind(
-    "cluster_failover_stuck",
-    "Start the missing nodes, or send CLUSTER FAILOVER FORCE to this replica.",
+    "cluster_failover_stuck", "Start the missing nodes, or send CLUSTER FAILOVER FORCE to this replica."
+)
+NO_FAILOVER: Final = ProblemKind(
+    "cluster_cannot_fail_over", "Give slots to at least three primaries, and keep them running.", grace_ms=20_000
 )
 VOTE_MISSING: Final = ProblemKind("cluster_vote_missing", "INFO problems on that node has the cause.")
+
 OBSTACLES: Final = {
     Obstacle.DATA_AGE: "The data of this replica is older than cluster-replica-validity-factor allows.",
     Obstacle.WAITING_MEMBERS: "Too many members of its min-sync-replicas group are missing.",
 }
-NO_VOTES: Final = "Too few primaries vote for this replica."
-CHECK_MS: Final = 1000
+UNREACHABLE: Final = PFAIL | FAIL | NOADDR
 #: A handshake is reported after this time, if it has not been given up sooner.
 HANDSHAKE_PATIENCE_MS: Final = 5000
+#: As in Redis, a handshake is not repeated after the node timeout.  Its failure is listed for this time.
+MEET_LISTED_MS: Final = 600_000
 #: A replica has so many node timeouts to replace its primary, and at least that long.
-TAKEOVER_TIMEOUTS: Final = 4
+TAKEOVER_TIMEOUTS: Final = 2
 MIN_TAKEOVER_MS: Final = 10_000
+#: A slot is reported if it has been open for this time without a key that moves.
+OPEN_PATIENCE_MS: Final = 20_000
+MAX_RANGES_SHOWN: Final = 5
 
 
 class ClusterHealth:
@@ -41,58 +70,157 @@ class ClusterHealth:
         self.view = node.view
         self.world = node.world
         self.election = node.participant.election
-        self.problems = node.engine.problems
-        self._next_ms = 0
-        node.participant.membership.on_failed_handshake = self._meet_failed
+        #: By their address: the handshakes that were given up, and when.
+        self._failed_meetings: dict[str, tuple[ClusterNode, int]] = {}
+        #: For each open slot: the best progress of its move in keys, and when it was reached.
+        self._progress: dict[int, tuple[int, int]] = {}
+        node.participant.membership.on_failed_handshake = self._meeting_failed
 
-    def tick(self) -> None:
-        now_ms = self.world.now_ms()
-        if now_ms >= self._next_ms:
-            self._next_ms = now_ms + CHECK_MS
-            self._check_peers(now_ms)
-            self._check_takeover(now_ms)
-            unsaved = [
-                _address(node) for node in self.view.primaries() if node.is_unsaved and node is not self.view.myself
-            ]
-            for address in unsaved:
-                self.problems.enter(VOTE_MISSING, address, "This primary cannot save its votes, so a failover may fail")
-            self.problems.retain(VOTE_MISSING, unsaved)
+    # -- nodes
 
-    def _check_peers(self, now_ms: int) -> None:
-        failing = set()
+    def does_each_node_answer(self) -> Iterator[Finding]:
+        now_ms, primary = self.world.now_ms(), self.view.myself.primary
         for node in self.view.peers():
             if node.is_in_handshake:
-                if now_ms - node.created_ms > HANDSHAKE_PATIENCE_MS:
-                    self._meet_failed(node)
-            elif node.flags & NOADDR:
-                failing.add(subject := node.id.decode())
+                continue
+            if node.flags & NOADDR:
                 cause = "Its address is unknown, or a node with another ID answers there"
-                self.problems.enter(LINK_FAILING, subject, cause)
+                remedy = f"Start it with its own nodes.conf, and repeat CLUSTER MEET.  {_if_gone(node)}"
+                yield Finding(LINK_FAILING, node.id.decode(), cause, remedy)
             elif node.ping_sent_ms and now_ms - node.ping_sent_ms > self.world.settings.node_timeout_ms:
-                failing.add(subject := f"{node.id.decode()} at {_address(node)}")
-                self.problems.enter(LINK_FAILING, subject, *_explain(node))
-            elif node.pong_ms:
-                self.problems.remove(MEET_FAILED, _address(node))
-        self.problems.retain(LINK_FAILING, failing)
+                cause, remedy = _explain(node)
+                remedy = f"{remedy or LINK_FAILING.remedy}  {_if_gone(node)}"
+                yield Finding(LINK_FAILING, f"{node.id.decode()} at {_address(node)}", cause, remedy)
+        if primary is not None and not (primary.ip and primary.port_by(tls=False)):
+            yield Finding(NO_ADDRESS, "", f"The primary {primary.id.decode()} has no address for replication")
 
-    def _meet_failed(self, node: ClusterNode) -> None:
-        cause, remedy = _explain(node)
-        self.problems.enter(MEET_FAILED, _address(node), cause, remedy and f"{remedy}  Then repeat CLUSTER MEET.")
+    def _meeting_failed(self, node: ClusterNode) -> None:
+        self._failed_meetings[_address(node)] = node, self.world.now_ms()
 
-    def _check_takeover(self, now_ms: int) -> None:
+    def has_each_meeting_succeeded(self) -> Iterator[Finding]:
+        """A failure ends when a node answers at its address, or a later meeting succeeds: the address was a typo."""
+        now_ms, peers = self.world.now_ms(), self.view.peers()
+        failed = [node for node in peers if node.is_in_handshake and now_ms - node.created_ms > HANDSHAKE_PATIENCE_MS]
+        for address, (node, failed_ms) in list(self._failed_meetings.items()):
+            reported_ms = min(failed_ms, node.created_ms + HANDSHAKE_PATIENCE_MS)
+            answering = [each for each in peers if each.pong_ms and not each.flags & (UNREACHABLE | HANDSHAKE)]
+            is_mended = any(_address(each) == address or each.created_ms > reported_ms for each in answering)
+            if is_mended or now_ms - failed_ms > MEET_LISTED_MS:
+                del self._failed_meetings[address]
+            else:
+                failed.append(node)
+        for node in failed:
+            cause, remedy = _explain(node)
+            yield Finding(MEET_FAILED, _address(node), cause, remedy and f"{remedy}  Then repeat CLUSTER MEET.")
+
+    def peers(self) -> Iterator[tuple[str, str, int, bool]]:
+        """The ID, host and port of each node that answers on the bus, and whether it may become our primary."""
+        myself, config = self.view.myself, self.world.engine.config
+        for node in self.view.peers():
+            if node is not myself.primary and node.ip and not node.flags & (UNREACHABLE | HANDSHAKE):
+                is_ours = node.head() is myself.head()
+                if port := node.port_by(config.flag("tls-replication" if is_ours else "tls-cluster")):
+                    yield node.id.decode(), node.ip.decode(), port, is_ours
+
+    # -- slots
+
+    def is_every_slot_served(self) -> Iterator[Finding]:
+        view, primaries = self.view, self.view.primaries()
+        if missing := SLOTS - sum(len(node.slots) for node in primaries):
+            ranges = _gaps(sorted(each for node in primaries for each in node.ranges))
+            effect = "every key" if self.world.settings.full_coverage else "their keys"
+            cause = f"{missing} slots have no owner, so this node refuses {effect}: {_shown(ranges)}"
+            is_alone = not primaries and len(view.nodes) == 1
+            remedy = "Join this node to its cluster with CLUSTER MEET, or give it the slots with CLUSTER ADDSLOTSRANGE."
+            yield Finding(UNSERVED, "", cause, remedy if is_alone else "")
+        for node in primaries:
+            if node.flags & (PFAIL | FAIL):
+                cause = (
+                    f"The primary of these slots does not answer, and no replica has taken over: {_shown(node.ranges)}"
+                )
+                remedy = f"Start that node; cluster_link_failing says why it is missed.  {_if_gone(node)}"
+                yield Finding(UNSERVED, node.id.decode(), cause, remedy)
+
+    def does_each_open_slot_move(self) -> Iterator[Finding]:
+        view, now_ms, before = self.view, self.world.now_ms(), self._progress
+        self._progress = {}
+        for state, slots, sign in (("migrating", view.migrating_to, -1), ("importing", view.importing_from, 1)):
+            for slot in slots if view.myself.is_primary else ():
+                keys = sign * self.world.keys_in(slot)
+                self._progress[slot] = before[slot] if slot in before and keys <= before[slot][0] else (keys, now_ms)
+            if idle := [each for each in slots if now_ms - self._progress.get(each, (0, now_ms))[1] > OPEN_PATIENCE_MS]:
+                yield Finding(OPEN_SLOT, state, f"These slots are {state}, but no key moves: {_shown(ranges_of(idle))}")
+
+    def is_the_slot_record_readable(self) -> Iterator[Finding]:
+        if self.world.notes.texts.get(RECORD_NOTE) and not self.world.stored_record().shard_id:
+            yield Finding(BAD_RECORD, "", "The record of the shard's slots is invalid, so a handover may lose writes")
+
+    # -- failover
+
+    def _voters(self) -> list[ClusterNode]:
+        """The primaries that could vote if that of our shard failed."""
+        head = self.view.myself.head()
+        others = [node for node in self.view.primaries() if node is not head]
+        return [node for node in others if not node.flags & UNREACHABLE and not node.is_unsaved]
+
+    def has_a_failed_primary_been_replaced(self) -> Iterator[Finding]:
         primary, settings = self.view.myself.primary, self.world.settings
-        patience_ms = max(settings.node_timeout_ms * TAKEOVER_TIMEOUTS, MIN_TAKEOVER_MS)
-        is_due = primary is not None and primary.has_failed and primary.slots and now_ms - primary.fail_ms > patience_ms
-        if is_due and not settings.no_failover:
-            cause = "The primary of this node has failed, and no replica has taken over."
-            detail = self.world.promotion_refusal() or OBSTACLES.get(self.election.obstacle, NO_VOTES)
-            self.problems.enter(NO_TAKEOVER, "", f"{cause} {detail}")
+        if primary is None or not primary.slots or not primary.flags & (PFAIL | FAIL):
+            return
+        failed_ms = primary.fail_ms if primary.has_failed else primary.ping_sent_ms + settings.node_timeout_ms
+        has_majority = len(self._voters()) >= self.view.quorum()
+        patience_ms = max(settings.node_timeout_ms * TAKEOVER_TIMEOUTS * has_majority, MIN_TAKEOVER_MS)
+        if self.world.now_ms() - failed_ms <= patience_ms:
+            return
+        remedy, order = "", "FORCE" if has_majority else "TAKEOVER"
+        if refusal := self.world.promotion_refusal():
+            detail = refusal
+        elif self.world.lacks_data():
+            detail = "This replica has never had the data."
+            remedy = f"Start the primary.  If its data is gone for good, send CLUSTER FAILOVER {order} to this replica."
+        elif not has_majority:
+            detail = "The other primaries are no majority, so they cannot elect one."
+            remedy = "Start the missing primaries.  If they are gone for good, send CLUSTER FAILOVER TAKEOVER here."
+        elif settings.no_failover:
+            detail = "This replica has cluster-replica-no-failover."
+        elif not primary.has_failed:
+            return  # the others still reach it
         else:
-            self.problems.remove(NO_TAKEOVER)
+            detail = OBSTACLES.get(self.election.obstacle, "Too few primaries vote for this replica.")
+        yield Finding(
+            NO_TAKEOVER, "", f"The primary of this node has failed, and no replica has taken over. {detail}", remedy
+        )
+
+    def could_a_failover_happen(self) -> Iterator[Finding]:
+        """A shard without replicas is the operator's choice."""
+        view, head = self.view, self.view.myself.head()
+        for node in view.primaries():
+            if node.is_unsaved and node is not view.myself:
+                yield Finding(
+                    VOTE_MISSING, _address(node), "This primary cannot save its votes, so a failover may fail"
+                )
+        if not head.slots or not head.replicas or head.flags & UNREACHABLE:
+            return
+        if (voters := len(self._voters())) < view.quorum():
+            cause = f"No replica could replace the primary of this shard: it needs {view.quorum()} votes of other "
+            yield Finding(NO_FAILOVER, "votes", f"{cause}primaries, and would get {voters}")
+        if all(replica.flags & NOFAILOVER for replica in head.replicas):
+            cause = "No replica would replace the primary of this shard: all have cluster-replica-no-failover"
+            yield Finding(NO_FAILOVER, "replicas", cause, "Set cluster-replica-no-failover no on one of them.")
 
 
 def _address(node: ClusterNode) -> str:
     return f"{node.ip.decode()}:{node.bus_port}"
+
+
+def _gaps(ranges: list[tuple[int, int]]) -> Ranges:
+    starts, ends = [0, *[last + 1 for _, last in ranges]], [*[first - 1 for first, _ in ranges], SLOTS - 1]
+    return tuple((first, last) for first, last in zip(starts, ends, strict=True) if first <= last)
+
+
+def _shown(ranges: Ranges) -> str:
+    texts = [str(first) if first == last else f"{first}-{last}" for first, last in ranges[:MAX_RANGES_SHOWN]]
+    return " ".join(texts) + " and more" * (len(ranges) > MAX_RANGES_SHOWN)
 
 
 def _explain(node: ClusterNode) -> tuple[str, str]:
@@ -101,3 +229,12 @@ def _explain(node: ClusterNode) -> tuple[str, str]:
     if cause == CLOSED or "cluster-secret" in cause:
         return cause, "Give both nodes the same cluster-secret and tls-cluster; the other node's log may say more."
     return cause, remedy_for(cause)
+
+
+def _if_gone(node: ClusterNode) -> str:
+    forget = "send CLUSTER FORGET with its ID to each other node"
+    if node.slots and node.working_replicas():
+        return f"If it is gone for good, send CLUSTER FAILOVER TAKEOVER to one of its replicas, then {forget}."
+    if node.slots:
+        return f"If it is gone for good, {forget}, then give its slots to a primary with CLUSTER ADDSLOTSRANGE."
+    return f"If it is gone for good, {forget}."

@@ -22,7 +22,6 @@ from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_HELD_KEYS, GATE_LOADING
 from miniredis.dispatch.postponing.pause import FOR_FAILOVER, FOR_SLOT_MIGRATION
-from miniredis.dispatch.problems import ProblemKind
 from miniredis.dispatch.routing import Directory, Routing, cluster_down
 from miniredis.formats.notes import Notes
 from miniredis.keyspace.slots import (
@@ -50,10 +49,6 @@ NO_DATA_MS = 1 << 40
 #: The name of the note with the slot record.
 RECORD_NOTE = b"slots"
 NO_RECORD = SlotRecord()
-BAD_RECORD = ProblemKind(
-    "slot_record_unreadable", "Upgrade this node, or let the shard's primary write the record again by moving a slot."
-)
-NO_ADDRESS = ProblemKind("primary_address", "Start that node, and run CLUSTER MEET with its address.", grace_ms=10_000)
 
 Connect = Callable[[ClusterNode], Link | None]
 Save = Callable[[bytes, bool], bool]
@@ -76,6 +71,8 @@ class EngineEnvironment(Environment):
         self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))
         #: Whether a full sync with the current primary was ever completed.
         self._was_synced = False
+        #: Whether this node has joined another shard, and has had no sync since.
+        self._is_new_in_shard = False
         #: Whether the start with the primary of nodes.conf is over.
         self.has_begun = False
         self._dropping: list[int] = []
@@ -120,18 +117,10 @@ class EngineEnvironment(Environment):
         self.held.tick()
         self._repeat_forgetting()
         self._join_shard_of_record()
-        self._check_record()
         if self._show_marks():
             self.routes_changed()
         for listener in list(self.on_tick):
             listener()
-
-    def _check_record(self) -> None:
-        problems = self.engine.problems
-        if self.notes.texts.get(RECORD_NOTE) and not self.stored_record().shard_id:
-            problems.enter(BAD_RECORD, "", "The record of the shard's slots is invalid, so a handover may lose writes")
-        else:
-            problems.remove(BAD_RECORD)
 
     # -- the slot record
 
@@ -243,17 +232,14 @@ class EngineEnvironment(Environment):
             return
         port = node.port_by(self.engine.config.flag("tls-replication"))
         if port and node.ip:
-            self.engine.problems.retain(NO_ADDRESS)
             replication.follow(node.ip.decode(), port)
-        else:
-            self.engine.problems.enter(NO_ADDRESS, "", f"The primary {node.id.decode()} has no address for replication")
 
     def keep_following(self, node: ClusterNode) -> None:
         replication = self.engine.role.replication
         if replication is None or not node.port_by(tls=False) or not node.ip:
             return
         if replication.is_link_up():
-            self._was_synced = True
+            self._was_synced, self._is_new_in_shard = True, False
         host, port = replication.primary_address()
         if host != node.ip.decode() or port not in (node.port, node.tls_port):
             self.follow(node)
@@ -261,7 +247,14 @@ class EngineEnvironment(Environment):
     def prepare_promotion(self) -> bool:
         return self.engine.role.replication is None or self.engine.role.replication.prepare_promotion()
 
+    def lacks_data(self) -> bool:
+        replication = self.engine.role.replication
+        if replication is None or replication.is_link_up():
+            return False
+        return replication.lacks_data() or (self._is_new_in_shard and not self.is_synchronous())
+
     def change_shard(self) -> None:
+        self._is_new_in_shard = True
         if self.engine.role.replication is not None:
             self.engine.role.replication.allow_other_group()
 
@@ -292,7 +285,7 @@ class EngineEnvironment(Environment):
         return self.engine.role.replication.promote(keeps_data=keeps_data)
 
     def took_over(self) -> None:
-        self.engine.problems.retain(NO_ADDRESS)
+        self._is_new_in_shard = False
         self.promotion_epoch = self.view.current_epoch if self.view is not None else 0
         self._role_changes += 1
         self.drop_keys(sorted(set[int]().union(*self.announced.values())))

@@ -65,6 +65,8 @@ class ClusterService(Service):
         self.bus.begin_turn = engine.begin_turn
         self.bus.wall_ms = engine.time.wall_ms
         self.cluster: Cluster | None = None
+        #: Called with the node when it has joined its cluster.
+        self.on_joined: Callable[[Cluster], None] = lambda cluster: None
         self._ticks = LoopingCall(self._tick)
         self._ticks.clock = reactor
         self._next_check_ms = 0
@@ -162,6 +164,7 @@ class ClusterService(Service):
             if node.link is not None:  # a stop has closed it
                 self.cluster.participant.link_lost(node.link)
         self.cluster.begin()
+        self.on_joined(self.cluster)
         self._ticks.start(TICK_MS / 1000, now=True).addErrback(self._failed)
 
     def stopService(self) -> None:

@@ -25,7 +25,10 @@ MEMORY_DIVISOR: Final = 10
 TEXT_DIVISOR: Final = 16
 
 DROPPED: Final = ProblemKind(
-    "keyspace_events_dropped", "Delete that key, or choose another stream-keyspace-events-key.", expiry_ms=60_000
+    "keyspace_events_dropped",
+    "Delete that key, or choose another stream-keyspace-events-key.",
+    expiry_ms=60_000,
+    directives=("stream-keyspace-events-key",),
 )
 
 

@@ -164,6 +164,10 @@ class ModuleList:
         self.entries = entries
         self._encoded: dict[int, bytes] = {}
 
+    def names(self) -> list[str]:
+        names = [entry.flat[1] for entry in self.entries]
+        return [name.decode() for name in names if isinstance(name, bytes)]
+
     def encoded(self, resp: int) -> bytes:
         data = self._encoded.get(resp)
         if data is None:

@@ -144,6 +144,8 @@ class MemoryLimit(Rule):
         self._ceiling: int = ANY_BYTES
         #: Whether memory was short before the running request.  Scripts go by that, since they must not evict.
         self.was_full = False
+        #: Whether this replica lacks keys of its primary by eviction; replication resets it.
+        self.has_evicted_as_replica = False
         self.producers = Producers(clients)
         self._modifications = ModifiedKeys(keyspace)
 
@@ -173,6 +175,17 @@ class MemoryLimit(Rule):
 
     def is_exceeded(self) -> bool:
         return 0 < self._bound < self._counted()
+
+    def far_exceeded(self, part: int) -> str:
+        """The name of a limit that the data passes by more than this part of it; empty if there is none."""
+        room, counted = self.room, self._usage.counted()
+        if self.limit > 0:
+            lasting = counted if room is None else room.lasting_memory(counted, self.limit)
+            if lasting - self.limit > self.limit // part:
+                return "maxmemory"
+        if self._disk_limit > 0 and room is not None and room.disk_excess() > self._disk_limit // part:
+            return "maxdisk"
+        return ""
 
     def keeps_adding(self, calls: list[Call]) -> bool:
         """At the limit: whether these calls have a script that passes as a consumer, but only makes the data grow."""
@@ -256,6 +269,7 @@ class MemoryLimit(Rule):
             self._delivery.deliver_background(self._session)
             if not has_evicted:
                 return False
+            self.has_evicted_as_replica = self._role.is_replica
             if unfreed > 0 and ceiling == 0:  # writes could discard large values faster than the background frees them
                 DISCARDED.free((DISCARDED.pending - unfreed) // ENTRIES_A_STEP)
             counted = self._counted()

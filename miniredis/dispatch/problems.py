@@ -1,7 +1,10 @@
 """The standing problems of a server: what keeps it from doing its job now, each with its cause and remedy.
 
-The code that meets a problem calls `enter` each time, and `remove` when the problem has passed.  `INFO problems`, the
-metrics and the console show the list.  The model is `ceph health detail`.
+What follows from the server's state is found by the periodic check (app/checklist.py), which calls `review`.  Code that
+meets an event, such as a failed write, calls `enter` each time, and `remove` when the problem has passed.
+`INFO problems`, the metrics and the console show the list.  The model is `ceph health detail`.
+
+Each kind needs a test that follows its remedy; tests/health/test_remedies.py says how to add one.
 
     enter --> waiting --lasts for `grace_ms`--> listed --`remove`, or no `enter` for `expiry_ms`--> gone
                  +--`remove`--> gone without a trace
@@ -12,7 +15,8 @@ lines in a minute, so that neither many subjects nor a problem that comes and go
 
 from __future__ import annotations
 
-from collections.abc import Container
+import re
+from collections.abc import Container, Iterable
 from dataclasses import dataclass
 from typing import Final
 
@@ -23,6 +27,16 @@ WARNINGS_PER_PERIOD: Final = 5
 PERIOD_MS: Final = 60_000
 #: The log gets this many different causes of one problem; the list always has the latest.
 CAUSES_LOGGED: Final = 4
+#: The data of users in error replies: a key as `shown_key` writes it, a key in NOPERM, and repeated arguments.
+_USER_DATA: Final = re.compile(
+    r"""(?<=\bkey) (?:'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*")(?:\.\.\.)?|(?<=access the) '.*'(?= key)|, with args .*""",
+    re.DOTALL,
+)
+
+
+def without_user_data(text: str) -> str:
+    """An error reply as INFO and the log may show it: their readers need not have the right to any key."""
+    return _USER_DATA.sub("", text)
 
 
 @dataclass(frozen=True)
@@ -37,6 +51,18 @@ class ProblemKind:
     grace_ms: int = 0
     #: For events that have no end, such as refused connections: the problem passes this long after the last one.
     expiry_ms: int = 0
+    #: For such events: the directives that the remedy changes.  A change of one ends the problem before its expiry.
+    directives: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Finding:
+    """A problem that the periodic check sees now; the fields are the arguments of `Problems.enter`."""
+
+    kind: ProblemKind
+    subject: str
+    cause: str
+    remedy: str = ""
 
 
 class Problem:
@@ -75,6 +101,8 @@ class Problems:
         #: By the name of the kind, then by the subject.
         self._entered: dict[str, dict[str, Problem]] = {}
         self._allowances: dict[str, LogAllowance] = {}
+        #: The findings of the last review, by the name of the kind and the subject.
+        self._found: dict[tuple[str, str], Finding] = {}
 
     def now_ms(self) -> int:
         return self._time.monotonic_ns() // 1_000_000
@@ -87,6 +115,7 @@ class Problems:
         if problem is None:
             problem = subjects[subject] = Problem(kind, subject, now_ms)
         problem.kind, problem.entered_ms = kind, now_ms
+        cause = without_user_data(cause)
         problem.cause = cause if cause.endswith((".", "?", "!")) else cause + "."
         problem.remedy = remedy or kind.remedy
         self._report(problem, now_ms)
@@ -103,6 +132,18 @@ class Problems:
             self._log("notice", f"Problem {problem.title()} has passed after {self.age_s(problem)} seconds")
         elif problem.is_listed:
             self._allowance(kind.name).omitted += 1
+
+    def review(self, findings: Iterable[Finding]) -> None:
+        """Enter these findings, and remove those of the last review that are gone.  The first about a subject wins."""
+        found: dict[tuple[str, str], Finding] = {}
+        for each in findings:
+            found.setdefault((each.kind.name, each.subject), each)
+        for place, each in self._found.items():
+            if place not in found:
+                self.remove(each.kind, each.subject)
+        self._found = found
+        for each in found.values():
+            self.enter(each.kind, each.subject, each.cause, each.remedy)
 
     def retain(self, kind: ProblemKind, subjects: Container[str] = ()) -> None:
         """Remove all problems of this kind but those of these subjects."""

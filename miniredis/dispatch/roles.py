@@ -84,6 +84,10 @@ class Replication:
         """Why the data of this replica must not become that of a primary; empty if it may."""
         raise NotImplementedError
 
+    def lacks_data(self) -> bool:
+        """Whether this replica has never had its primary's data.  Only an operator may promote it then."""
+        return False
+
     def prepare_promotion(self) -> bool:
         """Whether `promote` would lose no write of min-sync-replicas; if not, work toward that while this is called."""
         raise NotImplementedError

@@ -187,11 +187,11 @@ class SlotForm(Form):
             self.receiver.volatile_keys.add(key)
         module = self.registry.codec(value).module_name()
         if module and self.receiver.modules is not None and module not in self.receiver.modules:
-            raise FormatError(f"it lacks the module {module.decode()}: {shown_key(key)}")
+            raise FormatError(f"it lacks the module {module.decode()}, for the key {shown_key(key)}")
         try:
             return self.registry.code_in(value, version)
         except FormatError as problem:
-            raise FormatError(f"{problem}: {shown_key(key)}") from None
+            raise FormatError(f"{problem}, in key {shown_key(key)}") from None
 
     def write(self, saved: SavedKey, value: object, sink: RdbSink) -> None:
         self._select_table(saved.table)

@@ -11,10 +11,10 @@ from collections.abc import Callable
 from miniredis.commands.arguments import parse_int, parse_milliseconds
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.dispatch.acl.acl_users import ALLOWED
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.engine_commands.debug_commands import add_subcommand
 from miniredis.replication.info import role_reply
+from miniredis.replication.logins import CAPABILITY
 from miniredis.replication.replica import Replica
 from miniredis.replication.replication import ServerReplication
 from miniredis.replication.synchronous.members import RELEASED
@@ -31,6 +31,7 @@ from miniredis.resp.replies import NO_REPLY, OK, Status
 group = CommandGroup("server")
 
 LONGEST_ADDRESS = 255
+FULL_SYNC_REQUEST = [b"PSYNC", b"?", b"-1"]
 ROLE_COMMAND = "admin noscript stale no_async_loading promotes"
 
 
@@ -277,9 +278,12 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
                 replication.primary.acknowledge(replica, parse_int(value), synced)
             return NO_REPLY
         if option == b"fence" and engine_of(ctx).config.int("min-sync-replicas") > 0:
-            if b"trial" in argv[at + 2 :]:
-                _check_may_fetch(ctx)
+            if b"trial" in argv[at + 2 :] and not replication.may_run(session, FULL_SYNC_REQUEST):
+                raise ReplyError(b"NOPERM A takeover needs the permission to run PSYNC.")
             return _fence(replication, value, with_ids=argv[at + 2 : at + 3] == [b"ids"])
+        if argv[1:] == [b"capa", CAPABILITY]:
+            facts = {"psync": int(replication.may_run(session, FULL_SYNC_REQUEST)), **replication.facts()}
+            return Status(" ".join(["OK", *[f"{name}={fact}" for name, fact in facts.items()]]).encode())
         if option == b"getack":
             replication.primary_link.acknowledge()
             return NO_REPLY
@@ -290,13 +294,6 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
                 return Status(RELEASED) if replication.group.admission.is_released(replica) else OK
         _introduce(ctx, replica, option, value)
     return OK
-
-
-def _check_may_fetch(ctx: Context) -> None:
-    user, argv = session_of(ctx).user, [b"PSYNC", b"?", b"-1"]
-    command = engine_of(ctx).commands.declared(b"psync")
-    if user is not None and user.check(command, argv, ctx.db.index, len(ctx.keyspace.databases)) != ALLOWED:
-        raise ReplyError(b"NOPERM A takeover needs the permission to run PSYNC.")
 
 
 def _fence(replication: ServerReplication, value: bytes, *, with_ids: bool) -> Status:

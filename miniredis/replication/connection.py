@@ -21,20 +21,13 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_STREAM_WAITS
+from miniredis.dispatch.problems import without_user_data
 from miniredis.formats.aof import encode_command
-from miniredis.replication.handshake import Handshake
+from miniredis.replication.handshake import Handshake, introduce
 from miniredis.replication.history import History
 from miniredis.replication.incoming import Incoming
 from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection, Storage
-from miniredis.replication.problems import (
-    FULL_SYNC,
-    LOGIN_ERRORS,
-    LOGIN_REMEDY,
-    NOT_READY,
-    NOT_READY_REMEDY,
-    PRIMARY_LINK,
-    REPLICATION_STOPPED,
-)
+from miniredis.replication.problems import LOGIN_ERRORS, PRIMARY_LINK, remedy_for_link
 from miniredis.replication.retry_delay import Attempts, RetryDelay
 from miniredis.replication.stream import PrimaryStream
 
@@ -112,6 +105,19 @@ class PrimaryConnection(ConnectionUser):
         self.attempts: Attempts = Attempts()
         #: Why the last connection to this primary has ended.
         self.last_problem: str = ""
+        #: Why the link does not work, as (cause, remedy); None once it does.
+        self.failure: tuple[str, str] | None = None
+        #: The same for a snapshot that has not arrived.
+        self.sync_failure: tuple[str, str] | None = None
+        #: The same for data that this server cannot apply.
+        self.stoppage: tuple[str, str] | None = None
+        #: The number of links in a row that have ended by repl-timeout, and its value in seconds at the last one.
+        self.timeouts: int = 0
+        self.short_timeout_s: int = 0
+        #: Whether a new connection would announce other settings than the open one, or be granted more.
+        self.is_outdated: bool = False
+        #: Whether the data has come from a primary, or from the files of a replica.
+        self.has_had_data: bool = False
         #: Whether PSYNC contains FAILOVER: our replica is to take over, and we become its replica.
         self.asks_failover: bool = False
         self.failover_refused: Callable[[str], None] = lambda reason: None
@@ -142,7 +148,7 @@ class PrimaryConnection(ConnectionUser):
         self._may_connect: bool = False
         self._job = engine.scheduler.job("replication")
         self._last_ack_ms: int = 0
-        self._state_since_ms: int = 0
+        self.state_since_ms: int = 0
 
     def now_ms(self) -> int:
         """Monotonic time, for durations."""
@@ -175,17 +181,36 @@ class PrimaryConnection(ConnectionUser):
     def _forget_primary(self) -> None:
         self.drop()
         self.retry_delay.forget()
-        for kind in (PRIMARY_LINK, FULL_SYNC, REPLICATION_STOPPED):
-            self.engine.problems.retain(kind)
+        self.failure = self.sync_failure = self.stoppage = None
+        self.timeouts = 0
 
     def address(self) -> str:
         return f"{self.host}:{self.port}"
 
     def log_attempt(self, level: str, text: str) -> None:
         """Log a step of an attempt to connect, unless attempts keep failing: that problem is in the log already."""
-        problems, address = self.engine.problems, self.address()
-        is_repeated = problems.find(PRIMARY_LINK, address) or problems.find(FULL_SYNC, address)
+        is_repeated = self.sync_failure or self.engine.problems.find(PRIMARY_LINK, self.address())
         self.engine.log("verbose" if is_repeated else level, text)
+
+    def announced_address(self) -> tuple[str, int]:
+        """Where the primary and its sentinels expect this server, while the link is up."""
+        assert self._link is not None
+        handshake = introduce(self.engine.config, self.engine.log)
+        host = handshake.host or self._link.local.rpartition(b":")[0].strip(b"[]")
+        return host.decode("utf-8", "replace"), handshake.port
+
+    def settings_changed(self) -> None:
+        """Our password, certificate or address is new.  A working link stays until a trial has succeeded."""
+        self.is_outdated = True
+        if self.state in (LinkState.CONNECTING, LinkState.HANDSHAKE) and not self.asks_failover:
+            self.retry("")
+
+    def renew(self) -> None:
+        """Replace an outdated link; the stream continues where it was."""
+        if self.is_outdated and self.is_up() and not self.engine.admission.gates & GATE_STREAM_WAITS:
+            self.engine.log("notice", "Reconnecting to MASTER, so that the present settings and rights take effect")
+            self.retry("")
+            self._connect()
 
     def is_up(self) -> bool:
         return self.state == LinkState.CONNECTED
@@ -205,17 +230,23 @@ class PrimaryConnection(ConnectionUser):
         is_emptied = self._was_emptied or (self.incoming is not None and self.incoming.has_begun)
         return 0 if is_emptied else self.history.offset()
 
+    def lacks_data(self) -> bool:
+        """Whether this replica has never had the data of a primary, or a full sync has deleted that data."""
+        if self._was_emptied or (self.incoming is not None and self.incoming.has_begun):
+            return True
+        return not self.has_had_data and self.history.offset() == 0
+
     def _enter(self, state: LinkState) -> None:
         was_up = self.state == LinkState.CONNECTED
         self.state = state
-        self._state_since_ms = self.now_ms()
+        self.state_since_ms = self.now_ms()
         if state in (LinkState.CONNECTED, LinkState.IDLE):
             self._was_emptied = False
         if was_up != (state == LinkState.CONNECTED):
             if state == LinkState.CONNECTED:
                 self.attempts.succeed(self.now_ms() - self.down_since_ms)
-                self.engine.problems.retain(FULL_SYNC)
-                self.engine.problems.retain(REPLICATION_STOPPED)
+                self.sync_failure = self.stoppage = None
+                self.has_had_data = True
             self.down_since_ms = self.now_ms()
             self.on_link_changed()
 
@@ -251,23 +282,22 @@ class PrimaryConnection(ConnectionUser):
         """Close the connection and try again.  `why` is empty if nothing is wrong with the link."""
         if why:
             self.last_problem = why
-            is_login = any(words in why for words in LOGIN_ERRORS)
-            if is_login or any(words in why for words in NOT_READY):
-                remedy = LOGIN_REMEDY if is_login else NOT_READY_REMEDY
-            remedy = remedy or self.network.remedy_for(why)
-            has_snapshot_begun = self.state == LinkState.TRANSFER and (self.incoming is not None or not is_login)
-            self.engine.problems.enter(FULL_SYNC if has_snapshot_begun else PRIMARY_LINK, self.address(), why, remedy)
+            is_refused = self.incoming is None and any(words in why for words in (*LOGIN_ERRORS, "unknown command"))
+            if self.state == LinkState.TRANSFER and not is_refused:
+                self.sync_failure = why, remedy
+            else:
+                self.failure = why, "" if self.is_up() else remedy_for_link(why, self.network)
             self.log_attempt("warning", why)
         self.drop()
         self._enter(LinkState.CONNECT)
 
     def put_off(self, problem: str, first_pause_ms: int, remedy: str = "") -> None:
         """Retry after a problem that would occur again at once, with a longer delay each time."""
-        now_ms = self.now_ms()
-        was_up_ms = now_ms - self._state_since_ms if self.state == LinkState.CONNECTED else 0
+        now_ms, problem = self.now_ms(), without_user_data(problem)
+        was_up_ms = now_ms - self.state_since_ms if self.state == LinkState.CONNECTED else 0
         pause_s = self.retry_delay.begin(problem, first_pause_ms, now_ms, was_up_ms)
         when = f"The next full sync is in {pause_s} seconds, or at once by REPLICAOF"
-        self.engine.problems.enter(REPLICATION_STOPPED, self.address(), f"Replication has stopped: {problem}", remedy)
+        self.stoppage = f"Replication has stopped: {problem}", remedy
         kept = "Our own data is kept. " if self.engine.keyspace.total_keys() > 0 else ""
         self.last_problem = f"Not following MASTER {self.address()}: {problem}. {kept}{when}"
         self.engine.log("warning", self.last_problem)
@@ -281,21 +311,23 @@ class PrimaryConnection(ConnectionUser):
             return
         now_ms = self.now_ms()
         if self.state == LinkState.CONNECT:
-            if self._may_connect and now_ms - self._state_since_ms >= RETRY_MS and self.retry_delay.is_over(now_ms):
+            if self._may_connect and now_ms - self.state_since_ms >= RETRY_MS and self.retry_delay.is_over(now_ms):
                 self._connect()
             return
         timeout_ms = self.engine.config.int("repl-timeout") * 1000
-        ping_ms = self.engine.config.int("repl-ping-replica-period") * 1000
-        if self.silent_ms(self._state_since_ms) > max(timeout_ms // 3, 2 * ping_ms):
-            self.engine.problems.enter(PRIMARY_LINK, self.address(), "The primary is silent")
-        elif self.state in (LinkState.TRANSFER, LinkState.CONNECTED) and now_ms - self._state_since_ms >= STABLE_MS:
-            self.engine.problems.retain(PRIMARY_LINK)
-        if now_ms - max(self.heard_ms, self._state_since_ms) > timeout_ms and not self._is_paused:
+        age_ms = now_ms - self.state_since_ms
+        if self.state in (LinkState.TRANSFER, LinkState.CONNECTED) and age_ms >= STABLE_MS:
+            self.failure = None
+        if age_ms > 2 * timeout_ms:
+            self.timeouts = 0
+        if now_ms - max(self.heard_ms, self.state_since_ms) > timeout_ms and not self._is_paused:
             what = {
                 LinkState.CONNECTED: "MASTER timeout: no data nor PING received...",
                 LinkState.TRANSFER: "Timeout receiving bulk data from MASTER... If the problem persists try to set the "
                 "'repl-timeout' parameter in redis.conf to a larger value.",
             }.get(self.state, "Timeout connecting to the MASTER...")
+            self.timeouts = self.timeouts + 1 if self.is_up() else 0
+            self.short_timeout_s = timeout_ms // 1000
             self.apply_received()
             self.retry(what)
             return
@@ -309,6 +341,7 @@ class PrimaryConnection(ConnectionUser):
     def _connect(self) -> None:
         self.log_attempt("notice", f"Connecting to MASTER {self.address()}")
         self.attempts.begin()
+        self.is_outdated = False
         self._enter(LinkState.CONNECTING)
         self._link = self.network.connect(self.host, self.port, self, self.engine.config.int("repl-timeout"))
         self.log_attempt("notice", "MASTER <-> REPLICA sync started")

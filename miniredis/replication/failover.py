@@ -17,7 +17,6 @@ from miniredis.dispatch.roles import FailoverState, ReplicaState
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.replication.history import History
 from miniredis.replication.primary import GETACK, Primary
-from miniredis.replication.problems import FAILOVER_WAITS
 from miniredis.replication.replica import Replica
 from miniredis.resp.errors import error
 
@@ -72,7 +71,6 @@ class Failover:
         self._deadline_ms = now_ms + timeout_ms if timeout_ms > 0 else -1
         self.engine.log("notice", "FAILOVER requested.")
         self.state = FailoverState.WAITING_FOR_SYNC
-        self.engine.problems.enter(FAILOVER_WAITS, "", "Writes are paused: FAILOVER waits for a replica to catch up")
         # The stream must not change any more: no writes, no expiry, no pings; only these requests for acknowledgements.
         self.engine.pause.begin(PAUSE_MS, writes_only=True, reason=FOR_FAILOVER)
         self.engine.keyspace.set_expire_policy(EXPIRE_HIDE)
@@ -115,9 +113,6 @@ class Failover:
 
     def _hand_over(self, host: str, port: int) -> None:
         self.state = FailoverState.IN_PROGRESS
-        self.engine.problems.enter(
-            FAILOVER_WAITS, "", f"Writes are paused: FAILOVER waits for {host}:{port} to take over"
-        )
         self.hand_over(host, port)
 
     def refused(self, reason: str) -> None:
@@ -145,7 +140,6 @@ class Failover:
 
     def _end(self) -> None:
         self.state = FailoverState.NONE
-        self.engine.problems.remove(FAILOVER_WAITS)
         self._target = ("", 0)
         self._deadline_ms = -1
         self.primary.is_paused = False

@@ -14,6 +14,7 @@ from typing import Final
 
 from miniredis.config.config import Config
 from miniredis.dispatch.environment import Log
+from miniredis.dispatch.problems import without_user_data
 from miniredis.formats.aof import encode_command
 
 
@@ -53,6 +54,8 @@ class Handshake:
         self.asks_failover: bool = False
         self.output: bytes = b""
         self.problem: str = ""
+        #: Whether our user may not run REPLCONF, so that the primary has not learnt our address.
+        self.was_refused: bool = False
         #: Requests that were sent and not answered yet, in order.
         self._expected: list[bytes] = []
 
@@ -65,7 +68,7 @@ class Handshake:
         """Process one reply line, without its line end."""
         self.output = b""
         asked = self._expected.pop(0) if self._expected else b""
-        text = line.decode("utf-8", "replace")
+        text = without_user_data(line.decode("utf-8", "replace"))
         if asked == b"PING":
             return self._take_pong(line, text)
         if asked == b"AUTH" and line.startswith(b"-"):
@@ -76,6 +79,7 @@ class Handshake:
         if asked == b"member":
             self.greeting = line[1:] if line.startswith(b"+") else b""
         elif line.startswith(b"-"):
+            self.was_refused = self.was_refused or line.startswith(b"-NOPERM")
             self.log("notice", f"(Non critical) Master does not understand REPLCONF {asked.decode()}: {text}")
         if not self._expected:
             return self._ask()

@@ -26,6 +26,8 @@ def replication_fields(replication: ServerReplication) -> Fields:
     fields: Fields = [("role", "slave" if engine.role.is_replica else "master")]
     if engine.role.is_replica:
         fields += _link_fields(replication.primary_link)
+        if not replication.is_link_up():
+            fields.append(("replica_has_data", int(not replication.lacks_data())))
         fields += [
             # Sentinels never promote a replica with priority 0.
             ("slave_priority", 0 if replication.primary_link.retry_delay.reason else config.int("replica-priority")),

@@ -19,7 +19,7 @@ from miniredis.formats.aof import encode_command
 from miniredis.replication.full_sync import FullSyncs, SyncHost
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import SnapshotSource
-from miniredis.replication.problems import OLD_REPLICA, TOO_FEW_REPLICAS
+from miniredis.replication.problems import OLD_REPLICA
 from miniredis.replication.replica import Replica
 from miniredis.resp.errors import ReplyError
 
@@ -297,17 +297,15 @@ class Primary(SyncHost):
         lag_ms = self.engine.config.int("min-replicas-max-lag") * 1000
         return sum([each.state == ReplicaState.ONLINE and now_ms - each.heard_ms <= lag_ms for each in self.replicas])
 
-    def check_writes(self) -> None:
-        """Refuse or allow writes, as min-replicas-to-write requires."""
+    def lacks_replicas(self) -> bool:
         config = self.engine.config
         least = config.int("min-replicas-to-write")
         is_set = least > 0 and config.int("min-replicas-max-lag") > 0 and not self.engine.role.is_replica
-        is_short = is_set and self.good_replicas() < least
-        refuse_writes(self.engine.admission, "replicas", NO_REPLICAS if is_short else b"")
-        if is_short:
-            self.engine.problems.enter(TOO_FEW_REPLICAS, "", f"Writes are refused: fewer than {least} replicas answer")
-        else:
-            self.engine.problems.remove(TOO_FEW_REPLICAS)
+        return is_set and self.good_replicas() < least
+
+    def check_writes(self) -> None:
+        """Refuse or allow writes, as min-replicas-to-write requires."""
+        refuse_writes(self.engine.admission, "replicas", NO_REPLICAS if self.lacks_replicas() else b"")
 
     # -- replicas that lag behind
 

@@ -13,7 +13,7 @@ from miniredis.formats.newer_redis import precedes_newer_redis
 from miniredis.replication.connection import LinkState, PrimaryConnection
 from miniredis.replication.handshake import Outcome, introduce
 from miniredis.replication.incoming import Incoming, announced_payload
-from miniredis.replication.problems import PRIMARY_LINK, REPLICA_DIFFERS
+from miniredis.replication.problems import REPLICA_DIFFERS
 from miniredis.replication.retry_delay import FAILED_COMMAND_PAUSE_MS, UNREADABLE_PAUSE_MS
 from miniredis.replication.stream import PrimaryStream, StreamConnection
 from miniredis.resp.errors import ProtocolError
@@ -80,7 +80,7 @@ class PrimaryLink(PrimaryConnection):
             line = bytes(header[:place]).rstrip(b"\r")
             del header[: place + 1]
             if not line:
-                self.engine.problems.retain(PRIMARY_LINK)  # the primary has accepted us, and prepares a snapshot
+                self.failure = None  # the primary has accepted us, and prepares a snapshot
                 continue
             if self.state == LinkState.TRANSFER:
                 self._begin_payload(line)
@@ -101,6 +101,7 @@ class PrimaryLink(PrimaryConnection):
         if handshake is None or link is None:
             return
         outcome = handshake.take(line)
+        self.is_outdated = self.is_outdated or handshake.was_refused
         if self.guard is not None and outcome in (Outcome.CONTINUE, Outcome.FULL, Outcome.PLAIN):
             offered = b"" if outcome == Outcome.PLAIN else handshake.replication_id or self.history.id
             problem = self.guard.check_primary(offered, handshake.greeting, is_full=outcome != Outcome.CONTINUE)
@@ -258,6 +259,7 @@ class PrimaryLink(PrimaryConnection):
         self.engine.problems.remove(REPLICA_DIFFERS, "functions")
         self.take_libraries(incoming.functions())
         self.engine.problems.remove(REPLICA_DIFFERS, "keys")
+        self.engine.memory_limit.has_evicted_as_replica = False
         # rare: a replica loads a snapshot
         incoming.put_in_place()
         self.incoming = None

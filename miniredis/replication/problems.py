@@ -5,11 +5,13 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.dispatch.problems import ProblemKind, Problems
-from miniredis.replication.interfaces import Storage
+from miniredis.replication.interfaces import Network, Storage
 
 # Of a replica.
 PRIMARY_LINK: Final = ProblemKind(
-    "primary_link", "Start the primary, check the network, or let this replica follow another.", grace_ms=5000
+    "primary_link",
+    "Start the primary, or check the network.  If the address is wrong, correct it with REPLICAOF.",
+    grace_ms=5000,
 )
 FULL_SYNC: Final = ProblemKind("full_sync", "See the log of the primary. This replica tries again.")
 REPLICATION_STOPPED: Final = ProblemKind(
@@ -22,8 +24,15 @@ REPLICA_DIFFERS: Final = ProblemKind(
 TORN_DATA: Final = ProblemKind(
     "torn_data", "Wait for the next full sync. To use the data as it is, set replica-ignore-command-errors to yes."
 )
+OVER_LIMIT: Final = ProblemKind("replica_over_limit", "Raise that limit to the one of the primary.", grace_ms=5000)
+REPLICA_MISMATCH: Final = ProblemKind("replica_mismatch", "Give this replica the setting or module of its primary.")
 
 # Of a primary.
+NOT_ACKNOWLEDGING: Final = ProblemKind(
+    "replica_not_acknowledging",
+    "See whether that replica hangs, and check the network.  If it is gone for good, send CLIENT KILL TYPE replica.",
+    grace_ms=5000,
+)
 SNAPSHOT_FOR_REPLICAS: Final = ProblemKind(
     "snapshot_for_replicas",
     "Set a damaged key anew, or delete it. If memory or room in dir is short, free some.",
@@ -43,11 +52,42 @@ SYNC_TAKEOVER: Final = ProblemKind("sync_takeover", "INFO replication shows each
 SYNC_RISK: Final = ProblemKind("sync_risk", "INFO replication shows each member.", grace_ms=25_000)
 SYNC_STATE: Final = ProblemKind("sync_state_file", "Make dir writable, and free room in it.")
 
-#: Words in the errors of a primary that runs: it is not ready for this replica; it refuses the login.
-NOT_READY: Final = ("NOMASTERLINK", "LOADING", "MASTERDOWN", "BUSY", "Not following MASTER")
-NOT_READY_REMEDY: Final = "The primary runs. If this cause has no advice, see INFO problems there."
 LOGIN_ERRORS: Final = ("NOAUTH", "WRONGPASS", "NOPERM", "Unable to AUTH")
-LOGIN_REMEDY: Final = "Set masteruser and masterauth to a user of the primary that may run PING, REPLCONF and PSYNC."
+TLS_REMEDY: Final = "Set {} yes if that port has TLS, and no if it has none."
+CHAIN_REMEDY: Final = (
+    "That server runs: see INFO problems there.  Or follow the real primary with REPLICAOF.  If the two follow each "
+    "other, send REPLICAOF NO ONE to the one that has the data."
+)
+SILENCE_REMEDY: Final = "See whether the primary hangs or has lost its own primary, and check the network."
+#: Words in the replies of a server that runs, and the remedy; the first that fits counts.
+REMEDIES: Final = (
+    (("without any password configured",), "Set masterauth to '', or give that server this password."),
+    (
+        LOGIN_ERRORS,
+        "Set masteruser and masterauth to a user of that server that may run PING, REPLCONF and PSYNC.  Or give the "
+        "user these rights there, with ACL SETUSER.",
+    ),
+    (("not connected with my master",), CHAIN_REMEDY),
+    (
+        ("NOMASTERLINK", "LOADING", "MASTERDOWN", "BUSY", "Not following MASTER"),
+        "The primary runs. If this cause has no advice, see INFO problems there.",
+    ),
+    (
+        ("unknown command",),
+        "That server is a sentinel, or has renamed the commands of replication.  Follow a primary with REPLICAOF.",
+    ),
+)
+
+
+def remedy_for_link(cause: str, network: Network, tls_directive: str = "tls-replication") -> str:
+    """What mends a connection that has failed with this text before its stream began; empty if it does not tell."""
+    for signs, remedy in REMEDIES:
+        if any(sign in cause for sign in signs):
+            return remedy
+    if any(sign in cause for sign in ("has closed the connection", "not those of a Redis server", "reply to PING")):
+        otherwise = f"{TLS_REMEDY.format(tls_directive)}  Check that it is the port for clients."
+        return network.remedy_for(cause) or otherwise
+    return network.remedy_for(cause)
 
 
 def save_state(storage: Storage, problems: Problems, text: bytes) -> bool:

@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
+from miniredis.dispatch.acl.acl_users import ALLOWED
 from miniredis.dispatch.admission import STALE_DATA
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA, GATE_STALE, GATE_STREAM_WAITS, GATE_SYNC
 from miniredis.dispatch.roles import FailoverState, ReplicaStatus, Replication
@@ -120,6 +122,7 @@ class ServerReplication(Replication):
         self._has_begun = True
         self._restore_group()
         if self.engine.role.is_replica:
+            self.primary_link.has_had_data = self.engine.keyspace.total_keys() > 0
             self.engine.keyspace.set_expire_policy(EXPIRE_HIDE)
             self.primary_link.connect()
 
@@ -172,6 +175,12 @@ class ServerReplication(Replication):
             return TORN
         return "" if self.group is None or self.group.has_had_data() else NEVER_SYNCHRONISED
 
+    def lacks_data(self) -> bool:
+        if not self.engine.role.is_replica or self.primary_link.is_up():
+            return False
+        # A member of a group fetches what it lacks before it takes over.
+        return self.primary_link.lacks_data() if self.group is None else not self.group.has_had_data()
+
     def _lead(self) -> None:
         """Take the role of a primary: after the checks of `promote`, or to undo a short time as a replica."""
         engine = self.engine
@@ -185,6 +194,7 @@ class ServerReplication(Replication):
         self.primary_link.follows_first_release = False
         self.primary_link.follows_newer_redis = False
         engine.problems.retain(REPLICA_DIFFERS)
+        engine.memory_limit.has_evicted_as_replica = False
         if history.is_whole:
             # rare: a replica becomes a primary
             history.part()
@@ -222,6 +232,23 @@ class ServerReplication(Replication):
             self.group.stop(dict(self.snapshot_origin()))
         self.primary_link.drop()
         self.primary.full_syncs.stop()
+
+    # -- for the trials of logins.py
+
+    def facts(self) -> dict[str, str]:
+        """What a replica compares with its own settings."""
+        engine = self.engine
+        return {
+            "run": engine.run_id.decode(),
+            "node": self.cluster_node_id().decode(),
+            "link": "down" if engine.role.is_replica and not self.primary_link.is_up() else "up",
+            "databases": str(len(engine.keyspace.databases)),
+            "modules": ",".join(engine.module_list.names()),
+        }
+
+    def may_run(self, session: Session, argv: list[bytes]) -> bool:
+        command, databases = self.engine.commands.declared(argv[0].lower()), len(self.engine.keyspace.databases)
+        return session.user is None or session.user.check(command, argv, session.context.db.index, databases) == ALLOWED
 
     # -- min-sync-replicas
 
@@ -383,10 +410,6 @@ class ServerReplication(Replication):
     def _set_torn(self, *, is_torn: bool) -> None:
         self.engine.storage.is_torn = is_torn
         self._choose_gates()
-        if is_torn:
-            self.engine.problems.enter(TORN_DATA, "", TORN_CAUSE)
-        else:
-            self.engine.problems.remove(TORN_DATA)
 
     def _errors_ignored(self) -> None:
         if self.engine.config.flag("replica-ignore-command-errors"):

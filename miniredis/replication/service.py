@@ -27,6 +27,7 @@ from miniredis.keyspace.snapshot_forms import RdbForm
 from miniredis.replication.info import provide_info
 from miniredis.replication.interfaces import Snapshot, SnapshotRequest, SnapshotSource, SnapshotState, Storage, Store
 from miniredis.replication.link import TcpNetwork
+from miniredis.replication.logins import Logins
 from miniredis.replication.replication import ServerReplication
 
 PIPE_BYTES: Final = 1 << 20
@@ -367,6 +368,15 @@ class ReplicationService(Service):
             engine, self.network, self.source, FileStorage(engine, available_bytes, disk)
         )
         provide_info(self.replication)
+        self.node_network = TcpNetwork(engine, reactor)
+        self.logins = Logins(engine, self.network, self.node_network, self.replication.primary_link.renew)
+        for name in ("masteruser", "masterauth", "replica-announce-ip", "replica-announce-port"):
+            engine.config.on_change(name, self.settings_changed)
+
+    def settings_changed(self) -> None:
+        """Let a new password, certificate or address take effect on the link to the primary."""
+        self.replication.primary_link.settings_changed()
+        self.logins.repeat()
 
     def tick(self) -> None:
         if self.running:
@@ -382,4 +392,5 @@ class ReplicationService(Service):
 
     def stopService(self) -> None:
         self.running = 0
+        self.logins.close()
         self.replication.stop()

@@ -25,6 +25,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_DISK, GATE_READ_LOCKS, GATE_WRITES_REFUSED
 from miniredis.dispatch.own_commands import begin_replay, look_up_for
 from miniredis.dispatch.postponing.queues import PostponedRequest
+from miniredis.dispatch.problems import without_user_data
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.first_release import with_default_arguments
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
@@ -316,7 +317,7 @@ class PrimaryStream:
 
     def _note_failure(self, argv: list[bytes], reply: ReplyError, has_changed: bool) -> None:
         self.failed_commands += 1
-        self.last_failure = reply.message.decode("utf-8", "replace")
+        self.last_failure = without_user_data(reply.message.decode("utf-8", "replace"))
         name = argv[0][:LONGEST_NAME].decode("utf-8", "replace")
         is_defect = reply.message == internal_error().message
         if not is_defect:  # the engine has counted that

@@ -17,7 +17,7 @@ from miniredis.resp.replies import NULL_ARRAY, OK, MapReply, Status, Verbatim
 from miniredis.sentinel import failover
 from miniredis.sentinel.health import failover_verdict
 from miniredis.sentinel.hello import CHANNEL
-from miniredis.sentinel.instances import Instance
+from miniredis.sentinel.instances import Instance, Role
 from miniredis.sentinel.options import ALIASES, GLOBAL_OPTIONS, PRIMARY_OPTIONS, QUORUM, Invalid
 from miniredis.sentinel.quorum import answer_question, parse_epoch
 from miniredis.sentinel.reports import describe_instance, sentinel_section
@@ -147,9 +147,9 @@ def pending_scripts(ctx: Context, argv: list[bytes]) -> object:
 def ckquorum(ctx: Context, argv: list[bytes]) -> object:
     found = find_primary(ctx, argv[2])
     service_of(ctx).check_file()
-    is_possible, verdict = failover_verdict(sentinel_of(ctx), found, ctx.now_ms)
+    verdict, remedy = failover_verdict(sentinel_of(ctx), found, ctx.now_ms)
     text = " ".join(verdict.splitlines()).encode("utf-8", "replace")
-    if not is_possible:
+    if remedy:
         raise ReplyError(text)
     return Status(text)
 
@@ -226,7 +226,7 @@ def failover_now(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"Unknown failover option specified")
     if found.in_failover:
         raise ReplyError(b"INPROG Failover already in progress")
-    if failover.select_replica(sentinel, found, ctx.now_ms) is None:
+    if failover.select_replica(sentinel, found, ctx.now_ms, is_forced=not is_coordinated) is None:
         raise ReplyError(b"NOGOODSLAVE No suitable replica to promote")
     sentinel.event("warning", "", None, f"Executing user requested FAILOVER of '{found.name}'")
     if is_coordinated:
@@ -265,6 +265,8 @@ def set_options(ctx: Context, argv: list[bytes]) -> object:
             except Invalid as invalid:
                 raise error(b"Invalid argument '%s' for SENTINEL SET '%s'" % (values[-1], argv[at])) from invalid
             changed = True
+            if name in ("auth-pass", "auth-user", "rename-command"):
+                sentinel.renew_links([found, *found.replicas.values()])
             shown = b"******" if name == "auth-pass" else b" ".join(values)
             sentinel.event("warning", "+set", found, f"{name} {shown.decode('latin-1')}")
             at += 1 + option.words
@@ -302,6 +304,8 @@ def configure(ctx: Context, argv: list[bytes]) -> object:
         for option, value in before:
             option.set(sentinel, value)
         raise
+    if any(given.lower() in (b"sentinel-user", b"sentinel-pass") for given, _ in pairs):
+        sentinel.renew_links([each for each in sentinel.instances() if each.kind == Role.SENTINEL])
     return save_and_reply(sentinel)
 
 

@@ -125,7 +125,7 @@ def _wait_start(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
 
 
 def _select(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
-    chosen = select_replica(sentinel, primary, now_ms)
+    chosen = select_replica(sentinel, primary, now_ms, is_forced=primary.is_forced)
     if chosen is not None and fencing.is_needed(primary, chosen):
         primary.fence = fencing.begin(sentinel, primary)
         if primary.fence is not None:
@@ -167,8 +167,12 @@ def longest_link_down_ms(primary: Instance, now_ms: int) -> int:
     return longest_down_ms
 
 
-def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int) -> Instance | None:
-    """The replica to promote: reachable and in recent contact, then by priority, replication offset and run id."""
+def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_forced: bool = False) -> Instance | None:
+    """The replica to promote: reachable and in recent contact, then by priority, replication offset and run id.
+
+    A replica that has never had the data would empty the primary when that returns.  So only an operator can force its
+    promotion, and only while the primary is down.
+    """
     timing = sentinel.timing
     longest_down_ms = longest_link_down_ms(primary, now_ms)
     freshness_ms = timing["ping-period"] * 5 if primary.is_down else timing["info-period"] * 3
@@ -183,7 +187,9 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int) -> Instan
         and now_ms - replica.info_ms <= freshness_ms
         and replica.primary_link_down_ms <= longest_down_ms
     ]
+    good = [each for each in good if not each.lacks_data] or (good if is_forced and primary.is_down else [])
     good = [each for each in good if not each.link.refuses_promotion()] or good
+    good = [each for each in good if not each.is_over_limit] or good
     # A member of a min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
     return min([each for each in good if each.sync.takes_part()] or good, key=_worth, default=None)
 

@@ -1,4 +1,4 @@
-"""What keeps a sentinel from doing its job: its standing problems, and the verdict of SENTINEL CKQUORUM.
+"""The answers of a sentinel to the periodic check (app/checklist.py), and to SENTINEL CKQUORUM.
 
 The other modules only note facts in the state, such as the last failure of a link.  This one judges them.
 """
@@ -6,10 +6,10 @@ The other modules only note facts in the state, such as the last failure of a li
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
-from miniredis.dispatch.problems import ProblemKind, Problems
+from miniredis.dispatch.problems import Finding, ProblemKind
 from miniredis.sentinel.failover import longest_link_down_ms
 from miniredis.sentinel.instances import Instance, Role
 from miniredis.sentinel.quorum import check_quorum
@@ -40,62 +40,56 @@ FAILOVER_FAILED: Final = ProblemKind(
     "The sentinels try again after twice the failover-timeout.  See SENTINEL CKQUORUM, and INFO problems of replicas.",
 )
 SCRIPT_FAILING: Final = ProblemKind("sentinel_script_failing", "Correct the script; it must exit with 0.")
-KINDS: Final = (
-    NOT_SAVED, TILT, LINK_FAILING, COMMAND_REFUSED, ADDRESS_NOT_CERTIFIED, NO_FAILOVER, FAILOVER_FAILED, SCRIPT_FAILING,
-)  # fmt: skip
 
 #: The problems in the INFO of another sentinel with which it is of no use for a failover.
 _DISABLING: Final = re.compile(rf"[:=]({NOT_SAVED.name}|{TILT.name})\b".encode())
 #: Another sentinel that has sent no hello about a primary for this many publish-periods does not watch it.
 SILENT_PERIODS: Final = 15
-
-#: The kind, the subject, the cause, and the remedy if it is not that of the kind.
-Finding = tuple[ProblemKind, str, str, str]
+NO_PRIMARY: Final = "It does not act as a primary"
 
 
-def report(sentinel: Sentinel, problems: Problems, now_ms: int) -> None:
-    """Bring the list up to date."""
-    present: dict[ProblemKind, set[str]] = {kind: set() for kind in KINDS}
-    for kind, subject, cause, remedy in _findings(sentinel, now_ms):
-        if subject not in present[kind]:
-            present[kind].add(subject)
-            problems.enter(kind, subject, cause, remedy)
-    for kind, subjects in present.items():
-        problems.retain(kind, subjects)
+class SentinelHealth:
+    def __init__(self, sentinel: Sentinel, now_ms: Callable[[], int]) -> None:
+        self.sentinel = sentinel
+        self.now_ms = now_ms
 
+    def can_it_vote(self) -> Iterator[Finding]:
+        if self.sentinel.save_failure:
+            yield Finding(NOT_SAVED, "", _unsaved(self.sentinel))
+        if self.sentinel.in_tilt:
+            cause = "The clock has jumped or the process was stalled, so this sentinel starts no failover"
+            yield Finding(TILT, "", cause)
 
-def _findings(sentinel: Sentinel, now_ms: int) -> Iterator[Finding]:
-    if sentinel.save_failure:
-        yield NOT_SAVED, "", _unsaved(sentinel), ""
-    if sentinel.in_tilt:
-        yield TILT, "", "The clock has jumped or the process was stalled, so this sentinel starts no failover", ""
-    for primary in sentinel.primaries.values():
-        for instance in primary.members():
-            yield from _link_findings(instance)
-        is_possible, verdict = failover_verdict(sentinel, primary, now_ms)
-        if not is_possible and not primary.in_failover:
-            yield NO_FAILOVER, primary.name, verdict, ""
-        if primary.is_agreed_down and primary.last_abort:
-            cause = f"The primary is down, and its failover has ended in {primary.last_abort}"
-            yield FAILOVER_FAILED, primary.name, cause, ""
-        for script in (primary.settings.notification_script, primary.settings.reconfiguration_script):
-            if script in sentinel.scripts.failures:
-                yield SCRIPT_FAILING, script.decode(errors="replace"), sentinel.scripts.failures[script], ""
+    def does_each_server_obey(self) -> Iterator[Finding]:
+        for instance in self.sentinel.instances():
+            link, subject = instance.link, _title(instance)
+            if cause := _link_failure(instance):
+                yield Finding(LINK_FAILING, subject, cause, _link_remedy(instance, cause))
+                continue
+            if link.refusals:
+                yield Finding(COMMAND_REFUSED, subject, _first_refusal(instance), _refusal_remedy(instance))
+            if link.address_refusal:
+                yield Finding(ADDRESS_NOT_CERTIFIED, subject, _uncertified(instance))
+
+    def could_a_failover_happen(self) -> Iterator[Finding]:
+        for primary in self.sentinel.primaries.values():
+            verdict, remedy = failover_verdict(self.sentinel, primary, self.now_ms())
+            if remedy and not primary.in_failover:
+                yield Finding(NO_FAILOVER, primary.name, verdict, remedy)
+            if primary.is_agreed_down and primary.last_abort:
+                cause = f"The primary is down, and its failover has ended in {primary.last_abort}"
+                yield Finding(FAILOVER_FAILED, primary.name, cause, f"{remedy}  {FAILOVER_FAILED.remedy}".strip())
+
+    def do_its_scripts_succeed(self) -> Iterator[Finding]:
+        failures = self.sentinel.scripts.failures
+        for primary in self.sentinel.primaries.values():
+            for script in (primary.settings.notification_script, primary.settings.reconfiguration_script):
+                if script in failures:
+                    yield Finding(SCRIPT_FAILING, script.decode(errors="replace"), failures[script])
 
 
 def _unsaved(sentinel: Sentinel) -> str:
     return f"The configuration file is not writable ({sentinel.save_failure}), so this sentinel cannot vote."
-
-
-def _link_findings(instance: Instance) -> Iterator[Finding]:
-    link, subject = instance.link, _title(instance)
-    if cause := _link_failure(instance):
-        yield LINK_FAILING, subject, cause, _link_remedy(instance, cause)
-        return
-    if link.refusals:
-        yield COMMAND_REFUSED, subject, _first_refusal(instance), ""
-    if link.address_refusal:
-        yield ADDRESS_NOT_CERTIFIED, subject, _uncertified(instance), ""
 
 
 def _uncertified(instance: Instance) -> str:
@@ -112,22 +106,50 @@ def _title(instance: Instance) -> str:
 def _link_failure(instance: Instance) -> str:
     if instance.address.port == 0:
         return "Another sentinel has taken its address"
-    if instance.link.failure or not instance.is_down:
-        return instance.link.failure
-    return "It does not answer PING" if instance.link.unanswered_since_ms else "It does not act as a primary"
+    link = instance.link
+    if link.failure:
+        return link.failure
+    if instance.is_down:
+        return "It does not answer PING" if link.unanswered_since_ms or not _is_demoted(instance) else NO_PRIMARY
+    return link.login_failure and f"The open connection works, but a new one would fail. {link.login_failure}"
+
+
+def _is_demoted(instance: Instance) -> bool:
+    return instance.kind == Role.PRIMARY and instance.reported_role == Role.REPLICA
 
 
 def _link_remedy(instance: Instance, cause: str) -> str:
+    name = (instance.primary or instance).name
     if remedy := remedy_for(cause):
         return remedy
     if "NOAUTH" in cause or "WRONGPASS" in cause or "NOPERM" in cause:
-        names = "sentinel-pass and sentinel-user" if instance.kind == Role.SENTINEL else "auth-pass and auth-user"
-        return f"Set sentinel {names} to those of a user that may send the commands of a sentinel."
-    if cause == CLOSED:
+        if instance.kind == Role.SENTINEL:
+            return "Give all sentinels one password, or set sentinel-pass and sentinel-user with SENTINEL CONFIG SET."
+        return (
+            f"Set auth-pass and auth-user with SENTINEL SET {name} to those of a user that may send the commands of a "
+            "sentinel.  The primary and all its replicas need that user."
+        )
+    if cause.endswith(CLOSED) or "not those of a Redis server" in cause:
         return "Set tls-replication yes if that port has TLS, and no if it has none."
-    # SENTINEL RESET would forget the replicas, which only the primary can name again.
-    is_primary_away = instance.primary is None or bool(_link_failure(instance.primary))
-    return "Start that server, or check the network." if is_primary_away else ""
+    if cause == NO_PRIMARY:
+        followed = address_text(instance.primary_host, instance.primary_port)
+        return f"It follows {followed}.  Watch that server instead, with SENTINEL REMOVE {name} and SENTINEL MONITOR."
+    start = "Start that server, or check the network."
+    if instance.primary is None:
+        return f"{start}  If the address is wrong, correct it with SENTINEL REMOVE {name} and SENTINEL MONITOR."
+    if _link_failure(instance.primary):
+        return start  # SENTINEL RESET would forget the replicas, which only the primary can name again
+    prefix = "sentinel " if instance.kind == Role.SENTINEL else "replica-"
+    return (
+        f"{start}  If the address is wrong, correct {prefix}announce-ip and {prefix}announce-port there.  After that, "
+        f"or if it is gone for good, send SENTINEL RESET {name} to each sentinel."
+    )
+
+
+def _refusal_remedy(instance: Instance) -> str:
+    if "channel" in _first_refusal(instance):
+        return "Allow the sentinel's user the channel of hellos with ACL SETUSER name &__sentinel__:hello."
+    return COMMAND_REFUSED.remedy
 
 
 def _first_refusal(instance: Instance) -> str:
@@ -140,8 +162,8 @@ def is_disabled(information: bytes) -> bool:
     return _DISABLING.search(information) is not None
 
 
-def failover_verdict(sentinel: Sentinel, primary: Instance, now_ms: int) -> tuple[bool, str]:
-    """Whether a failover could happen, and the reply of SENTINEL CKQUORUM.
+def failover_verdict(sentinel: Sentinel, primary: Instance, now_ms: int) -> tuple[str, str]:
+    """The reply of SENTINEL CKQUORUM, and the remedy if no failover could happen.
 
     The replies are those of Redis, unless a sentinel or all replicas would fail for a reason that Redis overlooks.
     """
@@ -159,32 +181,53 @@ def failover_verdict(sentinel: Sentinel, primary: Instance, now_ms: int) -> tupl
             sentences.append("Not enough available Sentinels to reach the specified quorum for this master.")
         if not can_authorise:
             sentences.append("Not enough available Sentinels to reach the majority and authorize a failover.")
-        return False, " ".join(sentences + unfit)
-    if reason := _why_no_successor(primary, now_ms):
-        return False, f"NOGOODSLAVE {usable} usable Sentinels, but no suitable replica. {reason.rstrip('.')}."
-    return True, f"OK {usable} usable Sentinels. Quorum and failover authorization can be reached"
+        return " ".join(sentences + unfit), _quorum_remedy(primary)
+    reason, remedy = _why_no_successor(primary, now_ms)
+    if reason:
+        verdict = f"NOGOODSLAVE {usable} usable Sentinels, but no suitable replica. {reason.rstrip('.')}."
+        return verdict, remedy or NO_FAILOVER.remedy
+    return f"OK {usable} usable Sentinels. Quorum and failover authorization can be reached", ""
+
+
+def _quorum_remedy(primary: Instance) -> str:
+    known, name = len(primary.sentinels) + 1, primary.name
+    if primary.settings.quorum > known:
+        return (
+            f"The quorum is {primary.settings.quorum}, but the number of known sentinels is {known}.  Lower it with "
+            f"SENTINEL SET {name} quorum, or start more sentinels.  Each must watch this primary as {name}, and have "
+            "its own myid."
+        )
+    return (
+        "Start the missing sentinels, and mend their problems.  If some are gone for good, send SENTINEL RESET "
+        f"{name} to the others, and lower the quorum."
+    )
 
 
 def _why_no_voter(sentinel: Sentinel, other: Instance, now_ms: int) -> str:
-    if other.link.failure or other.link.refusals:
-        return other.link.failure or _first_refusal(other)
+    if _link_failure(other) or other.link.refusals:
+        return _link_failure(other) or _first_refusal(other)
     if other.link.is_disabled:
         return "It cannot save its vote, or is in TILT mode"
     patience_ms = max(sentinel.timing["publish-period"] * SILENT_PERIODS, other.settings.down_after_ms)
     return "It sends no hellos about this primary" if now_ms - other.hello_ms > patience_ms else ""
 
 
-def _why_no_successor(primary: Instance, now_ms: int) -> str:
-    """Empty also if there is no replica: that is the operator's choice."""
+def _why_no_successor(primary: Instance, now_ms: int) -> tuple[str, str]:
+    """The reason and the remedy.  Both are empty also if there is no replica: that is the operator's choice."""
     if not primary.replicas and not primary.info and (primary.link.failure or primary.link.refusals):
-        return f"The replicas of the {_title(primary)} are unknown. {primary.link.failure or _first_refusal(primary)}"
-    first = ""
+        reason = primary.link.failure or _first_refusal(primary)
+        remedy = _link_remedy(primary, reason) if primary.link.failure else _refusal_remedy(primary)
+        return f"The replicas of the {_title(primary)} are unknown. {reason}", remedy
+    if not primary.replicas and primary.has_nameless_replica:
+        reason = f"A replica of the {_title(primary)} has not told its port"
+        return reason, "Allow the user of that replica +replconf on the primary."
+    reasons = []
     for replica in sorted(primary.replicas.values(), key=lambda each: each.priority == 0):
-        reason = _why_not_promotable(primary, replica, now_ms)
+        reason, remedy = _why_not_promotable(primary, replica, now_ms)
         if not reason:
-            return _why_no_takeover(primary)
-        first = first or f"The {_title(replica)} is not usable. {reason}"
-    return first
+            return _why_no_takeover(primary), ""
+        reasons.append((f"The {_title(replica)} is not usable. {reason}", remedy))
+    return reasons[0] if reasons else ("", "")
 
 
 def _why_no_takeover(primary: Instance) -> str:
@@ -204,14 +247,21 @@ def _why_no_takeover(primary: Instance) -> str:
     )
 
 
-def _why_not_promotable(primary: Instance, replica: Instance, now_ms: int) -> str:
+def _why_not_promotable(primary: Instance, replica: Instance, now_ms: int) -> tuple[str, str]:
+    see_there = "INFO problems on that replica has the cause."
     if failure := _link_failure(replica):
-        return failure
+        return failure, _link_remedy(replica, failure)
     if replica.priority == 0:
-        return "It has priority 0, by replica-priority or because its replication has stopped"
+        reason = "It has priority 0, by replica-priority or because its replication has stopped"
+        return reason, f"Set replica-priority above 0 on a replica.  If it is already: {see_there}"
     if replica.link.refuses_promotion():
-        return _first_refusal(replica)
+        return _first_refusal(replica), _refusal_remedy(replica)
     if replica.link.address_refusal:
-        return _uncertified(replica)
+        return _uncertified(replica), ADDRESS_NOT_CERTIFIED.remedy
+    if replica.lacks_data:
+        forced = f"If the primary's data is gone for good, send SENTINEL FAILOVER {primary.name}."
+        return "It has never had the data", f"Start the primary.  {forced}" if primary.is_down else see_there
+    if replica.is_over_limit:
+        return "It has more data than its limit allows", "Raise its maxmemory or maxdisk to that of the primary."
     is_outdated = replica.primary_link_down_ms > longest_link_down_ms(primary, now_ms)
-    return "It has lost its primary too long ago" if is_outdated else ""
+    return ("It has lost its primary too long ago", see_there) if is_outdated else ("", "")

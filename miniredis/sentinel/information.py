@@ -14,6 +14,7 @@ class Information:
         self.role: Role | None = None
         #: Of a primary: (host, port) of each replica.
         self.replicas: list[tuple[str, int]] = []
+        self.has_nameless_replica = False
         self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
@@ -23,6 +24,8 @@ class Information:
         self.priority = 100
         self.offset = 0
         self.is_announced = True
+        self.lacks_data = False
+        self.is_over_limit = False
 
 
 def read_information(text: bytes) -> Information:
@@ -52,8 +55,15 @@ def read_information(text: bytes) -> Information:
             found.offset = _number(value)
         elif name == b"replica_announced":
             found.is_announced = value != b"0"
+        elif name == b"replica_has_data":
+            found.lacks_data = value == b"0"
+        elif name.startswith(b"problem") and value.startswith(b"kind=replica_over_limit,"):
+            found.is_over_limit = True
         else:
             _read_sync(found.sync, name, value)
+    # Redis and Valkey show -1 seconds until their first link, and a line for each database with keys.
+    if found.primary_link_down_ms < 0 and found.offset <= 1 and b":keys=" not in text:
+        found.lacks_data = True
     return found
 
 
@@ -90,3 +100,5 @@ def _read_replica(found: Information, value: bytes) -> None:
     number = _number(port)
     if host and 0 < number <= 65535:
         found.replicas.append((host.decode("latin-1"), number))
+    elif number == 0 and fields.get(b"offset") == b"0":  # tools that copy the stream have no port, but acknowledge
+        found.has_nameless_replica = True

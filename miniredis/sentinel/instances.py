@@ -115,6 +115,10 @@ class InstanceLink:
         self.has_answered = False
         #: Why there has been no good reply to PING since the last one; empty until an attempt has failed.
         self.failure = ""
+        #: Why the connection of the last rehearsal has failed; empty if it has logged in.
+        self.login_failure = ""
+        #: Of a sentinel: when a rehearsal has last opened a connection to it.
+        self.login_tried_ms: int = 0
         #: The errors for commands that the server refuses, by their names.
         self.refusals: dict[str, str] = {}
         #: Why the certificate of the server would be refused at its announced address; empty if it would not.
@@ -222,6 +226,8 @@ class Instance:
         self.reported_role_ms: int = now_ms
         self.rebooted_ms: int = 0
         self.sync = SyncFacts()
+        #: Of a primary: it has a replica that has not told its port.
+        self.has_nameless_replica = False
         # Of a sentinel: its opinion about the primary, and its vote.
         self.thinks_down = False
         self.asked_reply_ms: int = 0
@@ -252,6 +258,8 @@ class Instance:
         self.priority: int = 100
         self.offset: int = 0
         self.is_announced = True
+        self.lacks_data = False
+        self.is_over_limit = False
         self.primary_changed_ms: int = now_ms
         self.reconf = Reconfiguration.NONE
         self.reconf_sent_ms: int = 0

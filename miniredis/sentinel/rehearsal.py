@@ -1,4 +1,4 @@
-"""Finds out before a failover whether the servers and the other sentinels would accept its commands.
+"""Finds out before a failover whether the servers and the other sentinels would accept its login and commands.
 
 A server checks the name of a command and the user's rights when it queues the command in a transaction.  So the
 sentinel queues a promotion on a connection of its own, and closes the connection without EXEC.  DISCARD and ACL DRYRUN
@@ -10,14 +10,16 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
+from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Status
 from miniredis.sentinel.health import is_disabled
-from miniredis.sentinel.instances import Instance, InstanceLink, Role
+from miniredis.sentinel.instances import Channel, Instance, InstanceLink, Role, error_text
 from miniredis.sentinel.state import AFTER_ROLE_CHANGE, Sentinel, ignore
 
-#: The interval between rehearsals on a server, and the one while it refuses a command.
-PERIOD_MS: Final = 60_000
-RETRY_MS: Final = 5_000
+#: The interval between rehearsals on a server, and the one while it refuses the login or a command.
+PERIOD_MS: Final = 15_000
+RETRY_MS: Final = 3_000
+_REFUSED_LOGINS: Final = (b"NOAUTH", b"WRONGPASS", b"DENIED")
 
 
 def rehearse(sentinel: Sentinel, now_ms: int) -> None:
@@ -27,34 +29,58 @@ def rehearse(sentinel: Sentinel, now_ms: int) -> None:
         if instance.kind == Role.SENTINEL:
             period_ms = sentinel.timing["publish-period"]
         else:
-            period_ms = RETRY_MS if link.refusals else PERIOD_MS
+            period_ms = RETRY_MS if link.refusals or link.login_failure else PERIOD_MS
         is_ready = link.has_answered and not link.unanswered_since_ms and not (instance.primary or instance).in_failover
         if is_ready and not 0 <= now_ms - link.rehearsed_ms < period_ms:
             link.rehearsed_ms = now_ms
             if instance.kind == Role.SENTINEL:
-                _ask_sentinel(sentinel, instance)
+                _ask_sentinel(sentinel, instance, now_ms)
             else:
                 _queue_promotion(sentinel, instance)
 
 
-def _ask_sentinel(sentinel: Sentinel, other: Instance) -> None:
+def _ask_sentinel(sentinel: Sentinel, other: Instance, now_ms: int) -> None:
     """Ask for its opinion without a vote, and for its problems; its user need not have the right to INFO."""
 
     def take_problems(reply: object) -> None:
         other.link.is_disabled = isinstance(reply, bytes) and is_disabled(reply)
         other.link.refusals.pop("INFO", None)
 
+    def take_pong(reply: object) -> None:
+        _note_login(other.link, reply)
+        _end(other.link)
+
     assert other.primary is not None
     address = other.primary.address
     place = [sentinel.shown(address).encode(), b"%d" % address.port]
     sentinel.send(other, [b"SENTINEL", b"is-master-down-by-addr", *place, b"0", b"*"], ignore)
     sentinel.send(other, [b"INFO", b"problems"], take_problems)
+    if other.link.login_failure or not 0 <= now_ms - other.link.login_tried_ms < PERIOD_MS:
+        other.link.login_tried_ms = now_ms
+        _connect(sentinel, other).send([b"PING"], take_pong)
+
+
+def _connect(sentinel: Sentinel, instance: Instance) -> Channel:
+    """A new connection, since an open one survives a changed password or certificate."""
+    link = instance.link
+
+    def lost(cause: str) -> None:
+        if link.rehearsal is channel:
+            link.rehearsal, link.login_failure = None, cause
+
+    _end(link)
+    channel = link.rehearsal = sentinel.environment.connect(instance, ignore, lost)
+    return channel
+
+
+def _note_login(link: InstanceLink, reply: object) -> None:
+    link.login_failure = ""
+    if isinstance(reply, ReplyError) and (reply.code() in _REFUSED_LOGINS or b"max number of clients" in reply.message):
+        link.login_failure = f"It answers {error_text(reply)}"
 
 
 def _queue_promotion(sentinel: Sentinel, server: Instance) -> None:
-    link = server.link
-    _end(link)
-    channel = link.rehearsal = sentinel.environment.connect(server, ignore, ignore)
+    link, channel = server.link, _connect(sentinel, server)
     queued = [[b"SLAVEOF", b"NO", b"ONE"], *AFTER_ROLE_CHANGE]
 
     def note(argv: list[bytes], reply: object) -> None:
@@ -80,7 +106,11 @@ def _queue_promotion(sentinel: Sentinel, server: Instance) -> None:
         else:
             _end(link)
 
-    send([b"MULTI"])
+    def logged_in(reply: object) -> None:
+        _note_login(link, reply)
+        link.note_reply([b"MULTI"], reply)
+
+    channel.send(server.as_named_there([b"MULTI"]), logged_in)
     channel.send(server.as_named_there([b"EXEC"]), tried_empty)
 
 

@@ -26,7 +26,8 @@ from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.replies import OK
-from miniredis.sentinel import health, watch
+from miniredis.sentinel import watch
+from miniredis.sentinel.health import SentinelHealth
 from miniredis.sentinel.instances import Address, Channel, Instance, OnReply, Role
 from miniredis.sentinel.link import CONNECT_TIMEOUT_S, SubscriptionChannel, TcpChannel
 from miniredis.sentinel.rehearsal import rehearse
@@ -39,7 +40,7 @@ from miniredis.server.outgoing import Wrap, without_tls
 WATCHDOG_S = 1.0
 #: Events of these levels are not logged.
 SILENT_LEVELS = ("debug",)
-#: The list of problems is brought up to date once in this many ticks.
+#: The facts for the periodic check are gathered once in this many ticks.
 TICKS_A_REPORT = 5
 
 
@@ -50,6 +51,7 @@ class SentinelService(Service):
         self.engine = engine
         self.reactor = reactor
         self.sentinel = Sentinel(self, engine.random, own_port(engine.config))
+        self.health = SentinelHealth(self.sentinel, self.now_ms)
         self.wrap: Wrap = without_tls
         self._loop = self._new_loop()
         self._ticks = 0
@@ -141,7 +143,9 @@ class SentinelService(Service):
             is_renamed = instance.kind != Role.SENTINEL and shown != instance.address.host
             if is_renamed and link.has_answered and isinstance(link.commands, TcpChannel):
                 link.address_refusal = link.commands.refusal_as(shown)
-        health.report(sentinel, self.engine.problems, now_ms)
+
+    def renew_links(self) -> None:
+        self.sentinel.renew_links(self.sentinel.instances())
 
     def check_file(self) -> None:
         """Save again after a failure, and when the file seems to have become unwritable: a vote would be too late."""

@@ -148,6 +148,12 @@ class Sentinel:
             if channel is not None:
                 channel.close()
 
+    def renew_links(self, instances: list[Instance]) -> None:
+        """Connect again at the next tick, so that a new password or certificate takes effect."""
+        for instance in instances:
+            self.disconnect(instance.link)
+            instance.link.tried_ms = 0
+
     def remove_primary(self, name: str) -> None:
         for instance in self.primaries.pop(name).members():
             self.release(instance)

@@ -148,7 +148,7 @@ class _Commands:
         if link.commands is not self.channel:
             return
         link.is_open = True
-        link.rehearsed_ms = 0
+        link.rehearsed_ms, link.login_failure = 0, ""
         for owner in link.owners:
             if reached:
                 owner.address.ip = reached
@@ -212,6 +212,8 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
             primary.is_agreed_down
             or primary.in_failover
             or instance.primary_link_down_ms
+            or instance.lacks_data
+            or instance.is_over_limit
             # Or it must be reconfigured as soon as other sentinels confirm the new primary.
             or (instance.was_primary and instance.reported_role == Role.PRIMARY)
         )
@@ -283,7 +285,9 @@ class _Answers:
                 instance.rebooted_ms = 0
             return
         link.failure = f"It answers {error_text(reply) if isinstance(reply, ReplyError) else 'PING without PONG'}"
-        if code == b"BUSY" and instance.is_down and not instance.script_kill_sent:
+        if code in (b"NOAUTH", b"WRONGPASS", b"NOPERM"):
+            self.sentinel.disconnect(link)  # only a new connection logs in again
+        elif code == b"BUSY" and instance.is_down and not instance.script_kill_sent:
             # A script blocks the server: kill it, which works if it has written nothing.
             instance.script_kill_sent = self.sentinel.send(instance, [b"SCRIPT", b"KILL"], ignore)
 
@@ -323,11 +327,13 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
             sentinel.event("notice", "+reboot", instance)
         instance.run_id = information.run_id
     if instance.kind == Role.PRIMARY:
+        instance.has_nameless_replica = information.has_nameless_replica
         for host, port in information.replicas:
             replica = sentinel.add_replica(instance, Address(host, port), now_ms)
             if replica is not None:
                 sentinel.event("notice", "+slave", replica)
                 sentinel.save()
+    instance.lacks_data, instance.is_over_limit = information.lacks_data, information.is_over_limit
     if information.role == Role.REPLICA:
         _take_replication(instance, information, now_ms)
     instance.info_ms = now_ms

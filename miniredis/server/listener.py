@@ -39,6 +39,7 @@ NOT_ACCEPTING: Final = ProblemKind(
     "connections_not_accepted",
     "Raise the limit of open files (ulimit -n, LimitNOFILE), or lower maxclients.",
     expiry_ms=60_000,
+    directives=("maxclients",),
 )
 NOT_LISTENING: Final = ProblemKind("not_listening", "Free that address and restart the server, or remove the address.")
 

@@ -29,7 +29,11 @@ REMEDIES: Final = (
         "Use a valid certificate for clients (tls-client-cert-file, else tls-cert-file), and add its authority to "
         "tls-ca-cert-file of that server.",
     ),
-    ("TLS has failed", "Connect to the tls-port, and give both servers the same tls-protocols and ciphers."),
+    (
+        "TLS has failed",
+        "Connect to the tls-port, and give both servers the same tls-protocols and ciphers.  If that server has no "
+        "TLS, set tls-replication no, or for other nodes tls-cluster no.",
+    ),
     ("cannot be resolved", "Correct the host name, or its entry in the DNS."),
     ("max number of clients", "Raise maxclients on that server."),
     ("protected mode", "Set a password on that server, or protected-mode no."),

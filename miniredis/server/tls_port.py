@@ -13,7 +13,10 @@ from miniredis.server.socket_calls import Name, socket_of
 
 #: A client without TLS gets this reason as an error.
 REFUSED_AS_REMOTE: Final = ProblemKind(
-    "tls_clients_refused", "Set a password for the default user, or protected-mode no.", expiry_ms=60_000
+    "tls_clients_refused",
+    "Set a password for the default user, or protected-mode no.",
+    expiry_ms=60_000,
+    directives=("protected-mode", "requirepass"),
 )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
+from miniredis.app.checklist import Checklist
 from miniredis.cluster.bus.codec import Decoder, encode
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.host import EngineEnvironment
@@ -139,6 +140,8 @@ class MemoryNode:
         self.world = EngineEnvironment(self.engine, Random(port), self.connect, self.save)
         self.cluster = Cluster(self.engine, self.world, text, port, 0)
         self.cluster.begin()
+        self.checklist = Checklist(self.engine)
+        self.checklist.cluster = self.cluster.health
         self.client = self.server.connect()
 
     @property
@@ -234,6 +237,7 @@ class MemoryCluster:
                 node.server.advance(TICK_S)
                 if not node.is_down and not node.is_frozen:
                     node.participant.tick()
+                    node.checklist.tick()
             self.pump()
 
 

@@ -88,6 +88,8 @@ class Wires(Clock):
         self.listeners: dict[int, Any] = {}
         self.used: set[int] = set()
         self.ends: list[Wire] = []
+        #: Periodic work that `run` does in the place of a server's upkeep.
+        self.each_tick: list[Callable[[], object]] = []
 
     def listenTCP(self, port: int, factory: Any, backlog: int = 50, interface: str = "") -> Listener:
         if port in self.used:
@@ -122,3 +124,5 @@ class Wires(Clock):
         for _ in range(round(seconds * 10)):
             self.advance(0.1)
             self.flow()
+            for work in self.each_tick:
+                work()

@@ -106,12 +106,13 @@ def test_promotion_ends_the_problems_of_the_link():
 
 
 @pytest.mark.parametrize(
-    ("ignores", "expected"), [("no", ["torn_data", "replication_stopped"]), ("yes", ["replica_differs"])]
+    ("ignores", "expected"), [("no", ["replication_stopped", "torn_data"]), ("yes", ["replica_differs"])]
 )
 def test_failed_command_is_listed_until_a_full_sync(ignores, expected):
     world, primary, replica = pair(replica_ignore_command_errors=ignores)
     receive(replica, HALF)
-    assert kinds(replica) == expected
+    world.run(0.6)
+    assert sorted(kinds(replica)) == expected
     primary.engine.failed_writes.resynchronise("a test")
     world.run_until(lambda: primary.info("sync_full", "stats") == "2" and replica.is_in_step(), 70)
     world.run(2)
@@ -137,10 +138,11 @@ def test_primary_lists_why_it_refuses_or_pauses_writes():
     primary.call("FAILOVER")
     primary.call("CONFIG", "SET", "min-replicas-to-write", 2)
     world.run(11)
-    assert kinds(primary) == ["failover_waits", "too_few_replicas"]
+    assert sorted(kinds(primary)) == ["failover_waits", "replica_not_acknowledging", "too_few_replicas"]
     primary.call("FAILOVER", "ABORT")
     primary.call("CONFIG", "SET", "min-replicas-to-write", 0)
-    assert kinds(primary) == []
+    world.run(0.6)
+    assert kinds(primary) == ["replica_not_acknowledging"]
 
 
 def test_group_lists_its_missing_members():

@@ -11,12 +11,14 @@ from collections import deque
 from collections.abc import Callable
 from random import Random
 
+from miniredis.app.checklist import Checklist
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
+from miniredis.replication.health import ReplicationHealth
 from miniredis.replication.info import provide_info
 from miniredis.replication.interfaces import (
     ConnectionUser,
@@ -293,6 +295,8 @@ class Node(MemoryServer):
         self.storage = MemoryStorage()
         self.replication = ServerReplication(self.engine, world, self.source, self.storage)
         provide_info(self.replication)
+        self.checklist = Checklist(self.engine)
+        self.checklist.replication = ReplicationHealth(self.replication)
         self.client = self.connect()
         #: A second client for writes, which CLIENT PAUSE may block.
         self.writer = self.connect()
@@ -313,6 +317,7 @@ class Node(MemoryServer):
             return
         self.engine.begin_turn()
         self.replication.tick()
+        self.checklist.tick()
         self.engine.problems.tick()
         self.engine.active_expiry.run(lambda: True)
         self.engine.delivery.deliver_background(self.client.session)

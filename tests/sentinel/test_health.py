@@ -11,6 +11,7 @@ import pytest
 from twisted.internet.protocol import Factory, Protocol
 
 from miniredis.app.assembly import build_engine
+from miniredis.app.checklist import Checklist
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, read_lines
 from miniredis.dispatch.clients.connection import ClientConnection
@@ -80,6 +81,9 @@ class Group:
         self.listen(26379 + number, engine)
         service = SentinelService(engine, wires)
         service.startService()
+        checklist = Checklist(engine)
+        checklist.sentinel = service.health
+        wires.each_tick.append(checklist.tick)
         return service
 
     def tell(self, port: int, line: str) -> bytes:

@@ -57,6 +57,11 @@ class ServerTls:
         self._next_check_ns = 0
         #: For a sentinel: the host that it announces, empty for its address; None if it needs no other sentinel.
         self.sentinel_host: Callable[[], str | None] | None = None
+        #: Called when the links of replication and sentinels, or those of the cluster bus, have new settings.
+        self.on_links_changed: list[Callable[[], None]] = []
+        self.on_bus_changed: list[Callable[[], None]] = []
+        #: What these two kinds of links were opened with; None without TLS.
+        self._in_use: dict[str, object] = {}
         engine.stats.info_sources.setdefault(b"tls", []).append(self._fields)
         for name in NAMES:
             self.config.on_change(name, self.changed)
@@ -74,8 +79,16 @@ class ServerTls:
 
     def configure(self) -> None:
         """Replace all contexts; if that raises `TlsFailed`, the old ones stay in use."""
-        if not self.is_wanted():
-            return
+        if self.is_wanted():
+            self._build_contexts()
+        settings = [self.config.render(name) for name in NAMES if name not in ("tls-replication", "tls-cluster")]
+        for name, listeners in (("tls-replication", self.on_links_changed), ("tls-cluster", self.on_bus_changed)):
+            wanted = (settings, self._stamps) if self.config.flag(name) else None
+            before, self._in_use[name] = self._in_use.get(name), wanted
+            for listener in listeners if before != wanted else ():
+                listener()
+
+    def _build_contexts(self) -> None:
         from miniredis.app.ports.own_certificates import OwnCertificates
         from miniredis.server.tls_context import BadTls, build_contexts, file_stamps
 

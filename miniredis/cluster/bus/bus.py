@@ -44,10 +44,13 @@ MAX_KEPT: Final = MAX_PUBLISHED + 4096
 PEER_REFUSED: Final = ProblemKind(
     "cluster_peer_refused",
     "Give all nodes the same cluster-secret and tls-cluster, and let only them reach the bus port.",
-    expiry_ms=60_000,
+    expiry_ms=10_000,  # a node tries again ten times a second
 )
 LINK_OVERFLOW: Final = ProblemKind(
-    "cluster_link_overflow", "Publish less, or raise cluster-link-sendbuf-limit.", expiry_ms=60_000
+    "cluster_link_overflow",
+    "Publish less, or raise cluster-link-sendbuf-limit.",
+    expiry_ms=60_000,
+    directives=("cluster-link-sendbuf-limit",),
 )
 
 
@@ -298,6 +301,18 @@ class Answering(Factory):
         return BusProtocol(self.bus, BusLink(self.bus, None, self.bus.now_ms()))
 
 
+class Listening(Factory):
+    """Decides for each connection whether it has TLS, since tls-cluster can change."""
+
+    noisy = False
+
+    def __init__(self, bus: Bus) -> None:
+        self.bus = bus
+
+    def buildProtocol(self, addr: Any) -> Any:
+        return self.bus.wrap_answering(Answering(self.bus)).buildProtocol(addr)
+
+
 class Bus:
     """All bus connections of one node.  `reactor` listens, connects and schedules."""
 
@@ -333,13 +348,18 @@ class Bus:
     def listen(self, port: int, interface: str) -> None:
         """Listen on a port.  Raises Twisted's CannotListenError."""
         self._is_stopped = False
-        self._ports.append(self.reactor.listenTCP(port, self.wrap_answering(Answering(self)), interface=interface))
+        self._ports.append(self.reactor.listenTCP(port, Listening(self), interface=interface))
 
     def connect(self, node: ClusterNode, timeout_s: float) -> Link | None:
         link = BusLink(self, node, self.now_ms())
         protocol = BusProtocol(self, link)
         protocol.connect(self.reactor, node.ip.decode(), node.bus_port, timeout_s, self.wrap, self.source_address)
         return link
+
+    def renew_links(self) -> None:
+        """End all connections, so that both sides open new ones with the present settings of TLS."""
+        for protocol in list(self.protocols):
+            protocol.drop()
 
     def stop(self) -> None:
         self._is_stopped = True

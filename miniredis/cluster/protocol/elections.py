@@ -32,6 +32,7 @@ class Obstacle(StrEnum):
 
     NONE = ""
     DATA_AGE = "data age"
+    NO_DATA = "this replica has never had the data of its primary"
     UNFIT = "the data of this replica must not become that of a primary"
     WAITING_DELAY = "delay"
     EXPIRED = "expired"
@@ -149,6 +150,8 @@ class Election:
             return self._blocked_by(Obstacle.DATA_AGE)
         if world.promotion_refusal():  # the votes would be lost for the other replicas
             return self._blocked_by(Obstacle.UNFIT)
+        if not is_manual and world.lacks_data():
+            return self._blocked_by(Obstacle.NO_DATA)
         if self.starts_ms == 0 or now_ms - self.starts_ms > timeout_ms * 2:
             self._begin(now_ms, is_manual)
             return Action.ANNOUNCE

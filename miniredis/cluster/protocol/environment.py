@@ -92,6 +92,10 @@ class Environment:
         """Why our data must not become that of a primary; empty if it may."""
         return ""
 
+    def lacks_data(self) -> bool:
+        """Whether this replica has never had the data of its shard.  Only an operator may promote it then."""
+        return False
+
     def promote(self, *, keeps_data: bool = True) -> str:
         """Stop replicating; returns why the server stays a replica, if it does.  See `Replication.promote`."""
         return ""

@@ -27,7 +27,7 @@ TICKS_A_SECOND = 10
 #: The number of random nodes of which the one with the oldest pong is pinged.
 PING_SAMPLE = 5
 COPIED_NODE = ProblemKind(
-    "cluster_node_copied", "Stop the copy, or start it without the nodes.conf of the other node.", expiry_ms=60_000
+    "cluster_node_copied", "Stop the copy, or start it without the nodes.conf of the other node.", expiry_ms=10_000
 )
 
 

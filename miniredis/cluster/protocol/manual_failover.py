@@ -64,6 +64,7 @@ class ManualFailover:
             self.reset()
         if not self.is_on() or self.may_start or self.primary_offset < 0 or self.view.myself.is_primary:
             return
-        if self.view.world.offset() >= self.primary_offset:
+        # A primary counts no offset before its first replica, so the offset alone proves nothing.
+        if self.view.world.offset() >= self.primary_offset and not self.view.world.lacks_data():
             self.may_start = True
             self.view.world.log("notice", "All primary replication stream processed, manual failover can start.")

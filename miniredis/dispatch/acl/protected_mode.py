@@ -22,6 +22,7 @@ CLIENTS_REFUSED: Final = ProblemKind(
     "maxclients_reached",
     "Raise maxclients, or find the clients that keep their connections with CLIENT LIST.",
     expiry_ms=60_000,
+    directives=("maxclients",),
 )
 
 

@@ -40,6 +40,7 @@ CLOSED_AT_LIMIT: Final = ProblemKind(
     "clients_closed_at_limit",
     "At loglevel notice the log names each client. Raise that limit, or let clients send less and read sooner.",
     expiry_ms=60_000,
+    directives=("client-output-buffer-limit", "client-query-buffer-limit", "maxmemory-clients"),
 )
 
 

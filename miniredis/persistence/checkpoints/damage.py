@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import count
 from typing import Final
 
 from miniredis.dispatch.problems import ProblemKind, Problems
-from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.segments.segment import FailedRead
 from miniredis.keyspace.segments.store import SegmentStore
 
 #: Further damaged values are listed together, while reads of them fail.
 MAX_LISTED: Final = 50
-DAMAGED_VALUE: Final = ProblemKind("damaged_value", "Set the key anew from a backup or a replica, or delete it.")
+DAMAGED_VALUE: Final = ProblemKind(
+    "damaged_value",
+    "Set the key anew from a backup or a replica, or delete it. The error that its reader gets names the key, and so "
+    "does miniredis-check-aof.",
+)
 FAILED_READS: Final = ProblemKind("failed_reads", "Check the disk, and the limits of the process.", expiry_ms=60_000)
 
 
@@ -20,23 +24,24 @@ class Damage:
     def __init__(self, store: SegmentStore, problems: Problems) -> None:
         self._store = store
         self._problems = problems
-        #: By the shown key: whether its damaged bytes are still in use.
-        self._is_in_use: dict[str, Callable[[], bool]] = {}
+        #: By the key: the subject, which must not name it, and whether its damaged bytes are still in use.
+        self._listed: dict[bytes, tuple[str, Callable[[], bool]]] = {}
+        self._numbers = count(1)
 
     def review(self) -> None:
         """Enter the reads that have failed since the last call, and remove the values that are gone."""
         for read in self._store.failures.take_recent():
-            subject = shown_key(read.key)
             if read.may_pass:
                 self._problems.enter(FAILED_READS, "", f"Error: {read.text}")
-            elif subject in self._is_in_use or len(self._is_in_use) < MAX_LISTED:
-                self._is_in_use[subject] = self._test_for(read)
+            elif read.key in self._listed or len(self._listed) < MAX_LISTED:
+                subject = self._listed[read.key][0] if read.key in self._listed else f"value {next(self._numbers)}"
+                self._listed[read.key] = subject, self._test_for(read)
                 self._problems.enter(DAMAGED_VALUE, subject, f"Error: {read.text}")
             else:
                 self._problems.enter(FAILED_READS, "", f"More than {MAX_LISTED} values are damaged")
-        if self._is_in_use:
-            self._is_in_use = {subject: test for subject, test in self._is_in_use.items() if test()}
-            self._problems.retain(DAMAGED_VALUE, self._is_in_use)
+        if self._listed:
+            self._listed = {key: (subject, is_used) for key, (subject, is_used) in self._listed.items() if is_used()}
+            self._problems.retain(DAMAGED_VALUE, {subject for subject, _ in self._listed.values()})
 
     def _addresses_of(self, key: bytes) -> set[bytes | None]:
         """Those of the cold keys with this name, in any database."""

@@ -71,7 +71,12 @@ SHORT_DISK: Final = b"OOM command not allowed when the disk is full but for the 
 SHORT_MAXDISK: Final = b"OOM command not allowed when the data > 'maxdisk' less the reserve for consumers."
 SHORT_MAXMEMORY: Final = b"OOM command not allowed when used memory > 'maxmemory' less the reserve for consumers."
 TOO_LARGE_FOR_DISK: Final = b"OOM command not allowed when the disk is full for a request of this size."
-LARGE_VALUES: Final = ProblemKind("large_values", "Raise hot-memory, or split these keys.", expiry_ms=60_000)
+LARGE_VALUES: Final = ProblemKind(
+    "large_values",
+    "Raise hot-memory, or split these keys; redis-cli --memkeys finds them.",
+    expiry_ms=60_000,
+    directives=("hot-memory",),
+)
 
 
 class Room(RoomPolicy):
@@ -204,10 +209,8 @@ class Room(RoomPolicy):
         size = sum([pin.weight for pin in pinned.pins])
         keys = {pin.key for pin in pinned.pins if 0 < self._store.limit < size} | set(pinned.refused)
         if keys:
-            names = ", ".join([shown_key(key) for key in sorted(keys)])
-            self._engine.problems.enter(
-                LARGE_VALUES, "", f"Large values in use do not fit hot-memory, and stay in memory: {names}"
-            )
+            cause = f"Large values in use do not fit hot-memory, and stay in memory: {len(keys)} of them"
+            self._engine.problems.enter(LARGE_VALUES, "", cause)
         pinned.refused = []
 
     def stop_cooling(self) -> None:

@@ -57,6 +57,7 @@ from typing import Final, Protocol
 
 from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.gates import GATE_BUSY, GATE_SYNC
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.replication.connection import LinkState
 from miniredis.replication.interfaces import Network, Storage
 from miniredis.replication.primary import Primary
@@ -80,8 +81,6 @@ PATIENCE_MS: Final = 3000
 RETRY_MS: Final = 600
 #: A prepared promotion is given up if nobody has asked for it for this long.
 INTEREST_MS: Final = 1000
-#: The pause between two updates of the standing problems.
-REPORT_MS: Final = 1000
 #: The ticket of output that can never be confirmed.
 NEVER: Final = 1 << 62
 
@@ -130,7 +129,6 @@ class SyncGroup:
         self.problem = ""
         self._lacks_only_majority = False
         self._next_attempt_ms = 0
-        self._next_report_ms = 0
         #: Until when a promotion is wanted, and who waits for it; without anybody it is only prepared.
         self._wanted_until_ms = 0
         self._on_promotion: list[Callable[[str], None]] = []
@@ -175,8 +173,6 @@ class SyncGroup:
         self.ledger.join(0, 0)
         self.ledger.save()
         self.member_link.has_followed = False
-        for kind in (SYNC_SHORTAGE, SYNC_TAKEOVER, SYNC_RISK):
-            self.engine.problems.remove(kind)
 
     def tick(self) -> None:
         now_ms = self.primary.now_ms()
@@ -213,24 +209,17 @@ class SyncGroup:
         else:
             self.diagnosis.health.reset()
         self._choose_refusal()
-        if now_ms >= self._next_report_ms:
-            self._next_report_ms = now_ms + REPORT_MS
-            self._report_problems()
 
-    def _report_problems(self) -> None:
-        """The link of a replica reports its own problems."""
+    def concerns(self) -> list[tuple[ProblemKind, str]]:
+        """The cause of each kind of problem; empty for one that the group does not have."""
         is_short = self.commits is not None and not self.is_serving() and not self.barrier.is_new_node()
         is_refused = bool(self.problem) and self.commits is None and not self.link.is_up()
         takeover = f"This server cannot become the primary: {self.problem}" if is_refused else ""
-        for kind, cause in (
+        return [
             (SYNC_SHORTAGE, f"Too few replicas confirm writes. {self.explain()}" if is_short else ""),
             (SYNC_TAKEOVER, takeover or (self.explain() if self.is_candidate() else "")),
             (SYNC_RISK, self.diagnosis.of_risks(self.commits) if self._is_attached() else ""),
-        ):
-            if cause:
-                self.engine.problems.enter(kind, "", cause)
-            else:
-                self.engine.problems.remove(kind)
+        ]
 
     def _is_attached(self) -> bool:
         """Whether we serve as the primary, or receive the data of one."""

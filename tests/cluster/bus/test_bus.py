@@ -12,6 +12,7 @@ import pytest
 from twisted.internet.protocol import Factory, Protocol
 
 from miniredis.app.assembly import build_engine
+from miniredis.app.checklist import Checklist
 from miniredis.cluster.bus import binary_codec
 from miniredis.cluster.bus.binary_codec import UNKNOWN, Dialect
 from miniredis.cluster.bus.bus import BusLink, BusProtocol
@@ -57,6 +58,9 @@ class Server:
     def start(self) -> Server:
         self.edge.privilegedStartService()
         self.edge.startService()
+        checklist = Checklist(self.engine)
+        checklist.cluster = self.cluster.health
+        self.edge.reactor.each_tick.append(checklist.tick)
         return self
 
     @property

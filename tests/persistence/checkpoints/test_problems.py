@@ -31,7 +31,8 @@ def test_damaged_value_is_listed_until_it_is_replaced(cold, read, mend):
     cold.disk.is_damaged = True
     assert b"checksum is wrong" in run(cold, read)
     run(cold, "SET b other; SWAPDB 0 1; SWAPDB 0 1")
-    assert listed(cold) == listed(cold, 600) == [f"damaged_value ('{read.split()[1]}')"]
+    assert listed(cold) == listed(cold, 600) == ["damaged_value (value 1)"]
+    assert b"of the key cannot be read" in run(cold, "INFO problems")
     run(cold, mend)
     cold.disk.is_damaged = False
     cold.checkpoint()
@@ -64,7 +65,7 @@ def test_passing_errors_and_many_damaged_values_are_listed_together(cold, monkey
     monkeypatch.setattr(damage, "MAX_LISTED", 1)
     cold.disk.is_damaged = True
     run(cold, "GET a; GET b; GET c")
-    assert listed(cold) == ["damaged_value ('a')", "failed_reads"]
+    assert listed(cold) == ["damaged_value (value 1)", "failed_reads"]
 
 
 @pytest.mark.parametrize("mend", ["folder", "no save points"])

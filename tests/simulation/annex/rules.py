@@ -36,8 +36,9 @@ def mistakes_of_replication(server):
     engine, replication = server.engine, server.replication
     problems, link = engine.problems._entered, replication.primary_link
     yield 0, _of_role(engine, replication, link, problems)
-    yield 0, _of_link(link, link.state.value, problems)
-    yield 0, _of_primary(engine, replication.primary, problems)
+    yield 0, _of_link(link, link.state.value)
+    yield 0, _of_primary(engine, replication.primary)
+    yield 1.4, _of_checklist(engine, replication, link, problems)
     if (group := replication.group) is not None:
         yield 0, _of_group(group, group.ledger, group.commits, problems)
         yield 1.4, _of_reports(group, problems)
@@ -50,29 +51,28 @@ def _of_role(engine, replication, link, problems) -> dict:
     is_cut_off = is_replica and not link.stream and not replication._own_primary
     is_stale = engine.storage.is_torn or (is_cut_off and not engine.config.flag("replica-serve-stale-data"))
     of_replica = link.follows_first_release or replication.local_writes.exist or replication.local_writes._expiring
+    differs = engine.memory_limit.has_evicted_as_replica or problems.get("replica_differs", {}).keys() - {"evictions"}
     return {
         "expires keys as in another role": engine.keyspace._expire_policy != policy,
         "is wrong about stale data": bool(engine.admission.gates & GATE_STALE) != is_stale,
-        "keeps the state of a replica": not is_replica and (of_replica or "replica_differs" in problems),
+        "keeps the state of a replica": not is_replica and (of_replica or differs),
         "leads without a history": not is_replica and not history.is_whole,
         "has half of a second ID": (history.second_until == -1) != (history.second_id == b"0" * 40),
-        "has half of a failover": not is_failing_over == (FOR_FAILOVER in pauses) == ("failover_waits" in problems),
+        "has half of a failover": is_failing_over != (FOR_FAILOVER in pauses),
         "keeps a failover": (replication.primary.is_paused or link.asks_failover) and not is_failing_over,
         "has half of a shutdown": replication.shutdown_wait._has_paused and FOR_SHUTDOWN not in pauses,
         "keeps needless marks of its log": len(marks) > 64 or (len(marks) > 1 and marks[-2][1] >= marks[-1][1]),
         "keeps a borrowed primary": replication._own_primary and not (group and group.takeover),
-        "keeps the problems of a group": not group
-        and problems.keys() & {"sync_shortage", "sync_takeover", "sync_risk"},
     }
 
 
-def _of_link(link, state: str, problems) -> dict:
+def _of_link(link, state: str) -> dict:
     stream, incoming, connection = link.stream, link.incoming, link._link
     is_loading, is_waiting = bool(link.engine.admission.gates & GATE_LOADING), stream and link.is_behind()
     unread = incoming.unread_bytes if incoming else stream.waiting_bytes() if is_waiting else 0
     is_full = unread > primary_link.MAX_WAITING + (0 if incoming else 1 << 20)
     is_reading = not connection or not connection.connected or connection.transport._is_reading
-    blamed = problems and {*problems.get("full_sync", ()), *problems.get("replication_stopped", ())}
+    blamed = link.sync_failure or link.stoppage
     return {
         "is wrong about its connection": (not connection, not link.host)
         != (state in ("none", "connect"), state == "none"),
@@ -85,21 +85,31 @@ def _of_link(link, state: str, problems) -> dict:
         "keeps applied bytes": stream and sum(map(len, stream._pending)) != stream.received - stream.applied,
         "follows without a history": stream and not (link.history.is_whole and link.history.backlog),
         "keeps a failed sync": (stream or not link.host) and (blamed or link._was_emptied or link.retry_delay.reason),
-        "blames a former primary": problems and {*blamed, *problems.get("primary_link", ())} - {link.address()},
     }
 
 
-def _of_primary(engine, primary, problems) -> dict:
-    replicas, jobs, least = primary.replicas, primary.full_syncs.jobs, engine.config.int("min-replicas-to-write")
-    is_guarded = least and engine.config.int("min-replicas-max-lag") and not engine.role.is_replica
+def _of_primary(engine, primary) -> dict:
+    replicas, jobs = primary.replicas, primary.full_syncs.jobs
     late = [each for each in replicas if not each.in_step and each.is_streaming() and not each.wants_snapshot_only]
     return {
         "does not feed its replicas": (jobs or late) and primary._pumping is None,
         "makes two snapshots at once": jobs and sum(not job.is_ready for job in jobs) > 1,
         "keeps a child that has ended": jobs and any(job.is_ready and job.snapshot.child for job in jobs),
         "lists a replica twice": primary.introduced and {*primary.introduced.values()} & {*replicas},
+    }
+
+
+def _of_checklist(engine, replication, link, problems) -> dict:
+    least, replicas = engine.config.int("min-replicas-to-write"), replication.primary.replicas
+    is_guarded = least and engine.config.int("min-replicas-max-lag") and not engine.role.is_replica
+    blamed = {each for name in ("full_sync", "replication_stopped", "primary_link") for each in problems.get(name, ())}
+    return {
+        "misreports a failover": replication.failover.is_on() != ("failover_waits" in problems),
+        "blames a former primary": blamed - {link.address()},
         "does not miss its replicas": is_guarded and len(replicas) < least and "too_few_replicas" not in problems,
         "misses replicas without need": not is_guarded and "too_few_replicas" in problems,
+        "keeps the problems of a group": not replication.group
+        and problems.keys() & {"sync_shortage", "sync_takeover", "sync_risk"},
     }
 
 
@@ -134,7 +144,7 @@ def _of_group(group, ledger, commits, problems) -> dict:
 
 
 def _of_reports(group, problems) -> dict:
-    """A group updates its problems once a second."""
+    """The periodic check takes these from the group."""
     is_serving, diagnosis, is_attached = group.is_serving(), group.diagnosis, group._is_attached()
     return {
         "misreports a shortage": ("sync_shortage" in problems) != bool(group.commits and not is_serving),

@@ -132,6 +132,9 @@ class Server(Machine):
 
     def figure(self, name: str) -> str | None:
         """A field of INFO; `problems` has the names of the listed ones, and `remedies` what to do."""
+        if name in ("noted", "problems", "remedies"):
+            with self.process.inspected():
+                self.service.checklist.review()
         if name == "noted":  # also the problems that are not listed yet
             return " ".join(sorted(self.engine.problems._entered))
         if name in ("problems", "remedies"):

@@ -1,0 +1,179 @@
+"""Finds out whether a new connection to each peer would work, since an open one survives a changed password.
+
+A *trial* connects, logs in as replication does, and sends `REPLCONF capa trial`.  Other servers ignore that capability.
+A miniredis replies with *facts* about itself, such as `OK psync=1 databases=16`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from enum import Enum
+from typing import Final
+
+from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.problems import Finding, ProblemKind
+from miniredis.formats.aof import encode_command
+from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection
+from miniredis.replication.problems import LOGIN_ERRORS, remedy_for_link
+
+CAPABILITY: Final = b"trial"
+#: The pause before the first trial of a peer, and after a trial that has succeeded.
+CALM_MS: Final = 10_000
+#: The pause after a trial that has failed.
+RETRY_MS: Final = 2000
+ANSWER_MS: Final = 3000
+#: So many trials begin in one check, so that the nodes of a large cluster do not flood each other.
+MAX_AT_ONCE: Final = 2
+LONGEST_REPLIES: Final = 16_384
+
+LOGIN_FAILING: Final = ProblemKind(
+    "peer_login_failing",
+    "Open the way to that port.  If the address is wrong, correct replica-announce-ip and replica-announce-port on "
+    "that server, or in a cluster its cluster-announce-ip and cluster-announce-port.",
+    grace_ms=5000,
+)
+
+
+class Purpose(Enum):
+    """Why this server may have to connect to a peer; the value says what fails if it cannot."""
+
+    PRIMARY = "The link to the primary is up, but a new one would fail"
+    SUCCESSOR = "After a failover this server could not follow that replica"
+    NODE = "Slot migrations and queries cannot reach that node"
+    SELF = "The address that this replica announces does not lead to it"
+
+
+@dataclass(frozen=True)
+class Peer:
+    purpose: Purpose
+    host: str
+    port: int
+    #: The ID of the cluster node or the process that must answer there; empty if any may.
+    identity: str = ""
+
+
+class Trial(ConnectionUser):
+    """The repeated trial of one peer, and its last result."""
+
+    def __init__(self, peer: Peer, due_ms: int, on_end: Callable[[Trial], None]) -> None:
+        self.peer = peer
+        #: When the next trial begins, or the running one times out.
+        self.due_ms = due_ms
+        self.failure = ""
+        self.facts: dict[str, str] = {}
+        self.link: OutgoingConnection | None = None
+        self._on_end = on_end
+        self._commands: list[list[bytes]] = []
+        self._received = b""
+
+    def begin(self, network: Network, login: list[list[bytes]]) -> None:
+        self._commands, self._received = [*login, [b"REPLCONF", b"capa", CAPABILITY]], b""
+        self.link = network.connect(self.peer.host, self.peer.port, self, ANSWER_MS / 1000)
+
+    def link_made(self) -> None:
+        assert self.link is not None
+        self.link.send(b"".join(map(encode_command, self._commands)))
+
+    def link_received(self, data: bytes) -> None:
+        self._received += data
+        *replies, _ = self._received.decode("utf-8", "replace").split("\r\n")
+        if not self._received.startswith((b"+", b"-")) or len(self._received) > LONGEST_REPLIES:
+            self.end("Its replies are not those of a Redis server")
+        elif len(replies) >= len(self._commands):
+            self.facts = {name: value for name, _, value in (word.partition("=") for word in replies[-1].split())}
+            self.end(self._failure_in(replies))
+
+    def link_lost(self, reason: str) -> None:
+        self.link = None
+        last_words = self._received.decode("utf-8", "replace").partition("\r\n")[0]
+        self.end(f"It answers {last_words[1:]}" if last_words.startswith("-") else reason)
+
+    def _failure_in(self, replies: list[str]) -> str:
+        peer, facts = self.peer, self.facts
+        if peer.identity and "run" in facts and peer.identity not in (facts["run"], facts.get("node")):
+            return "Another server answers there"
+        refusal = next((f"It answers {each[1:]}" for each in replies if each.startswith("-")), "")
+        if peer.purpose in (Purpose.PRIMARY, Purpose.SUCCESSOR):
+            return refusal or ("Its user has NOPERM for PSYNC" if facts.get("psync") == "0" else "")
+        # Nodes that neither replicate nor migrate need no masterauth.
+        lacks_password = len(self._commands) == 1 and any(code in refusal for code in LOGIN_ERRORS)
+        return "" if lacks_password or replies[-1].startswith("+") else refusal
+
+    def end(self, failure: str) -> None:
+        self.close()
+        self.failure = failure
+        self._on_end(self)
+
+    def close(self) -> None:
+        link, self.link = self.link, None
+        if link is not None:
+            link.close()
+
+
+class Logins:
+    """The trials of one server.  `node_network` is for other shards, which have TLS by tls-cluster."""
+
+    def __init__(
+        self, engine: Engine, network: Network, node_network: Network, on_primary_reached: Callable[[], None]
+    ) -> None:
+        self._engine = engine
+        self._network = network
+        self._node_network = node_network
+        self._on_primary_reached = on_primary_reached
+        self._trials: dict[Peer, Trial] = {}
+        self._is_hurried = False
+
+    def try_peers(self, peers: Iterable[Peer]) -> None:
+        """Begin the trials that are due, and end those that are overdue or no longer wanted."""
+        now_ms, before = self._engine.problems.now_ms(), self._trials
+        self._trials = {peer: before.get(peer) or Trial(peer, now_ms + CALM_MS, self._ended) for peer in peers}
+        for peer, trial in before.items():
+            if peer not in self._trials:
+                trial.close()
+        for trial in self._trials.values() if self._is_hurried else ():
+            trial.due_ms = now_ms
+        self._is_hurried = False
+        due = [each for each in self._trials.values() if each.due_ms <= now_ms]
+        for trial in sorted(due, key=lambda each: each.due_ms)[:MAX_AT_ONCE]:
+            if trial.link is not None:
+                trial.end("It does not answer")
+            else:
+                trial.due_ms = now_ms + ANSWER_MS
+                network = self._node_network if trial.peer.purpose is Purpose.NODE else self._network
+                trial.begin(network, self._login_at(trial.peer))
+
+    def _login_at(self, peer: Peer) -> list[list[bytes]]:
+        """A wrong announced address may belong to anybody, so it does not get the password."""
+        user, password = self._engine.config.text("masteruser"), self._engine.config.text("masterauth")
+        if not password or peer.purpose is Purpose.SELF:
+            return []
+        return [[b"AUTH", user, password] if user else [b"AUTH", password]]
+
+    def _ended(self, trial: Trial) -> None:
+        trial.due_ms = self._engine.problems.now_ms() + (RETRY_MS if trial.failure else CALM_MS)
+        if trial.peer.purpose is Purpose.PRIMARY and not trial.failure:
+            self._on_primary_reached()
+
+    def repeat(self) -> None:
+        """Try all peers again at the next check, because our password, certificate or address has changed."""
+        self.close()
+        self._is_hurried = True
+
+    def close(self) -> None:
+        for trial in self._trials.values():
+            trial.close()
+
+    def facts_of_primary(self) -> dict[str, str]:
+        return next((each.facts for each in self._trials.values() if each.peer.purpose is Purpose.PRIMARY), {})
+
+    def would_each_login_work(self) -> Iterator[Finding]:
+        for peer, trial in self._trials.items():
+            if trial.failure:
+                directive = "tls-cluster" if peer.purpose is Purpose.NODE else "tls-replication"
+                remedy = remedy_for_link(trial.failure, self._network, directive)
+                if peer.purpose is Purpose.SELF:
+                    remedy = "Correct replica-announce-ip and replica-announce-port, or set replica-announced no."
+                yield Finding(
+                    LOGIN_FAILING, f"{peer.host}:{peer.port}", f"{peer.purpose.value}: {trial.failure}", remedy
+                )
