@@ -17,6 +17,7 @@ from itertools import groupby
 from pathlib import Path
 
 from docs.package_diagram import drawing
+from docs.problem_kinds import declared_kinds
 from miniredis import __version__
 from miniredis.app.assembly import COMMAND_GROUPS, sentinel_groups
 from miniredis.commands.declaration import Command, add_category
@@ -244,6 +245,24 @@ def api_page() -> str:
     return "\n".join(lines).rstrip() + "\n"
 
 
+def problems_page() -> str:
+    lines = heading("Standing problems", "=")
+    lines += [
+        "These are the values of ``kind`` in ``INFO problems`` and in the metric ``miniredis_problem``; see"
+        " :doc:`../monitoring`.  Each has its usual remedy here.  An entry also names its cause, and often a remedy that"
+        " fits that cause better.",
+        "",
+    ]
+    for name, kinds in declared_kinds().items():
+        sentences = [kind.remedy.replace("*", "\\*") for kind in kinds]
+        if grace_ms := kinds[0].grace_ms:
+            sentences.append(f"Listed after {grace_ms // 1000} seconds.")
+        if expiry_ms := max(kind.expiry_ms for kind in kinds):
+            sentences.append(f"Ends at most {expiry_ms // 1000} seconds after its last event.")
+        lines += [f"``{name}``", f"    {'  '.join(sentences)}", ""]
+    return "\n".join(lines).rstrip() + "\n"
+
+
 def news_page() -> str:
     """The changes since the last release, from newsfragments, then those of the releases, from NEWS.rst."""
     lines = heading("Changes", "=")
@@ -273,6 +292,7 @@ def write_pages(folder: Path) -> None:
 def pages() -> Iterable[tuple[str, str]]:
     yield "directives.rst", reference_text()
     yield "commands.rst", commands_page()
+    yield "problems.rst", problems_page()
     yield "api.rst", api_page()
     yield "machines.rst", machines_page()
     yield "news.rst", news_page()

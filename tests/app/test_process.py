@@ -766,8 +766,8 @@ def test_a_log_that_cannot_be_written_is_a_problem_until_it_can(start: Start, mo
         patches.setattr("miniredis.operating_system.write_text", no_room)
         process.startService()
         process.reactor.advance(1)
-    assert [each.cause for each in process.engine.problems.listed()] == [
-        "The log cannot be written: No space left on device."
+    assert [(each.title(), each.cause) for each in process.engine.problems.listed()] == [
+        ("log_not_written", "The log cannot be written: No space left on device.")
     ]
     process.server.log("notice", "There is room again")
     process.reactor.advance(1)

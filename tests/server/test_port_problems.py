@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from twisted.internet.error import CannotListenError
 
+from miniredis.app.checklist import Checklist
 from miniredis.app.programs.gencert import (
     CLIENT,
     SERVER,
@@ -114,6 +115,11 @@ def test_the_reasons_that_a_tls_client_cannot_be_told_are_listed(start, monkeypa
     edge.connect()
     edge.turn(4)
     assert set(listed(edge)) == {"maxclients_reached", "tls_clients_refused", "connections_not_accepted"}
+    checklist = Checklist(edge.engine)
+    checklist.review()
+    edge.set(("protected-mode", "no"), ("maxclients", "2"))
+    checklist.review()
+    assert listed(edge) == {}
 
 
 @pytest.mark.parametrize(("number", "count"), [(errno.EADDRNOTAVAIL, 0), (errno.EADDRINUSE, 1)])

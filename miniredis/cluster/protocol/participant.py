@@ -45,13 +45,14 @@ class Participant(Heartbeats):
         self.election = Election(view)
         self.desertion = Desertion(view)
         self.takeovers = 0
+        self._announced_ip = b""
         self.announce()
 
     def announce(self) -> None:
         """Apply the settings for our announced address and names."""
         myself, settings = self.view.myself, self.world.settings
-        if settings.ip:
-            myself.ip = settings.ip
+        if settings.ip or self._announced_ip:  # without it, the next ping tells us our address again
+            myself.ip = self._announced_ip = settings.ip
         myself.port, myself.tls_port, myself.bus_port = settings.port, settings.tls_port, settings.bus_port
         myself.hostname, myself.human_name, myself.client = settings.hostname, settings.human_name, settings.client
         myself.zone = settings.zone

@@ -15,6 +15,8 @@ from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.history.archive import Archive
 
 TIDY_EVERY_S: Final = 60
+#: The pause after tidying has failed, so that the problem ends soon after its remedy.
+RETRY_S: Final = 5
 HISTORY: Final = ProblemKind(
     "history", "Make dir and aof-history-dir writable, and free room in them.", expiry_ms=2000 * TIDY_EVERY_S
 )
@@ -32,6 +34,8 @@ class Keeper:
         self._lock = Lock()
         self._steps: Iterator[None] | None = None
         self._is_busy: bool = False
+        #: Whether the last outdated files could not be moved into the history.
+        self._has_failed_to_keep = False
         self._next_ns: int = 0
         #: The sequence of the last increment that lacks a change.
         self._incomplete: int = 0
@@ -80,7 +84,7 @@ class Keeper:
 
     def after(self, problem: OSError | None) -> None:
         """Call this when the function of `before` has ended."""
-        self._next_ns = 0
+        self._next_ns, self._has_failed_to_keep = 0, problem is not None
         if self._engine.config.int("aof-history-seconds"):
             self._report(problem)
 
@@ -117,6 +121,10 @@ class Keeper:
             if not has_more:
                 self._steps = None
             self._report(problem)
+            if problem is not None:
+                self._next_ns = self._engine.time.monotonic_ns() + RETRY_S * 1_000_000_000
+            elif not has_more and not self._has_failed_to_keep:
+                self._engine.problems.remove(HISTORY)
 
         self._is_busy = True
         self._in_thread(work, done)

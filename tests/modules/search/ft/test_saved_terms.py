@@ -330,13 +330,14 @@ def test_a_bad_file_is_replaced(tmp_path: Path, damage: str) -> None:
     assert database.start() == 0
 
 
-def test_a_failure_to_save_is_no_problem_once_the_index_is_gone(tmp_path: Path) -> None:
+@pytest.mark.parametrize("mend", ["PING", "FT.DROPINDEX i"])
+def test_a_failure_to_save_is_listed_until_the_index_is_saved_or_gone(tmp_path: Path, mend: str) -> None:
     database = Database(tmp_path)
     database.disk.fails = lambda number, name: name == "open"
     database.server.persistence.snapshots.index_files.save()
     assert b"index_file" in call(database.client, "INFO problems")
     database.disk.fails = lambda number, name: False
-    database.run("FT.DROPINDEX i", "SAVE")
+    database.run(mend, "SAVE")
     assert b"index_file" not in call(database.client, "INFO problems")
 
 
