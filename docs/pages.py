@@ -249,8 +249,8 @@ def problems_page() -> str:
     lines = heading("Standing problems", "=")
     lines += [
         "These are the values of ``kind`` in ``INFO problems`` and in the metric ``miniredis_problem``; see"
-        " :doc:`../monitoring`.  Each has its usual remedy here.  An entry also names its cause, and often a remedy that"
-        " fits that cause better.",
+        " :doc:`../monitoring`.  Each has its usual remedy here.  An entry also names its cause, and often a remedy"
+        " that fits that cause better.",
         "",
     ]
     for name, kinds in declared_kinds().items():

@@ -86,7 +86,7 @@ class Replication:
 
     def lacks_data(self) -> bool:
         """Whether this replica has never had its primary's data.  Only an operator may promote it then."""
-        return False
+        raise NotImplementedError
 
     def prepare_promotion(self) -> bool:
         """Whether `promote` would lose no write of min-sync-replicas; if not, work toward that while this is called."""

@@ -11,6 +11,7 @@ from typing import Final
 
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.frozen import FrozenTable, HeldBytes
+from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.records import END, ColdValue
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.table import Table
@@ -57,6 +58,8 @@ def snapshot_version(keyspace: Keyspace) -> int:
             value = database.table.resident(key)
             if isinstance(value, ExpiringSet):
                 return rdb_version_of(TYPE_EXPIRY)
+            if isinstance(value, HashValue) and not value.has_expiries():
+                continue  # the key stays in that table until its former expiry
             if not isinstance(value, (SortedSet, ColdValue)):  # every version holds the extension of a sorted set
                 needed = FIELD_EXPIRY_RDB_VERSION
     return needed

@@ -52,6 +52,9 @@ class MemoryReplication(Replication):
     def group_fields(self) -> list[tuple[str, object]]:
         return []
 
+    def lacks_data(self) -> bool:
+        return False
+
     def is_stuck(self) -> bool:
         return False
 

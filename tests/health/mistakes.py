@@ -81,9 +81,7 @@ class Operator(Stage):
         count, numbers = int(primaries), range(1, int(primaries) + int(replicas) + 1)
         for number in numbers:
             await self._on(number, f"start cluster-enabled=yes databases=1 {' '.join(settings)}")
-            await self._on(
-                number, f"AUTH operator secret ; CLUSTER MEET 10.0.0.1 {PORT}" if number > 1 else "AUTH operator secret"
-            )
+            await self._on(number, "AUTH operator secret" + f" ; CLUSTER MEET 10.0.0.1 {PORT}" * (number > 1))
             if number <= count:
                 first, after = SLOTS * (number - 1) // count, SLOTS * number // count
                 await self._on(number, f"CLUSTER ADDSLOTSRANGE {first} {after - 1}")
@@ -210,9 +208,8 @@ def play(title: str, steps: str, folder: str) -> str:
 
     globalLogBeginner.beginLoggingTo([observe], redirectStandardIO=False)
     world.run(story())
-    return world.failure and "\n".join(
-        [world.failure, *[f"  {when:.2f} {who}: {what}" for when, who, what in world.story[-7:]]]
-    )
+    last_lines = [f"  {when:.2f} {who}: {what}" for when, who, what in world.story[-7:]]
+    return world.failure and "\n".join([world.failure, *last_lines])
 
 
 def main(name: str, part_of_title: str = "") -> int:

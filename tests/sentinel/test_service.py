@@ -431,6 +431,7 @@ def test_a_file_that_cannot_be_written_is_reported(edge, client):
     assert client("SENTINEL FLUSHCONFIG").startswith(b"-ERR Failed to save config file")
     assert any("No space left on device" in line for line in edge.logged)
     edge.startService()
+    edge.engine.problems.review(edge.health.can_it_vote())
     assert any("not writable" in line for line in edge.logged)
     edge.engine.process.rewrite_config = None
     assert client("SENTINEL FLUSHCONFIG") == b"+OK\r\n"

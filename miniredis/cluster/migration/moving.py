@@ -387,7 +387,7 @@ class Move:
             try:
                 payload = dump_value(engine.keyspace.values, value, compressed, form)
             except FormatError as problem:
-                raise FormatError(f"{problem}, in key {shown_key(key)}") from None
+                raise FormatError(f"{problem}: {shown_key(key)}") from None
             words = [verb, key, b"%d" % ttl_ms, payload]
             commands.append([*words, b"REPLACE"] if self.request.replaces else words)
             sent.append(key)

@@ -37,6 +37,7 @@ class Scene:
         self.now_ms, self.data_age_ms, self.offset = lambda: self.now, lambda: self.age, lambda: self.received
         self.prepare_promotion, self.log = lambda: self.is_prepared, lambda level, text: None
         self.refusal, self.promotion_refusal = "", lambda: self.refusal
+        self.lacks_data = lambda: False
         self.random = Stub(randrange=lambda end: 0)
         for path, value in changes.items():
             owner, _, attribute = path.rpartition("__")
@@ -101,6 +102,7 @@ def test_who_stands_for_election():
         ({"failed__flags": PRIMARY}, False, True),
         ({"no_failover": True}, False, True),
         ({"refusal": "It has no data."}, False, False),
+        ({"lacks_data": lambda: True, "validity_factor": 0}, False, True),
         ({"no_failover_if_empty": True}, True, True),
         ({"no_failover_if_empty": True, "received": 0}, False, True),
         ({"received": 0, "now": 1}, True, True),
