@@ -124,6 +124,8 @@ class SlotStream(Batches):
             slot = self._slots_left.pop()
             batch = self._stale.pop(slot) if self.begun[slot] else self._keys_of(slot)
             self.begun[slot] = 1
+            if not self._stale:  # keys that became stale during this round may have gone with their batch
+                self._stale_bytes = 0
             if batch:
                 if self.receiver.modules is not None and max(batch) > 0:
                     raise FormatError("it has only database 0")

@@ -226,6 +226,17 @@ def test_values_on_disk_arrive_and_stay_cold(shards: Shards) -> None:
     assert engine.keyspace.databases[0].table.address(b"{k}long") is not None
 
 
+def test_a_key_that_becomes_stale_during_a_round_does_not_count_after_it() -> None:
+    shards = Shards(EarlierRelease)
+    shards.begin()
+    stream = shards.export.stream
+    shards.write("SET {k}first 2")
+    stream._slots_left, stream._stale_bytes = list(stream._stale), 0  # a round begins
+    shards.write("SET {k}second 1")
+    assert stream.next_batch() == {0: {b"{k}first", b"{k}second"}}
+    assert stream._stale_bytes == 0  # or the move would never end
+
+
 def test_writers_of_the_slots_are_slowed_until_the_target_has_caught_up(shards: Shards) -> None:
     shards.source.call("SET", "k", bytes(3_000_000))
     shards.begin()
