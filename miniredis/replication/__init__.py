@@ -10,6 +10,7 @@
     primary_link       receives what the primary sends; `stream` runs its commands
     incoming           receives a snapshot and loads it
     failover, waiting  FAILOVER; WAIT and WAITAOF
+    health, logins     the answers to the periodic check of the server; trials of new connections to its peers
     synchronous        `min-sync-replicas`; its `group` has the argument, `commits` the primary's side, `takeover` the
                        change of primary, `members` the roster, `health` the trials of a takeover, and `diagnosis` the
                        errors

@@ -286,7 +286,7 @@ class PrimaryConnection(ConnectionUser):
             if self.state == LinkState.TRANSFER and not is_refused:
                 self.sync_failure = why, remedy
             else:
-                self.failure = why, "" if self.is_up() else remedy_for_link(why, self.network)
+                self.failure = why, remedy or ("" if self.is_up() else remedy_for_link(why, self.network))
             self.log_attempt("warning", why)
         self.drop()
         self._enter(LinkState.CONNECT)

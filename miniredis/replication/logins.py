@@ -33,6 +33,12 @@ LOGIN_FAILING: Final = ProblemKind(
     "that server, or in a cluster its cluster-announce-ip and cluster-announce-port.",
     grace_ms=5000,
 )
+REQUESTS_FAILING: Final = ProblemKind(
+    "node_requests_failing",
+    "Open the way to that node's port for clients.  If the address is wrong, correct its cluster-announce-ip and "
+    "cluster-announce-port.",
+    grace_ms=5000,
+)
 
 
 class Purpose(Enum):
@@ -96,9 +102,8 @@ class Trial(ConnectionUser):
         refusal = next((f"It answers {each[1:]}" for each in replies if each.startswith("-")), "")
         if peer.purpose in (Purpose.PRIMARY, Purpose.SUCCESSOR):
             return refusal or ("Its user has NOPERM for PSYNC" if facts.get("psync") == "0" else "")
-        # Nodes that neither replicate nor migrate need no masterauth.
-        lacks_password = len(self._commands) == 1 and any(code in refusal for code in LOGIN_ERRORS)
-        return "" if lacks_password or replies[-1].startswith("+") else refusal
+        needs_login = peer.purpose is Purpose.SELF and any(code in refusal for code in LOGIN_ERRORS)
+        return "" if needs_login or replies[-1].startswith("+") else refusal
 
     def end(self, failure: str) -> None:
         self.close()
@@ -170,10 +175,9 @@ class Logins:
     def would_each_login_work(self) -> Iterator[Finding]:
         for peer, trial in self._trials.items():
             if trial.failure:
-                directive = "tls-cluster" if peer.purpose is Purpose.NODE else "tls-replication"
-                remedy = remedy_for_link(trial.failure, self._network, directive)
+                is_node = peer.purpose is Purpose.NODE
+                remedy = remedy_for_link(trial.failure, self._network, "tls-cluster" if is_node else "tls-replication")
                 if peer.purpose is Purpose.SELF:
                     remedy = "Correct replica-announce-ip and replica-announce-port, or set replica-announced no."
-                yield Finding(
-                    LOGIN_FAILING, f"{peer.host}:{peer.port}", f"{peer.purpose.value}: {trial.failure}", remedy
-                )
+                cause = f"{peer.purpose.value}: {trial.failure}"
+                yield Finding(REQUESTS_FAILING if is_node else LOGIN_FAILING, f"{peer.host}:{peer.port}", cause, remedy)

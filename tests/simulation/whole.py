@@ -8,6 +8,8 @@ from random import Random
 from twisted.internet.defer import gatherResults
 from twisted.logger import globalLogBeginner
 
+from miniredis.cluster.cluster import Cluster
+from miniredis.cluster.health import NO_FAILOVER
 from miniredis.data_folder.names import INDEX_SUFFIXES
 from miniredis.engine_commands.config_commands import NOT_REWRITTEN
 from miniredis.persistence.history.keeper import NO_HISTORY
@@ -201,9 +203,14 @@ def _standing_problem(site) -> str:
                 listed, config = machine.engine.problems.listed(), machine.engine.config
             for each in listed:
                 is_configured = each.kind is NO_HISTORY and not config.flag("appendonly")
+                is_configured |= each.kind is NO_FAILOVER and sum(map(_has_slots, site.primaries())) < 3
                 if not each.kind.expiry_ms and not is_configured:
                     return f"{machine} lists {each.title()}: {each.cause}"
     return ""
+
+
+def _has_slots(machine) -> bool:
+    return bool(machine.engine.parts.find(Cluster).view.myself.slots)
 
 
 async def _each_client_steps(site) -> None:

@@ -359,7 +359,7 @@ class Bus:
     def renew_links(self) -> None:
         """End all connections, so that both sides open new ones with the present settings of TLS."""
         for protocol in list(self.protocols):
-            protocol.drop()
+            protocol.transport.loseConnection()  # published messages may still wait to be sent
 
     def stop(self) -> None:
         self._is_stopped = True

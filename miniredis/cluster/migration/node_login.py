@@ -22,7 +22,6 @@ from miniredis.dispatch.acl.acl import NODE
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_ACL
-from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.replies import OK
 
@@ -31,12 +30,6 @@ ANSWER_S: Final = 10.0
 LOGIN_OPTION: Final = b"node-login"
 TOKEN_OPTION: Final = b"node-token"
 NO_NODE: Final = b"The connection is not that of a known node"
-REQUESTS_FAILING: Final = ProblemKind(
-    "node_requests_failing",
-    "Check that the node runs, and masteruser, masterauth and tls-cluster on both nodes.",
-    grace_ms=5000,
-    expiry_ms=15_000,
-)
 
 
 def authentication(config: Config) -> list[list[bytes]]:
@@ -56,20 +49,13 @@ def ask_once(engine: Engine, node: ClusterNode, argv: list[bytes], done: Callabl
         if links is None or not node.ip:
             return None
         port = node.port_by(engine.config.flag("tls-cluster"))
-        address = f"{node.ip.decode()}:{port}"
         try:
             link = await links.connect(node.ip, port, ANSWER_S)
             replies = await link.ask([*authentication(engine.config), argv], ANSWER_S)
-        except (NotConnected, NotSent) as problem:
-            engine.problems.enter(REQUESTS_FAILING, address, str(problem) or "The connection has failed")
+        except (NotConnected, NotSent):  # the periodic check lists the cause
             return None
         link.close()
         engine.begin_turn()
-        if isinstance(replies[-1], ReplyError) and replies[-1].code() == b"NOAUTH":
-            refusal = next(reply for reply in replies if isinstance(reply, ReplyError))
-            engine.problems.enter(REQUESTS_FAILING, address, refusal.message.decode(errors="replace"))
-        else:
-            engine.problems.remove(REQUESTS_FAILING, address)
         return replies[-1]
 
     def failed(failure: Failure) -> None:

@@ -138,7 +138,7 @@ class Table:
     async def ends(self, within_s: float = 1.5) -> None:
         await self.node.site.demand(lambda: self._difference(self.after), within_s)
         self.before = self.after
-        await self.stays(0.4, noted="(?!.*(inquiry|requests)_failing).*")
+        await self.stays(0.4, noted="(?!.*inquiry_failing).*")
 
 
 @in_annex(**NODE)
@@ -147,10 +147,10 @@ async def judge_claims(annex, chance) -> None:
     for text in (DISPUTES, TRANSFERS):
         table = await Table.begin(annex, text)
         table.answer(chance.choice([b"-NOAUTH\r\n", b"?\r\n"]))
-        await table.stays(1.5, noted=".*cluster_inquiry_failing.*node_requests_failing")
+        await table.stays(1.5, noted=".*cluster_inquiry_failing.*")
         annex.world.require(3 <= table.other.count(b"REPLCONF") <= 6, "A node asks at another rate")
         table.answer(bulk(_record_of(table.said, THIRD if text == TRANSFERS else b"", OURS).encode()))
-        await table.stays(0.6, noted="(?!.*_failing).*")
+        await table.stays(0.6, noted="(?!.*inquiry_failing).*")
         table.answer(bulk(_record_of(table.said, THEIRS, OURS).encode()))
         await table.ends()
         annex.world.require(text == TRANSFERS or table.view.myself.config_epoch > 3, "A claim has an old epoch")
