@@ -232,7 +232,7 @@ def test_a_damaged_value_is_an_error_for_its_key_and_is_never_saved(begin):
     assert set(run(client, "GET large; APPEND large x; MGET s1 large")) == {b"-ERR %b\r\n" % message.encode()}
     assert run(client, "APPEND s1 x; GET s2; BGREWRITEAOF")[:2] == [b":8\r\n", b"$7\r\nvalue-2\r\n"]
     server.checkpoint()
-    assert server.said(f"Segments cannot be merged: [Errno 5] {message}")
+    assert server.said(f"Segments cannot be merged: [Errno 5] the value of the key cannot be read from {path}")
     assert not server.persistence.stop(save=True)
     assert message in server.persistence.stop_failure
     assert (server.folder / "dump.rdb").read_bytes() == snapshot
