@@ -35,7 +35,7 @@ def test_links_and_pictures_of_a_page_exist(path: Path) -> None:
         assert target.exists(), target
         if section:
             assert f"\n{section}\n---" in target.read_text().lower().replace(" ", "-"), (target, section)
-    generated = {"reference/api", "reference/commands", "reference/directives", "reference/machines", "reference/news"}
+    generated = {f"reference/{name}" for name in ("api", "commands", "directives", "machines", "news", "problems")}
     names = set(PAGE_LINK.findall(path.read_text())) - generated
     assert [name for name in names if not (path.parent / f"{name}.rst").exists()] == []
 

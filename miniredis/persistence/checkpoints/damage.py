@@ -14,8 +14,7 @@ from miniredis.keyspace.segments.store import SegmentStore
 MAX_LISTED: Final = 50
 DAMAGED_VALUE: Final = ProblemKind(
     "damaged_value",
-    "Set the key anew from a backup or a replica, or delete it. The error that its reader gets names the key, and so "
-    "does miniredis-check-aof.",
+    "Set the key anew from a backup or a replica, or delete it. The error that its reader gets names the key.",
 )
 FAILED_READS: Final = ProblemKind("failed_reads", "Check the disk, and the limits of the process.", expiry_ms=60_000)
 

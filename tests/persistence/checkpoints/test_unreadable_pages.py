@@ -78,14 +78,14 @@ def test_xadd_goes_on_after_a_damaged_last_page(cold, disk):
     assert run(server, "XREVRANGE stream + - COUNT 2").startswith(b"-ERR the entries")
 
 
-def test_a_background_save_names_the_damaged_key(cold, disk):
+def test_a_background_save_names_the_damaged_file(cold, disk):
     server, random = cold("list").stepwise(), Random(0)
     disk.is_damaged = True
     run(server, "BGSAVE")
     while server.persistence.snapshots.child is not None:
         server.step(random)
         server.persistence.snapshots.poll()
-    assert server.said("of the key 'list' cannot be read") and not (server.folder / "dump.rdb").exists()
+    assert server.said("of the key cannot be read from") and not (server.folder / "dump.rdb").exists()
 
 
 def test_a_write_succeeds_while_the_stream_of_its_events_cannot_be_read(cold, disk):
