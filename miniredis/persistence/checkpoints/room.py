@@ -25,7 +25,6 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_DISK
 from miniredis.dispatch.memory_limit import Refusals, RoomPolicy
 from miniredis.dispatch.problems import ProblemKind
-from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.eviction import Candidate
 from miniredis.keyspace.segments.store import SegmentStore, backing_of
 from miniredis.persistence.checkpoints.gate import CHECKPOINT_PRESSURE, WAITING_PRESSURE, DiskGate
@@ -49,7 +48,12 @@ COOLED_BYTES: Final = 1 << 14
 #: disk, the reserve then has this size too.
 RESERVING_BYTES: Final = 4 << 20
 DESCRIPTORS_AT_ONCE: Final = 16
-LARGE_VALUES: Final = ProblemKind("large_values", "Raise hot-memory, or split these keys.", expiry_ms=60_000)
+LARGE_VALUES: Final = ProblemKind(
+    "large_values",
+    "Raise hot-memory, or split these keys; redis-cli --memkeys finds them.",
+    expiry_ms=60_000,
+    directives=("hot-memory",),
+)
 
 
 class Room(RoomPolicy):
@@ -195,10 +199,8 @@ class Room(RoomPolicy):
         size = pinned.weight()
         keys = {pin.key for pin in pinned.pins if 0 < self._store.limit < size} | set(pinned.refused)
         if keys:
-            names = ", ".join([shown_key(key) for key in sorted(keys)])
-            self._engine.problems.enter(
-                LARGE_VALUES, "", f"Large values in use do not fit hot-memory, and stay in memory: {names}"
-            )
+            cause = f"Large values in use do not fit hot-memory, and stay in memory: {len(keys)} of them"
+            self._engine.problems.enter(LARGE_VALUES, "", cause)
         pinned.refused = []
 
     def stop_cooling(self) -> None:
