@@ -11,7 +11,7 @@ import pytest
 
 from docs.blocks import ROOT
 from docs.differences import COMMAND, PAGE, differences_page, escaped
-from docs.pages import commands_page
+from docs.pages import commands_page, problems_page
 from miniredis.config.reference import reference_text
 
 from oracle.differences import DIFFERENCES
@@ -30,7 +30,10 @@ def test_the_page_of_differences_is_current() -> None:
     assert PAGE.read_text() == differences_page(), f"run: {COMMAND}"
 
 
-@pytest.mark.parametrize(("name", "write"), [("commands.rst", commands_page), ("directives.rst", reference_text)])
+@pytest.mark.parametrize(
+    ("name", "write"),
+    [("commands.rst", commands_page), ("directives.rst", reference_text), ("problems.rst", problems_page)],
+)
 def test_the_lists_can_be_read_in_a_checkout(name: str, write: Callable[[], str]) -> None:
     assert (ROOT / "docs" / "reference" / name).read_text() == write(), "run: make pages"
 

@@ -21,9 +21,11 @@ DIALOGUES = sorted(FOLDER.glob("*.txt"))
 ELSEWHERE = {
     "app/test_config_file.py": "password_overridden",
     "app/test_process.py": "folder_not_writable log_not_written",
+    "app/test_shared_files.py": "sentinel_file_shared",
     "modules/search/ft/test_saved_terms.py": "index_file",
     "persistence/checkpoints/test_cold_start.py": "index_lacks_documents",
     "persistence/checkpoints/test_problems.py": "damaged_value failed_reads",
+    "persistence/test_damage.py": "shortened_log",
     "replication/test_problems.py": "torn_data sync_risk sync_shortage sync_state_file sync_takeover",
     "sentinel/test_health.py": "sentinel_announces_uncertified_address sentinel_script_failing sentinel_tilt",
     "server/test_port_problems.py": "connections_not_accepted tls_clients_refused",
