@@ -68,6 +68,12 @@ seeds.
                    failovers and takeovers at bad moments; replaced nodes; moves of ranges of slots
     mishaps.py     kills and power cuts, also in the middle of a turn; partitions, stalls, wrong clocks; a slow, full or
                    failing disk, also during a start; no descriptors; failovers to late replicas
+
+Some events lose data on purpose, or are too rare under load.  They get a server or a slot without other clients, where
+each reply can be predicted: *rehearsals* on a copy of a run's files, ordeals of replication in the aim `annex`, and
+moves of slots in the aim `slot-trials`.  The aims `page-trials`, `segment-trials` and `index-trials` make
+larger data of their own, and put bounds on what no reply shows: reads, writes, waits and memory.  The easiest check to
+add is a *dialogue*, a few lines of commands and replies in `rehearsals/dialogues`.
 """
 
 import argparse

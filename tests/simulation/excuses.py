@@ -3,6 +3,24 @@
 A proof shows that the server was in the state that the error names while the request was on its way (conditions.py).
 Where only a fault leads to that state, it also shows a mishap or an operation on the machines that it depends on.
 No error is excused by the name of its command.  refusals.py has the proofs for the commands of the operator.
+
+The checks of all files tolerate these outcomes:
+
+- An asynchronous shard may lose its last writes in a failover, and with them keys of a slot that has just arrived.
+  After a start from older files its data is only checked for being some earlier state.  Until the next audit, queries
+  on all shards are not compared then, since no single state is the right one.
+- A search is not compared while a new index reads the existing keys: as in Redis, it does not wait for them.
+- A command on a stream may stop at a page that cannot be read.  Logs and replicas must get the part that it has done.
+- A mishap counts until the installation is healthy again, since a recovery has no fixed length.  One on any shard
+  explains `CLUSTERDOWN`, which is a state of the whole cluster.
+- A script that uses all keys may stop while slots are handed over, since it cannot wait.
+- Files that the manifest does not list may stay, if the start has logged that it keeps them.
+- After a power cut with `appendfsync everysec`, `SYNCGROUP FORCE` may drop the writes that follow the last position
+  in a log, since it ranks the members by these positions.
+- A node without room may lack definitions of indexes at the end.
+- A change of the settings that affect replies rewrites the log first, so no tail is replayed under other settings.
+  `tests/commands/test_write_records.py` tests that instead.
+- With checkpoints, a change may write 12 times its whole value, or a block of a queue, since merges copy it again.
 """
 
 import re
