@@ -89,3 +89,19 @@ def test_a_missing_folder_is_not_made(tmp_path, capsys):
     assert backup.main([str(tmp_path / "typo"), str(tmp_path / "copy")]) == 1
     assert "is no folder with a database" in capsys.readouterr().err
     assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.slow
+def test_the_folder_of_a_stopped_server_is_not_changed(tmp_path):
+    (source := tmp_path / "data").mkdir()
+    with MiniRedis("thread", dir=str(source)) as server:
+        server.client().set("key", 1)
+        server.client().save()
+    assert backup.main([str(source), str(tmp_path / "copy")]) == 0
+    assert [path.name for path in source.iterdir()] == ["dump.rdb"]
+
+
+@pytest.mark.slow
+def test_a_bare_port_is_a_server(tmp_path):
+    with MiniRedis("thread", dir=str(tmp_path), repl_diskless_sync_delay=0) as server:
+        assert backup.main([str(server.port), str(tmp_path / "copy")]) == 0

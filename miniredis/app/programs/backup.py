@@ -29,7 +29,7 @@ from miniredis.embedded.copies import has_database
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.formats.errors import FormatError
 from miniredis.persistence.checks.check_rdb import CHUNK, RdbReport, check_rdb
-from miniredis.remote.addresses import is_surely_address, server_url
+from miniredis.remote.addresses import server_url
 from miniredis.remote.blocking import BlockingClient
 from miniredis.resp.errors import ProtocolError, ReplyError
 
@@ -61,9 +61,11 @@ def main(words: Sequence[str]) -> int:
         target = places.name_of(options.target)
         if target == places.MEMORY:
             raise ValueError("a backup needs a folder")
-        is_server = is_surely_address(options.source) and not os.path.isdir(options.source)
         with new_backup(target):
-            (_back_up_server if is_server else _back_up_folder)(options, target)
+            if url := server_url(options.source):
+                _back_up_server(url, options, target)
+            else:
+                _back_up_folder(options, target)
             report = _checked(os.path.join(target, SNAPSHOT))
     except FormatError as problem:
         return _fail(f"the snapshot is damaged, and was deleted: {problem}")
@@ -95,15 +97,15 @@ def _back_up_folder(options: argparse.Namespace, target: str) -> None:
     source = places.name_of(options.source)
     if source == places.MEMORY or not has_database(source, read_settings(Folder(source))):
         raise ValueError(f"{options.source} is no folder with a database; write HOST:PORT for a server")
-    with miniredis.open(source, readonly=options.readonly, **dict(options.keywords)) as database:
+    # The folder of a server would get a log and the settings of `open`.
+    readonly = options.readonly or not os.path.isdir(Folder(source).private)
+    with miniredis.open(source, readonly=readonly, **dict(options.keywords)) as database:
         database.backup(target)
 
 
-def _back_up_server(options: argparse.Namespace, target: str) -> None:
+def _back_up_server(url: str, options: argparse.Namespace, target: str) -> None:
     if options.readonly or options.keywords:
         raise ValueError("--readonly and --with are for folders")
-    if (url := server_url(options.source)) is None:
-        raise ValueError(f"write {options.source}:6379 for a server")
     place, disk = ServerPlace(url), Disk()
     with closing(place.connect()) as connected:
         connected.settimeout(SILENCE_S)

@@ -196,13 +196,22 @@ class KeyListWriter:
         return framed(magic, b"".join([header, kinds, blocks, bytes(self._states), bytes(self._entries)]))
 
 
+def _entries_end(data: bytes) -> int:
+    return max([content_end(magic, data) for magic in (MAGIC, RETIMINGS_MAGIC, PAGES_MAGIC)])
+
+
+def segment_size(data: bytes) -> int:
+    """The size of the segment that a key list describes; -1 if the list is damaged."""
+    return int(_HEADER.unpack_from(data, len(MAGIC))[1]) if _entries_end(data) >= len(MAGIC) + _HEADER.size else -1
+
+
 class KeyList:
     """A parsed key list.  Raises FormatError unless `data` is the whole list of a segment with `size` bytes."""
 
     def __init__(self, data: bytes, size: int) -> None:
         self.data = data
         self.has_pages: bool = data.startswith(PAGES_MAGIC)
-        self.entries_end: int = max([content_end(magic, data) for magic in (MAGIC, RETIMINGS_MAGIC, PAGES_MAGIC)])
+        self.entries_end: int = _entries_end(data)
         at = len(MAGIC) + _HEADER.size
         if self.entries_end < at:
             raise FormatError("it is missing, damaged or of another version")

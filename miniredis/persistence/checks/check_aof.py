@@ -30,7 +30,7 @@ from miniredis.formats.manifest import (
     guess_manifest,
     parse_manifest,
 )
-from miniredis.keyspace.segments.key_list import KeyList
+from miniredis.keyspace.segments.key_list import KeyList, segment_size
 from miniredis.keyspace.segments.pages.page_format import NO_DATABASE
 from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, run_program
 from miniredis.persistence.checks.segment_repair import (
@@ -225,12 +225,16 @@ class LogCheck:
             self._manifest = parse_manifest(self._disk.read_file(path), verify=False)
         else:
             prefix = os.fsencode(os.path.basename(path).removesuffix(names.MANIFEST))
-            guessed = guess_manifest(prefix, [os.fsencode(name) for name in self._disk.list(self._folder or ".")])
+            # A key list tells that its segment was there, and how long it was.
+            files = {os.fsencode(name.removesuffix(names.KEY_LIST)) for name in self._disk.list(self._folder or ".")}
+            guessed = guess_manifest(prefix, sorted(files))
             if guessed is None:
                 raise LogCheckError(f"{path}: not replaced, since the folder has not just one base and its increment")
             self._manifest = guessed
             if guessed.segments:  # other logs may be older than the record, and a start finds that out (upgrades.py)
                 for entry in guessed.segments:
+                    with suppress(FileNotFoundError):
+                        entry.size = segment_size(self._disk.read_file(self._path(entry) + names.KEY_LIST))
                     entry.has_pending_pages = self._has_pages(entry)  # the next start knows better
                 guessed.record_format()
         self._write_manifest()
@@ -287,7 +291,8 @@ class LogCheck:
         self._replace_segment(entry, self._repaired(entry))
 
     def _head_of(self, entry: ManifestEntry) -> bytes:
-        return self._disk.read_part(self._path(entry), 0, SEGMENT_HEAD_BYTES)
+        path = self._path(entry)
+        return self._disk.read_part(path, 0, SEGMENT_HEAD_BYTES) if self._disk.exists(path) else b""
 
     def _has_pages(self, entry: ManifestEntry) -> bool:
         return has_pages(self._head_of(entry))

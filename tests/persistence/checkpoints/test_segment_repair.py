@@ -76,3 +76,15 @@ def test_a_lost_base_costs_no_key(begin, segment, damage):
         begin("copy")
     assert [check(segment, *words)[0] for words in (["--fix"], ["--fix", "--force"], [])] == [1, 0, 0]
     assert begin().client().run("DBSIZE") == b":304\r\n"
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("size", [None, 0])
+def test_a_new_manifest_does_not_hide_a_segment_that_a_copy_has_lost(begin, segment, size):
+    (segment.parent / "appendonly.aof.manifest").unlink()
+    segment.unlink() if size is None else os.truncate(segment, size)
+    assert check(segment, "--fix")[0] == 1
+    with pytest.raises(LoadError, match="--fix --force"):
+        begin("copy")
+    assert [check(segment, *words)[0] for words in (["--fix", "--force"], [])] == [0, 0]
+    assert begin().client().run("EXISTS b tail") == b":2\r\n"
