@@ -52,6 +52,8 @@ class Account:
         self.dirty_overhead: int = 0
         #: The part of `dirty` that is already stored in pages.
         self._dirty_in_pages: int = 0
+        #: The part of `dirty` by which heavy values are larger than their records.
+        self._surplus: int = 0
         #: The bytes that the clean keys take beyond the weights in their records.
         self._unweighed: int = 0
 
@@ -73,6 +75,11 @@ class Account:
                 if isinstance(table.backing, TableBacking):
                     table.backing.paged.measure(table, table.backing.changed)
                     self._dirty_in_pages += table.backing.paged.clean_bytes
+        self._surplus = 0
+        for index in range(keyspace.statistics.used_databases if shared.disk_limit > 0 else 0):
+            table = keyspace.databases[index].table
+            if isinstance(table.backing, TableBacking):
+                self._surplus += table.backing.surplus_memory(table)
         for pin in self._pins.pins:
             weight = 0
             for index in range(keyspace.statistics.used_databases):
@@ -160,10 +167,10 @@ class Account:
     def growth(self) -> int:
         """The bytes that the next checkpoint adds on disk, if nothing compresses.
 
-        A pinned value counts with what it has gained in memory, since its record may be much smaller than the value.
+        A pinned or heavy value counts with what it has gained in memory, since its record may be much smaller.
         """
         saved = self._pins.weight() - self._pins.clean_weight() - self._dirty_in_pages
-        return max(self._to_write() - max(self._outdated(), saved), 0)
+        return max(self._to_write() - max(self._outdated() + self._surplus, saved), 0)
 
     def data(self) -> int:
         """The size of the data after the next checkpoint."""

@@ -57,6 +57,8 @@ SMALL_STRING_BYTES: Final = 100
 #: A warm value whose record has at most this size is written again when its expiry changes, since a retiming would cost
 #: memory.
 SMALL_RECORD_BYTES: Final = 100
+#: A value is *heavy* if its memory is at least 1/HEAVY_PART of maxdisk.
+HEAVY_PART: Final = 32
 
 
 def stamp_flag(database: Database) -> int:
@@ -179,6 +181,8 @@ class TableBacking(SegmentSet):
         #: The part of `changed_bytes` that belongs to deleted keys.  The stamp of a deleted key in `changed` holds the
         #: bytes of that key.
         self.deleted_bytes: int = 0
+        #: With maxdisk: changed key -> its last record's weight, for the heavy values that can change in place.
+        self._heavy: dict[bytes, int] = {}
         self._was_written = False  # since the last `fetch`
 
     def address_of(self, table: Table, key: bytes) -> bytes:
@@ -376,6 +380,24 @@ class TableBacking(SegmentSet):
         self.changed.set(key, address)
         segment.states[record_of(address)] = CHANGED
         self.changed_bytes += segment.bytes_of(address)
+        if self.shared.disk_limit > 0:
+            weight = int(weight_at(address, LOCATION))
+            if weight * HEAVY_PART >= self.shared.disk_limit and segment.kinds[address[LOCATION]].code != PLAIN:
+                self._heavy[key] = weight
+            elif self._heavy:
+                self._heavy.pop(key, None)
+
+    def surplus_memory(self, table: Table) -> int:
+        """The memory that the heavy changed values had beyond the size of their records.  It is no growth on disk."""
+        total = 0
+        for key in list(self._heavy) if self._heavy else []:
+            address = cast(bytes, self.changed.peek(key))
+            if not address or key in self.paged.by_key:
+                del self._heavy[key]
+            else:
+                weight = min(self._heavy[key], table.last_memory_of(key))
+                total += max(weight - int(self.segment_of(address).bytes_of(address)), 0)
+        return total
 
     def _keep_live(self, segment: Segment, address: bytes) -> None:
         segment.states[record_of(address)] = FIRST_KIND + address[LOCATION]

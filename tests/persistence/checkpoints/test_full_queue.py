@@ -581,6 +581,19 @@ def test_the_remedy_of_the_standing_problem_lets_a_schedule_be_worked_off(begin)
     assert run(server, "ZCARD later") == b":0\r\n" and [listed(server, 6) for _ in range(3)][-1] == []
 
 
+def test_a_value_that_is_larger_in_memory_than_on_disk_takes_no_reserve_when_it_changes(begin):
+    name_workers(server := begin(maxdisk="1mb", **PLAIN))
+    worker = worker_of(server)
+    send(server, worker, [[b"ZADD", b"later", *[word for n in range(4000) for word in (b"1", b"%d" % n)]]])
+    server.checkpoint()
+    fill(server, server.client())
+    for number in range(5):
+        server.checkpoint()
+        before = figure(server, "disk_data_bytes")
+        assert b"OOM" not in send(server, worker, [[b"ZREM", b"later", b"%d" % number], [b"SET", b"busy", b"1"]])
+        assert figure(server, "disk_data_bytes") < before + 20_000
+
+
 @pytest.mark.parametrize("line", ["ACL SETUSER worker no-reserve", "ACL SETUSER worker reset", "ACL DELUSER worker"])
 def test_the_guess_returns_when_no_user_has_the_rule(begin, line):
     name_workers(server := begin(maxdisk="200kb", **PLAIN))
