@@ -126,6 +126,8 @@ def _wait_start(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
 
 def _select(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     chosen = select_replica(sentinel, primary, now_ms, is_forced=primary.is_forced)
+    if chosen is None and _awaits_information(sentinel, primary, now_ms):
+        return
     if chosen is not None and fencing.is_needed(primary, chosen):
         primary.fence = fencing.begin(sentinel, primary)
         if primary.fence is not None:
@@ -134,6 +136,18 @@ def _select(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
             return
         chosen = None
     _take_choice(sentinel, primary, chosen, now_ms)
+
+
+def _awaits_information(sentinel: Sentinel, primary: Instance, now_ms: int) -> bool:
+    """Whether a replica's INFO is too old for a choice, and a new one may still come.
+
+    Replicas are asked often only once the primary is agreed to be down.  A single sentinel is elected in that moment.
+    """
+    period_ms = sentinel.timing["ping-period"]
+    return now_ms - primary.failover_changed_ms <= 2 * period_ms and any(
+        each.is_connected and not each.is_down and now_ms - each.info_ms > 5 * period_ms
+        for each in primary.replicas.values()
+    )
 
 
 def _wait_for_fence(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:

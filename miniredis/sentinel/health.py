@@ -27,7 +27,8 @@ LINK_FAILING: Final = ProblemKind(
 )
 COMMAND_REFUSED: Final = ProblemKind(
     "sentinel_command_refused",
-    "Allow the sentinel's user that command with ACL SETUSER, or tell its other name with sentinel rename-command.",
+    "Allow the sentinel's user that command with ACL SETUSER, or tell its other name with sentinel rename-command.  "
+    "If rename-command has disabled it on that server, remove that line there and restart it.",
 )
 ADDRESS_NOT_CERTIFIED: Final = ProblemKind(
     "sentinel_announces_uncertified_address", "Set sentinel announce-hostnames yes on all sentinels."
@@ -134,6 +135,8 @@ def _link_remedy(instance: Instance, cause: str) -> str:
     if cause == NO_PRIMARY:
         followed = address_text(instance.primary_host, instance.primary_port)
         return f"It follows {followed}.  Watch that server instead, with SENTINEL REMOVE {name} and SENTINEL MONITOR."
+    if instance.address.port == 0:
+        return f"If it has restarted with a new ID, or is gone for good, send SENTINEL RESET {name} to each sentinel."
     start = "Start that server, or check the network."
     if instance.primary is None:
         return f"{start}  If the address is wrong, correct it with SENTINEL REMOVE {name} and SENTINEL MONITOR."

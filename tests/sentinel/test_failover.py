@@ -429,3 +429,12 @@ def test_the_majority_prevails_over_a_forced_failover_in_the_same_epoch():
     world.run(30)
     assert {primary_address(host) for host in world.sentinels()} == {"10.0.0.3"}
     assert [server.primary for server in world.data()[1:]] == ["10.0.0.3", ""]
+
+
+@pytest.mark.parametrize("seconds", range(0, 10, 2))
+def test_a_single_sentinel_waits_for_the_information_of_its_replica(seconds):
+    world = small_world(replicas=1, sentinels=1, quorum=1)
+    world.run(seconds)
+    world.hosts["10.0.0.1"].is_up = False
+    world.run_until(lambda: moved(world), 4)
+    assert not world.sentinels()[0].events_named("-failover-abort-no-good-slave")

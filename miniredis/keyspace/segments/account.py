@@ -167,7 +167,8 @@ class Account:
     def growth(self) -> int:
         """The bytes that the next checkpoint adds on disk, if nothing compresses.
 
-        A pinned or heavy value counts with what it has gained in memory, since its record may be much smaller.
+        A record may be much smaller than its value.  So a pinned value counts with what it has gained in memory, and a
+        heavy one with the ratio of its last record.
         """
         saved = self._pins.weight() - self._pins.clean_weight() - self._dirty_in_pages
         return max(self._to_write() - max(self._outdated() + self._surplus, saved), 0)

@@ -388,15 +388,15 @@ class TableBacking(SegmentSet):
                 self._heavy.pop(key, None)
 
     def surplus_memory(self, table: Table) -> int:
-        """The memory that the heavy changed values had beyond the size of their records.  It is no growth on disk."""
+        """The memory of the heavy changed values that is no growth on disk, by the ratio of their last records."""
         total = 0
         for key in list(self._heavy) if self._heavy else []:
             address = cast(bytes, self.changed.peek(key))
             if not address or key in self.paged.by_key:
                 del self._heavy[key]
             else:
-                weight = min(self._heavy[key], table.last_memory_of(key))
-                total += max(weight - int(self.segment_of(address).bytes_of(address)), 0)
+                weight, size = self._heavy[key], int(self.segment_of(address).bytes_of(address))
+                total += table.last_memory_of(key) * max(weight - size, 0) // max(weight, 1)
         return total
 
     def _keep_live(self, segment: Segment, address: bytes) -> None:

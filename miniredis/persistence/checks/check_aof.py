@@ -230,6 +230,8 @@ class LogCheck:
             guessed = guess_manifest(prefix, sorted(files))
             if guessed is None:
                 raise LogCheckError(f"{path}: not replaced, since the folder has not just one base and its increment")
+            if guessed.segments and not guessed.increments and not options.force:
+                raise LogCheckError(f"{path}: the *.incr.aof with the latest writes is lost too. --force accepts that")
             self._manifest = guessed
             if guessed.segments:  # other logs may be older than the record, and a start finds that out (upgrades.py)
                 for entry in guessed.segments:

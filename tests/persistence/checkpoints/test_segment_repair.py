@@ -88,3 +88,11 @@ def test_a_new_manifest_does_not_hide_a_segment_that_a_copy_has_lost(begin, segm
         begin("copy")
     assert [check(segment, *words)[0] for words in (["--fix", "--force"], [])] == [0, 0]
     assert begin().client().run("EXISTS b tail") == b":2\r\n"
+
+
+@pytest.mark.medium
+def test_a_new_manifest_without_the_latest_commands_needs_force(begin, segment):
+    for path in [*segment.parent.glob("*.manifest"), *segment.parent.glob("*.incr.aof")]:
+        path.unlink()
+    assert [check(segment, *words)[0] for words in (["--fix"], ["--fix", "--force"])] == [1, 0]
+    assert begin().client().run("EXISTS b tail") == b":1\r\n"
