@@ -611,13 +611,13 @@ def test_without_hot_memory_maxmemory_has_no_reserve(begin):
     assert worker_of(server).run("SET small 1").startswith(b"-OOM")
 
 
-def test_a_sorted_set_of_short_members_is_not_refused_for_its_size_in_memory(begin):
+def test_a_saved_sorted_set_of_short_members_is_not_refused_for_its_size_in_memory(begin):
     client = (server := begin(maxdisk="300kb", **PLAIN)).client()
     for first in count(0, 200):
         words = [word for number in range(first, first + 200) for word in (b"1", b"member%d" % number)]
         if b"OOM" in send(server, client, [[b"ZADD", b"ranking", *words]]):
             break
-        if first == 2000:
+        if first == 400:
             server.checkpoint()
     server.checkpoint()
     assert figure(server, "disk_data_bytes") > 0.95 * 300 * 1024
