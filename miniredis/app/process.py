@@ -108,6 +108,7 @@ class ServerProcess(OrderedService):
             self.engine.process.config_file = start.config_file
             self.engine.process.rewrite_config = self._config_file.rewrite
             self.engine.process.store_users = self._config_file.store_users
+            self._config_file.drop_retired_passwords()
         self._folder_check_ms = 0
         self.server.upkeep.rounds += [self._check_log, self._check_folder_again]
 

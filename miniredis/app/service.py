@@ -37,6 +37,7 @@ from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.file_claim import FileClaim
 from miniredis.dispatch.acl.protected_mode import PROTECTED, TOO_MANY_CLIENTS, refusal  # noqa: F401 (released names)
 from miniredis.dispatch.environment import Microseconds, TimeSource
+from miniredis.engine_commands.acl_commands import drop_retired_passwords
 from miniredis.operating_system.free_memory import available_bytes
 from miniredis.persistence.child import Child, may_fork, start_silent_child
 from miniredis.persistence.service import PersistenceService
@@ -105,6 +106,7 @@ class MiniRedisService(OrderedService):
         self._next_claim_check_ms = 0
         has_user_lines = bool(config.lines("user") or config.lines("role"))
         keep_users_in_file(engine.acl, config.string("aclfile"), has_user_lines, disk, self.claims[0])
+        drop_retired_passwords(engine)
         check_default_password(engine.acl, config, engine.problems)
         #: Called when the server cannot continue: its data cannot be loaded, or cannot be saved as configured.
         self.on_fatal: Callable[[str], object] = self._stop_at_once

@@ -20,6 +20,7 @@ from miniredis.dispatch.acl.acl_users import (
     Selector,
 )
 from miniredis.dispatch.contexts import engine_of
+from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.dispatch.registry import with_subcommands
 from miniredis.resp.errors import (
@@ -302,7 +303,21 @@ def acl_load(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"Error loading ACLs, opening file '" + acl.file_name + b"': " + reason) from problem
     except AclError as refusal:
         raise error(refusal.message) from refusal
+    drop_retired_passwords(engine_of(ctx))
     return OK
+
+
+def drop_retired_passwords(engine: Engine) -> None:
+    """Take them out of the ACL file, which has just been loaded."""
+    acl = engine.acl
+    if acl.read_file is None or acl.write_file is None or not any(map(acl.has_password_file, acl.users)):
+        return
+    try:
+        text = acl.read_file()
+        if (kept := acl.without_retired_passwords(text)) != text:
+            acl.write_file(kept)
+    except (OSError, AclError) as problem:
+        engine.problems.enter(NOT_SAVED, "", f"A retired password could not be taken out of the aclfile: {problem}")
 
 
 @group.command(

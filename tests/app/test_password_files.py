@@ -184,3 +184,28 @@ def test_a_server_for_tests_reads_password_files(site: Installation) -> None:
     site.write(secret="s3cret")
     with MiniRedis("thread", requirepass_file=str(site.folder / "secret")) as server:
         assert server.password == "s3cret"
+
+
+@pytest.mark.parametrize(
+    "texts",
+    [
+        {"main": "requirepass-file secret"},
+        {"main": "aclfile users", "users": "user default on password-file=secret"},
+    ],
+)
+def test_a_withdrawn_password_that_returns_to_its_file_revives_no_other(
+    site: Installation, texts: dict[str, str]
+) -> None:
+    site.write(secret="s3cret", **texts)
+    site.start()
+    for request in ("CONFIG SET requirepass second", "CONFIG REWRITE", "ACL SAVE"):
+        site.run(request)
+    for content, accepted in (("second", "second"), ("s3cret", "second"), ("third", "third"), ("s3cret", "")):
+        site.write(secret=content)
+        site.run("ACL LOAD") if "users" in texts else site.start()
+        assert site.accepted("default", "s3cret", "second", "third", "any") == accepted.split()
+    site.start()
+    assert site.accepted("default", "s3cret", "second", "third", "any") == []
+    site.write(secret="third")
+    site.start()
+    assert site.accepted("default", "s3cret", "second", "third") == ["third"] and site.problems() == []

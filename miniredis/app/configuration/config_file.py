@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from functools import partial
 from typing import Final
 
@@ -9,7 +10,7 @@ from miniredis.app.configuration.password_files import differing_from_files
 from miniredis.app.programs.options import Start, find_files, read_file
 from miniredis.app.users import INHERIT, IncludedUsers, log_in_alike
 from miniredis.config.config import Config
-from miniredis.config.reader import Line
+from miniredis.config.reader import ConfigError, Line
 from miniredis.config.rewriter import Baseline, rewrite
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.file_claim import FileClaim
@@ -17,6 +18,7 @@ from miniredis.dispatch.acl.acl import DEFAULT
 from miniredis.dispatch.acl.acl_rules import RuleError
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import ProblemKind
+from miniredis.engine_commands.config_commands import NOT_REWRITTEN
 
 OVERRIDDEN: Final = ProblemKind(
     "password_overridden",
@@ -45,6 +47,19 @@ class ConfigFile:
         self._find_files = partial(find_files, folder=start.folder)
         self._baseline = Baseline(engine.config, self._path)
         self._users = IncludedUsers(engine.acl, engine.config)
+
+    def drop_retired_passwords(self) -> None:
+        """Take them out of the file, which has just been loaded.  All else stays, unlike in a rewrite."""
+        acl = self._engine.acl
+        if not any(map(acl.has_password_file, acl.users)) or not os.path.isfile(self._path):
+            return
+        try:
+            text = read_file(self._path)
+            if (kept := acl.without_retired_passwords(text)) != text:
+                self._disk.save_state(self._path, kept, is_shared=True, claim=self._claim)
+        except (OSError, ConfigError) as problem:
+            cause = f"A retired password could not be taken out of {self._path}: {problem}"
+            self._engine.problems.enter(NOT_REWRITTEN, "", cause)
 
     def store_users(self) -> None:
         """Put the present users into the configuration.  Raises `OSError` and `ConfigError`."""

@@ -7,6 +7,7 @@ allowed or their user was deleted.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from hmac import compare_digest
 from typing import Final
@@ -29,7 +30,7 @@ from miniredis.dispatch.acl.acl_users import (
     User,
     hash_password,
 )
-from miniredis.dispatch.acl.filed_passwords import PASSWORD_FILE, FiledPasswords
+from miniredis.dispatch.acl.filed_passwords import PASSWORD_FILE, WITHDRAWN, FiledPasswords
 from miniredis.dispatch.clients.clients import ClientTable, describe
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_ACL, GATE_MULTI, GATE_NO_AUTH
@@ -441,6 +442,15 @@ class AccessControl(Rule):
         """Whether a file of the user still has a password that a command has withdrawn."""
         files = self._files_now(user)
         return files is not None and len(files.withdrawn(user.passwords)) > 0
+
+    def without_retired_passwords(self, text: bytes) -> bytes:
+        """The text from which the users were just loaded, without the passwords that their files have retired."""
+        lines = text.split(b"\n")
+        for at, line in enumerate(lines):
+            words = line.split() if WITHDRAWN in line else []
+            if len(words) > 2 and words[0].lower() == b"user" and (files := self._password_files.get(words[1])):
+                lines[at] = b"".join([files.without_retired(each) for each in re.split(rb"(\s+)", line)])
+        return b"\n".join(lines)
 
     def note_password_file(self, name: bytes, password: bytes, path: bytes) -> None:
         """If the user has this password, it came from a file."""

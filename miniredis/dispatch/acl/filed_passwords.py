@@ -3,6 +3,7 @@
 The path of a file stays in the user's line, whatever commands do.  A container's secret changes only at its next start,
 so a command may withdraw a password that the file still has.  The line then gets the rule `withdrawn=OLD,NEW,...` with
 hashes: as long as a file has the old password, the new ones count in its place.  Any other content ends that.
+The server that loads such content takes the new ones out of the stored rule, or the old content would bring them back.
 """
 
 from __future__ import annotations
@@ -51,6 +52,14 @@ class FiledPasswords:
                 if word.startswith((b">", b"#")):
                     self.fixed.add(hash_password(word[1:]) if word.startswith(b">") else word[1:])
         return rules
+
+    def without_retired(self, word: bytes) -> bytes:
+        """A word of the user's line; a rule `withdrawn=` loses the new passwords that the files have since retired."""
+        if not word.startswith(WITHDRAWN):
+            return word
+        old, *successors = word[len(WITHDRAWN) :].split(b",")
+        present = self.present.values()
+        return WITHDRAWN + b",".join([old, *[each for each in successors if old in present or each in present]])
 
     def withdrawn(self, passwords: list[bytes]) -> list[bytes]:
         """What the files still have, although the user with these passwords has lost it."""
