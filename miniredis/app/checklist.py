@@ -15,7 +15,8 @@ from miniredis.dispatch.problems import Finding, Problem
 from miniredis.replication.health import ReplicationHealth
 from miniredis.replication.logins import Logins, Peer, Purpose
 
-if TYPE_CHECKING:  # most servers never import these packages
+if TYPE_CHECKING:  # not every server imports these
+    from miniredis.app.configuration.health import ConfigurationHealth
     from miniredis.cluster.health import ClusterHealth
     from miniredis.sentinel.health import SentinelHealth
 
@@ -31,6 +32,7 @@ class Checklist:
         self.logins: Logins | None = None
         self.cluster: ClusterHealth | None = None
         self.sentinel: SentinelHealth | None = None
+        self.configuration: ConfigurationHealth | None = None
         self._next_ms = 0
         #: For each listed event: the values that the directives of its remedy had.
         self._settings: dict[Problem, list[bytes]] = {}
@@ -65,6 +67,9 @@ class Checklist:
             yield from sentinel.does_each_server_obey()
             yield from sentinel.could_a_failover_happen()
             yield from sentinel.do_its_scripts_succeed()
+        if self.configuration is not None:
+            # Would a restart keep the role, the log and the users?
+            yield from self.configuration.would_a_restart_keep_it()
 
     def tick(self) -> None:
         """Called several times a second."""

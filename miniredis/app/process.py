@@ -22,6 +22,7 @@ from twisted.internet.defer import Deferred
 
 from miniredis import operating_system
 from miniredis.app.configuration.config_file import ConfigFile, drop_foreign_identity
+from miniredis.app.configuration.health import ConfigurationHealth
 from miniredis.app.launcher import STANDARD_ERROR
 from miniredis.app.log import LogFile, ServerLog
 from miniredis.app.memory import WORTH_BYTES, growth_switch
@@ -109,6 +110,8 @@ class ServerProcess(OrderedService):
             self.engine.process.rewrite_config = self._config_file.rewrite
             self.engine.process.store_users = self._config_file.store_users
             self._config_file.drop_retired_passwords()
+        if start.config_file or self.config.text("aclfile"):  # a mere command line may be temporary on purpose
+            self.server.checklist.configuration = ConfigurationHealth(self.engine, self._config_file)
         self._folder_check_ms = 0
         self.server.upkeep.rounds += [self._check_log, self._check_folder_again]
 

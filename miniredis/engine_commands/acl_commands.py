@@ -341,5 +341,6 @@ def acl_save(ctx: Context, argv: list[bytes]) -> object:
         raise error(
             b"There was an error trying to save the ACLs. Please check the server logs for more information"
         ) from problem
+    engine.acl.note_stored()
     engine.problems.remove(NOT_SAVED)
     return OK

@@ -175,6 +175,8 @@ def write_configuration(engine: Engine, with_defaults: bool = False) -> object:
         cause = f"CONFIG REWRITE failed: {wrong.where} line {wrong.number}: {wrong}"
         engine.problems.enter(NOT_REWRITTEN, "", cause, "Correct that line, and run CONFIG REWRITE again.")
         raise error(b"Rewriting config file: " + wrong.reason) from wrong
+    if engine.acl.write_file is None:
+        engine.acl.note_stored()
     engine.problems.remove(NOT_REWRITTEN)
     engine.log("notice", "CONFIG REWRITE executed with success.")
     return OK

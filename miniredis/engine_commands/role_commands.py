@@ -73,7 +73,7 @@ def acl_delrole(ctx: Context, argv: list[bytes]) -> object:
     for name in argv[2:]:
         if name in acl.roles and acl.holders_of(acl.roles[name]):
             raise error(b"Role '" + name + b"' is assigned to one or more users. Remove it from them first.")
-    return sum(acl.roles.pop(name, None) is not None for name in argv[2:])
+    return sum(acl.delete_role(name) for name in argv[2:])
 
 
 @group.command(

@@ -141,6 +141,7 @@ class Machine:
             if "tiny" in self.site.plan.features:
                 self.engine.scheduler.budget_ns = 1000  # a slice has one step
             self.service.tunes_collector = False
+            self.service.checklist.configuration = None  # `start` writes a new file, so this one foretells nothing
             self.service.on_ready = [self._loaded]
             self.engine.log.write, self.engine.log.write_event = self._log, self._log
             self.witness = None if self.is_sentinel or self.is_spare else Witness(self)

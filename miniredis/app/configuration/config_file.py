@@ -41,38 +41,45 @@ def drop_foreign_identity(config: Config, path: str) -> None:
 class ConfigFile:
     def __init__(self, start: Start, engine: Engine, disk: Disk, claim: FileClaim) -> None:
         self._claim = claim
-        self._path = start.config_file
+        self.path = start.config_file
+        #: How many rewrites have succeeded.
+        self.rewrites = 0
         self._engine = engine
         self._disk = disk
         self._find_files = partial(find_files, folder=start.folder)
-        self._baseline = Baseline(engine.config, self._path)
+        self._baseline = Baseline(engine.config, self.path)
         self._users = IncludedUsers(engine.acl, engine.config)
 
     def drop_retired_passwords(self) -> None:
         """Take them out of the file, which has just been loaded.  All else stays, unlike in a rewrite."""
         acl = self._engine.acl
-        if not any(map(acl.has_password_file, acl.users)) or not os.path.isfile(self._path):
+        if not any(map(acl.has_password_file, acl.users)) or not os.path.isfile(self.path):
             return
         try:
-            text = read_file(self._path)
+            text = read_file(self.path)
             if (kept := acl.without_retired_passwords(text)) != text:
-                self._disk.save_state(self._path, kept, is_shared=True, claim=self._claim)
+                self._disk.save_state(self.path, kept, is_shared=True, claim=self._claim)
         except (OSError, ConfigError) as problem:
-            cause = f"A retired password could not be taken out of {self._path}: {problem}"
+            cause = f"A retired password could not be taken out of {self.path}: {problem}"
             self._engine.problems.enter(NOT_REWRITTEN, "", cause)
 
     def store_users(self) -> None:
         """Put the present users into the configuration.  Raises `OSError` and `ConfigError`."""
-        self._users.store(self._baseline.read_files(read_file(self._path), self._find_files))
+        self._users.store(self.lines())
+
+    def lines(self) -> list[Line]:
+        """What all files say now.  Raises `OSError` and `ConfigError`."""
+        return self._baseline.read_files(read_file(self.path), self._find_files)
 
     def rewrite(self, with_defaults: bool = False) -> None:
         """Raises `OSError` and `ConfigError`."""
         config = self._engine.config
         # The line of the default user replaces requirepass, whose value is or will be that of the user's file.
         unstored = ["requirepass"] if self._engine.acl.has_password_file(DEFAULT) else []
-        text = rewrite(read_file(self._path), config, self._find_files, with_defaults, self._baseline, unstored)
+        text = rewrite(read_file(self.path), config, self._find_files, with_defaults, self._baseline, unstored)
         lines = self._baseline.read_files(text, self._find_files)
-        self._disk.save_state(self._path, text, is_shared=True, claim=self._claim)
+        self._disk.save_state(self.path, text, is_shared=True, claim=self._claim)
+        self.rewrites += 1
         self._baseline.note_saved(config, lines)
         self.list_overridden(lines)
         for name in differing_from_files(config):
@@ -96,7 +103,7 @@ class ConfigFile:
             if other is None and subject == "user default":
                 other = included.get("requirepass")
             if other is not None and self._overrides(line, other, lines):
-                place = f"Line {line.number} of {self._path}"
+                place = f"Line {line.number} of {self.path}"
                 found[subject] = f"{place} overrides the password in line {other.number} of {other.where}"
         self._engine.problems.retain(OVERRIDDEN, found)
         for subject, cause in found.items():

@@ -61,6 +61,7 @@ class EmbeddedProcess(ServerProcess):
             if os.path.getsize(LOG_FILE) > MAX_LOG_BYTES:
                 replace_file(LOG_FILE, LOG_FILE + ".1")
         super().__init__(start, reactor)
+        self.server.checklist.configuration = None  # the next program to open the folder gives the settings
         self._settings = settings
         self._folder = settings.folder
         self._name_change = NameChange(settings, launch)

@@ -111,6 +111,10 @@ class AccessControl(Rule):
         self._has_worker_user: bool | None = None
         #: The IDs of other nodes' sessions that needed no proof, since their user may do everything.
         self.unproven_nodes: set[int] = set()
+        #: What `describe` gave when the users were last loaded or stored.
+        self._stored: list[bytes] = []
+        #: Whether it gives something else now; None after a change of users.
+        self._is_unstored: bool | None = False
         self.default: User = self._new_default()
         self.users[DEFAULT] = self.default
 
@@ -327,7 +331,7 @@ class AccessControl(Rule):
         known = self.users.get(name)
         changed = known.copy() if known is not None else User(name, self._commands, self.all_channels)
         apply_rules(changed, words, self.all_channels, self.roles)
-        self._has_worker_user = None
+        self._has_worker_user = self._is_unstored = None
         if known is None:
             self.users[name] = changed
         else:
@@ -344,12 +348,18 @@ class AccessControl(Rule):
         known = self.roles.get(name)
         changed = known.copy() if known is not None else User(name, self._commands, self.all_channels)
         apply_role_rules(changed, words, self.all_channels)
+        self._is_unstored = None
         if known is None:
             self.roles[name] = changed
         else:
             known.take(changed)
             for user in self.holders_of(known):
                 self._act_on_clients(user)
+
+    def delete_role(self, name: bytes) -> bool:
+        """Return whether the role existed."""
+        self._is_unstored = None
+        return self.roles.pop(name, None) is not None
 
     def holders_of(self, role: User) -> list[User]:
         return [user for user in self.users.values() if role in user.roles]
@@ -365,7 +375,7 @@ class AccessControl(Rule):
         user = self.users.pop(name, None)
         if user is None:
             return False
-        self._has_worker_user = None
+        self._has_worker_user = self._is_unstored = None
         self._password_files.pop(name, None)
         for session in list(self._clients.sessions.values()):
             if session.user is user:
@@ -375,6 +385,7 @@ class AccessControl(Rule):
     def set_default_password(self, password: bytes) -> None:
         """Set the default user's password as `requirepass` does; an empty password means that none is needed."""
         self._note_change(self.default)
+        self._is_unstored = None
         apply_rules(self.default, [b"resetpass", b">" + password] if password else [b"nopass"], self.all_channels)
         self._act_on_clients(self.default)
 
@@ -402,6 +413,15 @@ class AccessControl(Rule):
     def describe(self) -> list[bytes]:
         """One line for each role, then for each user, sorted by name."""
         return self._describe_roles() + self._describe_users()
+
+    def note_stored(self) -> None:
+        """A restart would give the present users."""
+        self._stored, self._is_unstored = self.describe(), False
+
+    def has_unstored_changes(self) -> bool:
+        if self._is_unstored is None:
+            self._is_unstored = self.describe() != self._stored
+        return self._is_unstored
 
     def _describe_roles(self) -> list[bytes]:
         return [b"role " + name + b" " + self.roles[name].describe_selectors() for name in sorted(self.roles)]
@@ -580,6 +600,7 @@ class AccessControl(Rule):
         self.roles = roles
         self._replace_users(loaded)
         self._password_files = files
+        self.note_stored()
 
     def _replace_users(self, loaded: dict[bytes, User]) -> None:
         """Replace all users.  Clients keep their user by name; clients of deleted users are disconnected."""

@@ -1,0 +1,89 @@
+"""The answers of the configuration to the periodic check (app/checklist.py): would a restart keep what matters?"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from miniredis.app.configuration.config_file import ConfigFile
+from miniredis.config.config import Config
+from miniredis.config.reader import ConfigError, Line
+from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.problems import Finding, ProblemKind
+
+LOST: Final = ProblemKind(
+    "lost_at_restart",
+    "Run CONFIG REWRITE, or for the users of an aclfile ACL SAVE. An option on the command line must be changed there.",
+    grace_ms=20_000,
+)
+#: While the server differs from its files, they are read this often: the operator may mend them by hand.
+READ_AGAIN_MS: Final = 5000
+#: The directives that decide about the data after a restart.
+WATCHED: Final = ("replicaof", "appendonly")
+
+
+class ConfigurationHealth:
+    """Create it when the users are loaded."""
+
+    def __init__(self, engine: Engine, file: ConfigFile) -> None:
+        self._engine = engine
+        self._file = file
+        config = engine.config
+        #: The lines of the command line and of standard input, which override the files.
+        self._outer = self._watched(
+            [each for each in config.loaded_lines if not each.depth and each.where != file.path]
+        )
+        lines = self._watched(config.loaded_lines)
+        self._folder_turns_log_on = config.flag("appendonly") and "appendonly" not in lines
+        #: By directive: the value after a restart.
+        self._values = self._values_of(lines)
+        self._rewrites = 0
+        self._next_read_ms = 0
+        engine.acl.note_stored()
+
+    def would_a_restart_keep_it(self) -> Iterator[Finding]:
+        acl = self._engine.acl
+        has_file = bool(self._file.path) and not self._engine.config.sentinel  # a sentinel saves by itself
+        if has_file:
+            self._read_if_due()
+            for name, cause in self._differences():
+                yield Finding(LOST, name, cause, self._remedy(name))
+        if (has_file or acl.write_file is not None) and acl.has_unstored_changes():
+            remedy = "Run ACL SAVE." if acl.write_file is not None else self._remedy("user")
+            yield Finding(LOST, "users", "Users have changed, and a restart would undo that", remedy)
+
+    def _differences(self) -> Iterator[tuple[str, str]]:
+        config = self._engine.config
+        primary = self._values["replicaof"]
+        if config.render("replicaof") != primary and not config.flag("cluster-enabled"):
+            role = f"a replica of {primary.decode(errors='replace')}" if primary else "a primary"
+            yield "replicaof", f"The role has changed, but a restart would make this server {role} again"
+        if config.flag("appendonly") and self._values["appendonly"] == b"no":
+            yield "appendonly", "appendonly is on only by CONFIG SET, so a restart would not load the log"
+
+    def _remedy(self, name: str) -> str:
+        if name in self._outer:
+            return f"Take --{name} off the command line, and run CONFIG REWRITE. The problem ends with the restart."
+        return "Run CONFIG REWRITE."
+
+    def _read_if_due(self) -> None:
+        now_ms = self._engine.problems.now_ms()
+        if self._rewrites == self._file.rewrites and (now_ms < self._next_read_ms or not any(self._differences())):
+            return
+        self._rewrites, self._next_read_ms = self._file.rewrites, now_ms + READ_AGAIN_MS
+        try:
+            self._values = self._values_of(self._watched(self._file.lines()) | self._outer)
+        except (OSError, ConfigError):
+            return  # the last values stay, and the remedy, CONFIG REWRITE, names the cause
+
+    def _watched(self, lines: list[Line]) -> dict[str, Line]:
+        """The last line of each watched directive."""
+        found = [(self._engine.config.find(line.name), line) for line in lines]
+        return {directive.name: line for directive, line in found if directive and directive.name in WATCHED}
+
+    def _values_of(self, lines: dict[str, Line]) -> dict[str, bytes]:
+        config = Config()
+        if self._folder_turns_log_on:
+            config.assign("appendonly", b"yes")
+        config.load(list(lines.values()))
+        return {name: config.render(name) for name in WATCHED}

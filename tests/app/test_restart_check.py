@@ -1,0 +1,92 @@
+"""The periodic check lists what a restart would lose, and each remedy ends that."""
+
+from __future__ import annotations
+
+import pytest
+
+from app.configured import Installation
+from app.configured import site as site
+from miniredis.app.configuration.config_file import ConfigFile
+from miniredis.app.process import ServerProcess
+from miniredis.app.programs.options import start_or_exit
+
+
+def after(process: ServerProcess, seconds: int, kind: str = "lost_at_restart") -> dict[str, str]:
+    """The remedies by subject, after the checks of this time."""
+    problems = process.engine.problems
+    began = problems.now_ms()
+    for passed in range(0, seconds * 1000 + 1, 500):
+        problems.now_ms = lambda passed=passed: began + passed
+        process.server._check_claims()
+        process.server.checklist.review()
+    return {each.subject: each.remedy for each in problems.listed() if each.kind.name == kind}
+
+
+@pytest.mark.parametrize(
+    ("main", "change", "subject", "remedy"),
+    [
+        ("slaveof 127.0.0.1 1", "REPLICAOF NO ONE", "replicaof", "CONFIG REWRITE"),
+        ("include more", "REPLICAOF NO ONE", "replicaof", "CONFIG REWRITE"),
+        ("replicaof 127.0.0.1 1", "REPLICAOF 127.0.0.1 2", "replicaof", "CONFIG REWRITE"),
+        ("", "REPLICAOF 127.0.0.1 2", "replicaof", "CONFIG REWRITE"),
+        ("appendonly no", "CONFIG SET appendonly yes", "appendonly", "CONFIG REWRITE"),
+        ("", "ACL SETUSER app on", "users", "CONFIG REWRITE"),
+        ("", "CONFIG SET requirepass word", "users", "CONFIG REWRITE"),
+        ("aclfile users", "ACL DELUSER ann", "users", "ACL SAVE"),
+        ("aclfile users", "ACL SETROLE few +get", "users", "ACL SAVE"),
+    ],
+)
+def test_a_change_is_listed_until_it_is_stored(
+    site: Installation, main: str, change: str, subject: str, remedy: str
+) -> None:
+    site.write(main=main, users="user ann on", more="replicaof 127.0.0.1 1")
+    process = site.start()
+    if primary := process.config.words("replicaof"):
+        process.server.replication.replication.follow("127.0.0.1", int(primary[1]))  # as after loading
+    assert after(process, 21) == {}
+    assert not str(site.run(change)).startswith("ERR")
+    assert after(process, 19) == {}
+    if remedy == "ACL SAVE":
+        site.run("CONFIG REWRITE")
+    assert after(process, 2) == {subject: f"Run {remedy}."}
+    site.run(remedy)
+    assert after(process, 0) == {}
+    site.stop_all()
+    again = site.start().engine
+    assert again.acl.describe() == process.engine.acl.describe()
+    assert all(again.config.value(name) == process.config.value(name) for name in ("replicaof", "appendonly"))
+
+
+def test_the_command_line_overrides_a_rewrite(site: Installation) -> None:
+    site.write(main="")
+    process = site.start("--replicaof", "127.0.0.1", "1")
+    assert after(process, 21) == {}
+    site.run("REPLICAOF 127.0.0.1 2")
+    site.run("CONFIG REWRITE")
+    assert "--replicaof off the command line" in after(process, 21)["replicaof"]
+    site.stop_all()
+    assert after(process := site.start(), 21) == {} and process.config.render("replicaof") == b"127.0.0.1 2"
+
+
+def test_files_are_read_seldom_and_may_be_mended_by_hand(site: Installation, monkeypatch: pytest.MonkeyPatch) -> None:
+    reads, lines = [], ConfigFile.lines
+    monkeypatch.setattr(ConfigFile, "lines", lambda self: reads.append(self) or lines(self))
+    site.write(main="aclfile users", users="")
+    process = site.start()
+    assert after(process, 21) == {} and not reads
+    site.run("REPLICAOF 127.0.0.1 2")
+    site.run("ACL SETUSER app on")
+    assert after(process, 21).keys() == {"replicaof", "users"} and len(reads) == 5
+    site.write(main="replicaof 127.0.0.1 2")
+    site.run("ACL LOAD")
+    assert after(process, 5) == {}
+
+
+@pytest.mark.parametrize("words", [[], ["--aclfile", "users"]])
+def test_a_command_line_may_be_temporary(site: Installation, monkeypatch: pytest.MonkeyPatch, words: list[str]) -> None:
+    monkeypatch.setattr("app.configured.start_or_exit", lambda given, name: start_or_exit(given[1:], name))
+    site.write(users="")
+    process = site.start(*words)
+    site.run("REPLICAOF 127.0.0.1 2")
+    site.run("ACL SETUSER app on")
+    assert after(process, 21) == ({"users": "Run ACL SAVE."} if words else {})
