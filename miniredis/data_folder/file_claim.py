@@ -34,9 +34,10 @@ class FileClaim:
     def __init__(self, path: str) -> None:
         self._path = path
         self._descriptor = -1
-        self._is_locked = False
         #: It stays set: a server that is down now will read the file again, above all after a failover.
         self.is_shared = False
+        #: Whether the last check met another server.
+        self.is_shared_now = False
         self.check()
 
     def check(self) -> None:
@@ -47,10 +48,9 @@ class FileClaim:
         try:
             if self._descriptor < 0:
                 self._descriptor = operating_system.open_file(self._path, os.O_RDONLY)
-            if not self.is_shared:
-                self._is_locked = False
-                self.is_shared = not operating_system.try_lock(self._descriptor, LockMode.EXCLUSIVE)
-            self._is_locked = self._is_locked or operating_system.try_lock(self._descriptor, LockMode.SHARED)
+            self.is_shared_now = not operating_system.try_lock(self._descriptor, LockMode.EXCLUSIVE)
+            self.is_shared = self.is_shared or self.is_shared_now
+            operating_system.try_lock(self._descriptor, LockMode.SHARED)
         except OSError:  # the file is missing, or its file system has no locks: nothing shows another server
             self.release()
 
@@ -68,4 +68,4 @@ class FileClaim:
         """Give up the lock; the next `check` takes it again."""
         if self._descriptor >= 0:
             operating_system.close_locked(self._descriptor)
-        self._descriptor, self._is_locked = -1, False
+        self._descriptor, self.is_shared_now = -1, False

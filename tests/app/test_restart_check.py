@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import os
+
 import pytest
+from twisted.internet.testing import MemoryReactorClock
 
 from app.configured import Installation
 from app.configured import site as site
@@ -90,3 +93,36 @@ def test_a_command_line_may_be_temporary(site: Installation, monkeypatch: pytest
     site.run("REPLICAOF 127.0.0.1 2")
     site.run("ACL SETUSER app on")
     assert after(process, 21) == ({"users": "Run ACL SAVE."} if words else {})
+
+
+def shared(process: ServerProcess) -> bool:
+    process.server._next_claim_check_ms = 0
+    return bool(after(process, 0, "config_file_shared"))
+
+
+def test_a_shared_file_is_listed_until_each_server_has_its_own(site: Installation) -> None:
+    site.write(main="hz 20\n", own="include main\n")
+    first = site.start()
+    assert not shared(first)
+    second = site.start()
+    assert shared(first) and shared(second)
+    site.run("REPLICAOF 127.0.0.1 2")
+    assert after(second, 21)["replicaof"].startswith("Give each server")
+    for claim in second.server.claims:
+        claim.release()
+    start = start_or_exit(["own"], "miniredis-server")
+    start.log_path = os.devnull
+    site.started.append(moved := ServerProcess(start, MemoryReactorClock()))
+    site.run("REPLICAOF 127.0.0.1 2")
+    site.run("CONFIG REWRITE")
+    assert not shared(first) and not shared(moved) and site.read() == "hz 20\n"
+
+
+def test_a_shared_read_only_file_is_listed_only_after_a_rewrite(site: Installation) -> None:
+    site.write(main="hz 20\n")
+    (site.folder / "main").chmod(0o444)
+    first, second = site.start(), site.start("--maxmemory", "1gb")
+    assert not shared(first) and not shared(second)
+    assert not str(site.run("CONFIG REWRITE")).startswith("ERR")  # the folder allows a new file in its place
+    shared(first)  # its lock moves to that file
+    assert shared(second)

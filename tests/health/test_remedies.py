@@ -21,7 +21,7 @@ DIALOGUES = sorted(FOLDER.glob("*.txt"))
 ELSEWHERE = {
     "app/test_config_file.py": "password_overridden",
     "app/test_process.py": "folder_not_writable log_not_written",
-    "app/test_restart_check.py": "lost_at_restart",
+    "app/test_restart_check.py": "config_file_shared lost_at_restart",
     "app/test_shared_files.py": "sentinel_file_shared",
     "modules/search/ft/test_saved_terms.py": "index_file",
     "persistence/checkpoints/test_cold_start.py": "index_lacks_documents",

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import os
-from functools import partial
+from functools import cached_property, partial
 from typing import Final
 
+from miniredis import operating_system
 from miniredis.app.configuration.password_files import differing_from_files
 from miniredis.app.programs.options import Start, find_files, read_file
 from miniredis.app.users import INHERIT, IncludedUsers, log_in_alike
@@ -49,6 +50,21 @@ class ConfigFile:
         self._find_files = partial(find_files, folder=start.folder)
         self._baseline = Baseline(engine.config, self.path)
         self._users = IncludedUsers(engine.acl, engine.config)
+
+    def may_harm_others(self) -> bool:
+        """Whether another running server uses the file, which is writable or which this server has rewritten."""
+        if not self._claim.is_shared_now or self._is_mounted_alone:
+            return False
+        try:
+            # The mode counts too, since root has access to every file.
+            return self.rewrites > 0 or (os.access(self.path, os.W_OK) and os.stat(self.path).st_mode & 0o222 != 0)
+        except OSError:  # the file has just been removed
+            return False
+
+    @cached_property
+    def _is_mounted_alone(self) -> bool:
+        """Such a file is never written while it is shared."""
+        return operating_system.is_mounted_alone(self.path)
 
     def drop_retired_passwords(self) -> None:
         """Take them out of the file, which has just been loaded.  All else stays, unlike in a rewrite."""

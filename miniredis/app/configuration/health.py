@@ -16,6 +16,11 @@ LOST: Final = ProblemKind(
     "Run CONFIG REWRITE, or for the users of an aclfile ACL SAVE. An option on the command line must be changed there.",
     grace_ms=20_000,
 )
+SHARED: Final = ProblemKind(
+    "config_file_shared",
+    "Give each server a configuration file of its own, which can include the common one, and restart it. Take out of "
+    "the common file what CONFIG REWRITE has put there.",
+)
 #: While the server differs from its files, they are read this often: the operator may mend them by hand.
 READ_AGAIN_MS: Final = 5000
 #: The directives that decide about the data after a restart.
@@ -45,6 +50,9 @@ class ConfigurationHealth:
         acl = self._engine.acl
         has_file = bool(self._file.path) and not self._engine.config.sentinel  # a sentinel saves by itself
         if has_file:
+            if self._file.may_harm_others():
+                effect = "after CONFIG REWRITE or a failover, one would restart with the other's role, port and dir"
+                yield Finding(SHARED, "", f"Another running server uses {self._file.path} too: {effect}")
             self._read_if_due()
             for name, cause in self._differences():
                 yield Finding(LOST, name, cause, self._remedy(name))
@@ -62,6 +70,8 @@ class ConfigurationHealth:
             yield "appendonly", "appendonly is on only by CONFIG SET, so a restart would not load the log"
 
     def _remedy(self, name: str) -> str:
+        if self._file.may_harm_others():
+            return "Give each server a configuration file of its own, put this change into this server's, and restart."
         if name in self._outer:
             return f"Take --{name} off the command line, and run CONFIG REWRITE. The problem ends with the restart."
         return "Run CONFIG REWRITE."
