@@ -7,6 +7,7 @@ allowed or their user was deleted.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from hmac import compare_digest
 from typing import Final
@@ -29,7 +30,7 @@ from miniredis.dispatch.acl.acl_users import (
     User,
     hash_password,
 )
-from miniredis.dispatch.acl.filed_passwords import PASSWORD_FILE, FiledPasswords
+from miniredis.dispatch.acl.filed_passwords import PASSWORD_FILE, WITHDRAWN, FiledPasswords
 from miniredis.dispatch.clients.clients import ClientTable, describe
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_ACL, GATE_MULTI, GATE_NO_AUTH
@@ -110,6 +111,10 @@ class AccessControl(Rule):
         self._has_worker_user: bool | None = None
         #: The IDs of other nodes' sessions that needed no proof, since their user may do everything.
         self.unproven_nodes: set[int] = set()
+        #: What `describe` gave when the users were last loaded or stored.
+        self._stored: list[bytes] = []
+        #: Whether it gives something else now; None after a change of users.
+        self._is_unstored: bool | None = False
         self.default: User = self._new_default()
         self.users[DEFAULT] = self.default
 
@@ -326,7 +331,7 @@ class AccessControl(Rule):
         known = self.users.get(name)
         changed = known.copy() if known is not None else User(name, self._commands, self.all_channels)
         apply_rules(changed, words, self.all_channels, self.roles)
-        self._has_worker_user = None
+        self._has_worker_user = self._is_unstored = None
         if known is None:
             self.users[name] = changed
         else:
@@ -343,12 +348,18 @@ class AccessControl(Rule):
         known = self.roles.get(name)
         changed = known.copy() if known is not None else User(name, self._commands, self.all_channels)
         apply_role_rules(changed, words, self.all_channels)
+        self._is_unstored = None
         if known is None:
             self.roles[name] = changed
         else:
             known.take(changed)
             for user in self.holders_of(known):
                 self._act_on_clients(user)
+
+    def delete_role(self, name: bytes) -> bool:
+        """Return whether the role existed."""
+        self._is_unstored = None
+        return self.roles.pop(name, None) is not None
 
     def holders_of(self, role: User) -> list[User]:
         return [user for user in self.users.values() if role in user.roles]
@@ -364,7 +375,7 @@ class AccessControl(Rule):
         user = self.users.pop(name, None)
         if user is None:
             return False
-        self._has_worker_user = None
+        self._has_worker_user = self._is_unstored = None
         self._password_files.pop(name, None)
         for session in list(self._clients.sessions.values()):
             if session.user is user:
@@ -374,6 +385,7 @@ class AccessControl(Rule):
     def set_default_password(self, password: bytes) -> None:
         """Set the default user's password as `requirepass` does; an empty password means that none is needed."""
         self._note_change(self.default)
+        self._is_unstored = None
         apply_rules(self.default, [b"resetpass", b">" + password] if password else [b"nopass"], self.all_channels)
         self._act_on_clients(self.default)
 
@@ -401,6 +413,15 @@ class AccessControl(Rule):
     def describe(self) -> list[bytes]:
         """One line for each role, then for each user, sorted by name."""
         return self._describe_roles() + self._describe_users()
+
+    def note_stored(self) -> None:
+        """A restart would give the present users."""
+        self._stored, self._is_unstored = self.describe(), False
+
+    def has_unstored_changes(self) -> bool:
+        if self._is_unstored is None:
+            self._is_unstored = self.describe() != self._stored
+        return self._is_unstored
 
     def _describe_roles(self) -> list[bytes]:
         return [b"role " + name + b" " + self.roles[name].describe_selectors() for name in sorted(self.roles)]
@@ -441,6 +462,15 @@ class AccessControl(Rule):
         """Whether a file of the user still has a password that a command has withdrawn."""
         files = self._files_now(user)
         return files is not None and len(files.withdrawn(user.passwords)) > 0
+
+    def without_retired_passwords(self, text: bytes) -> bytes:
+        """The text from which the users were just loaded, without the passwords that their files have retired."""
+        lines = text.split(b"\n")
+        for at, line in enumerate(lines):
+            words = line.split() if WITHDRAWN in line else []
+            if len(words) > 2 and words[0].lower() == b"user" and (files := self._password_files.get(words[1])):
+                lines[at] = b"".join([files.without_retired(each) for each in re.split(rb"(\s+)", line)])
+        return b"\n".join(lines)
 
     def note_password_file(self, name: bytes, password: bytes, path: bytes) -> None:
         """If the user has this password, it came from a file."""
@@ -570,6 +600,7 @@ class AccessControl(Rule):
         self.roles = roles
         self._replace_users(loaded)
         self._password_files = files
+        self.note_stored()
 
     def _replace_users(self, loaded: dict[bytes, User]) -> None:
         """Replace all users.  Clients keep their user by name; clients of deleted users are disconnected."""
