@@ -100,6 +100,7 @@ class Database:
 
     def __init__(self, pool: Any, stack: ExitStack, first: Node | None = None) -> None:
         self._pool = pool
+        self.number = int(pool.connection_kwargs.get("db") or 0)
         self._stack = stack
         self._nodes: dict[Address, Node] = {}
         self._first = first or self._open(pool.make_connection())

@@ -110,6 +110,8 @@ def _run(options: argparse.Namespace) -> int:
     lines = [f"Wrote {counted(writer.count, 'record')}.", *writer.notes]
     for name in export.vectors_written:
         lines.append(f"The vectors in {shown(name)} are lists of numbers: create the index before they are imported.")
+    for language in export.languages:
+        lines.append(f"The file does not have the language of the index: import it with --index --language {language}.")
     if writer.losses.total():
         lines += ["A table cannot keep these as they are; JSON Lines and Parquet can:", *writer.losses.lines()]
     if export.left_out.total():
@@ -142,9 +144,10 @@ class Export:
     def __init__(self, database: Database, prefix: bytes) -> None:
         self._database = database
         self._prefix = prefix
-        indexes = [each for each in indexes_at(database, prefix) if not each.is_json]
+        indexes = indexes_at(database, prefix)
+        self.languages = sorted({each.language for each in indexes if database.number == 0} - {"english"})
         #: The fields of the indexes on its hashes.
-        self.fields = [field for index in indexes for field in index.fields]
+        self.fields = [field for index in indexes if not index.is_json for field in index.fields]
         #: The type of each field that an index reads as a vector.
         self._vectors = {
             dotted(each.place): each.vector_type

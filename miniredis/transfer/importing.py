@@ -20,7 +20,7 @@ from miniredis.transfer.csv_rows import Quoting
 from miniredis.transfer.database import Database, ErrorReply
 from miniredis.transfer.files import prefix_of
 from miniredis.transfer.hash_types import NumberFields, with_numbers
-from miniredis.transfer.indexes import Field, Index, dotted, indexes_at, read_index
+from miniredis.transfer.indexes import Field, Index, dotted, indexes_at, read_index, scanned_index
 from miniredis.transfer.keys import (
     REMEDY,
     as_record,
@@ -31,9 +31,11 @@ from miniredis.transfer.keys import (
     stored_id_columns,
     stored_records,
 )
+from miniredis.transfer.patches import Patcher, stored_documents
 from miniredis.transfer.records import (
     AS_MEMBER,
     KEY_COLUMN,
+    TYPES_MEMBER,
     Number,
     Record,
     flattened,
@@ -61,9 +63,11 @@ from miniredis.transfer.storing import Existing, Shaper, Store, Write
 #: What --json shows of the records.
 PREVIEW_RECORDS: Final = 5
 PREVIEW_LENGTH: Final = 100
+MAX_NAMED_COLUMNS: Final = 10
 #: How far a record may have moved in a corrected file.
 MAX_SHIFT: Final = 500
 _NOUNS: Final = {True: "JSON documents", False: "hashes"}
+_ONLY_DATABASE_0: Final = "only database 0 can be searched"
 _TYPES_OF_FIELDS: Final = {"NUMERIC": Type.NUMBER, "VECTOR": Type.VECTOR, "TAG": Type.TAG, "GEO": Type.GEO}
 
 Connect = Callable[[str], AbstractContextManager[Database]]
@@ -241,7 +245,10 @@ class Import:
         self._derived: list[Field] = []
         self._index_options: list[str] = []
         self._key_column: str | None = None
-        self._first_number = 1
+        self._first_number = self._next_number = 1
+        #: In another database, FT.INFO shows the indexes of database 0.
+        self._is_searchable = database is None or database.number == 0
+        self._failures_before = {each.name: each.failures for each in self._indexes}
         self._store = Store(None, set(), Existing.STAYS, is_dry=True)
         self._repeated: set[bytes] = set()
         self._preview: list[tuple[bytes, Record]] = []
@@ -299,6 +306,8 @@ class Import:
             if field.place[-1] is not None:
                 wishes.setdefault(dotted(field.place), Wish(_TYPES_OF_FIELDS.get(field.type, Type.TEXT)))
         derives = bool(self._index) and named is None
+        if derives and not self._is_searchable:
+            raise TransferError(f"{_ONLY_DATABASE_0}; import into that one, or without --index")
         # A hash holds texts: `True` stays as it is, and a list matters only to an index.
         needs_schema = derives or self._collects_guesses
         self._source.survey(wishes, [Type.BOOLEAN, Type.JSON] if is_json or like else [Type.JSON] * needs_schema)
@@ -322,6 +331,21 @@ class Import:
         self._shaper.follow(fields)
         if self._key_column is None and not self._options.row_keys and (self._options.append or not like):
             self._plan_numbers()
+        self._next_number = self._first_number
+        if self._key_column is None and self._first_number == 1 and (self._options.replace or self._options.update):
+            self._tell_later_keys()
+
+    def _numbered(self, number: int) -> str:
+        return shown(b"%b%d" % (self._prefix, number))
+
+    def _tell_later_keys(self) -> None:
+        with suppress(TransferError):  # --row-keys needs no right to SCAN
+            highest = highest_number(self._database, self._prefix) if self._database else 0
+            if highest > self._source.count:
+                self._notes.add(
+                    f"The file ends at {self._numbered(self._source.count)}.  The later keys, up to"
+                    f" {self._numbered(highest)}, stay; delete them if they are former rows of this file."
+                )
 
     def _plan_keys(self) -> None:
         chosen: str | None = self._options.key
@@ -472,13 +496,57 @@ class Import:
         self._store = Store(database, self._repeated, existing, is_dry=options.dry_run)
         if self._derived:
             self._create_index()
-        elif self._index:
-            self._say(f"The index {self._index} exists and keeps its schema.")
+        elif self._is_searchable:
+            self._tell_kept_schema()
+        if database is not None and self._index and self._is_searchable and not options.dry_run:
+            self._await_scan(database)
+        is_complete = False
         try:
             self._write_all()
+            is_complete = True
         finally:
             self._report_storing()
+            if not is_complete and not options.dry_run and self._next_number > self._first_number:
+                self._tell_how_to_go_on()
         return max(self._report_indexing(), min(self._store.skipped.total(), 1))
+
+    def _tell_kept_schema(self) -> None:
+        options, own = self._options, self._own_indexes()
+        if self._index:
+            self._say(f"The index {self._index} exists and keeps its schema.")
+        has_other_language = options.language and all(each.language != options.language.lower() for each in own)
+        if own and (has_other_language or (self._index and options.schema and not self._collects_guesses)):
+            name = shlex.quote(own[0].name.decode("utf-8", "replace"))
+            self._say(
+                f"To change the language or the types of the index, run FT.DROPINDEX {name}, which keeps the records,"
+                " and import again with --index."
+            )
+        if own and options.update:
+            known = {self._key_column, KEY_COLUMN, AS_MEMBER, TYPES_MEMBER}
+            for field in self._existing:
+                steps = dotted(field.place).split(".")
+                known.update(".".join(steps[: at + 1]) for at in range(len(steps)))
+            if missing := [shown(name) for name in self._source.names if name not in known]:
+                names = ", ".join(missing[:MAX_NAMED_COLUMNS]) + ", ..." * (len(missing) > MAX_NAMED_COLUMNS)
+                self._say(f"The index has no field for {names}; FT.ALTER adds fields.")
+
+    def _await_scan(self, database: Database) -> None:
+        """Before the first write, so that the index's later failures are those of the file's records."""
+        if index := scanned_index(database, self._index.encode()):
+            if (refused := index.failures - self._failures_before.get(index.name, 0)) > 0:
+                keys, error = counted(refused, "key"), shown(index.last_error)
+                self._say(f"Before the import, the index refused {keys}, the last with {error}.")
+            self._failures_before[index.name] = index.failures
+
+    def _tell_how_to_go_on(self) -> None:
+        """For numbered records.  A part of the last batch may be stored without having been counted."""
+        if self._first_number == 1:
+            self._say("To go on without storing rows twice, import the file again with --row-keys, and no --append.")
+        else:
+            first, last = self._numbered(self._first_number), self._numbered(self._next_number - 1)
+            self._say(
+                f"To store no row twice, delete the keys from {first} to {last} before you import the file again."
+            )
 
     def _create_index(self) -> None:
         on = "JSON" if self._shaper.is_json else "HASH"
@@ -492,7 +560,7 @@ class Import:
         self._say("\n    ".join(lines))
 
     def _write_all(self) -> None:
-        shaper, skipped, number = self._shaper, self._store.skipped, self._first_number
+        shaper, skipped = self._shaper, self._store.skipped
         # A hash fits any TEXT and TAG.
         refusing = [*self._existing, *(self._derived if self._like_0_3 else ())]
         checked = [each for each in refusing if shaper.is_json or each.type not in ("TEXT", "TAG")]
@@ -501,11 +569,15 @@ class Import:
         is_chosen = self._index or self._options.stored_as or self._like_0_3
         if not is_chosen and {each.is_json for each in own} == {not shaper.is_json}:
             unread = f"the index {shown(own[0].name)} reads {_NOUNS[own[0].is_json]}; --as chooses"
+        if not self._is_searchable:
+            checked, unread = [], _ONLY_DATABASE_0 if self._index else ""
         with progress("Storing", self._source.count) as bar:
             for (lines, records), ids in self._source.batches(skipped, shaper.is_json, self._key_column):
                 if self._key_column is None:
-                    ids = [*map(str, range(number, number + len(lines)))]
-                    number += len(lines)
+                    ids = [*map(str, range(self._next_number, self._next_number + len(lines)))]
+                    self._next_number += len(lines)
+                if self._options.update and shaper.is_json and isinstance(self._source, TableSource):
+                    records = self._patches(self._source, ids, records)
                 writes: list[Write] = []
                 for line, name, given in zip(lines, ids, records, strict=True):
                     try:
@@ -523,17 +595,24 @@ class Import:
                     writes.append(Write(line, command, flaw, record, self._emptied(given, record)))
                     if len(self._preview) < PREVIEW_RECORDS:
                         self._preview.append((command[1], record))
-                self._store.write(writes)
+                self._store.write(writes, checked)
                 bar.update(len(lines))
+
+    def _patches(self, table: TableSource, ids: list[str], rows: list[Record]) -> list[Record]:
+        keys = [self._prefix + name[self._repeated_prefix :].encode("utf-8", "surrogatepass") for name in ids]
+        patcher = Patcher(self._existing, table.names if self._options.all_text else self._types)
+        return [
+            patcher.patch(row, {name: column[at] for name, column in table.cells.items()}, stored)
+            for at, (row, stored) in enumerate(zip(rows, stored_documents(self._database, keys), strict=True))
+        ]
 
     def _emptied(self, given: Record, record: Record) -> list[str]:
         """The columns without a value.  `record` is `given` as it is stored."""
         if self._store.existing is Existing.STAYS:
             return []
         if isinstance(self._source, TableSource):
-            return [
-                name for name in self._source.names if record.get(name) is None and name not in (KEY_COLUMN, AS_MEMBER)
-            ]
+            names = (name for name in self._source.names if name not in (KEY_COLUMN, AS_MEMBER))
+            return [name for name in names if value_of(record, name) is None]
         return [name for name in paths_of(given) if value_of(given, name) is None and record.get(name) is None]
 
     # -- reports
@@ -555,15 +634,16 @@ class Import:
         """The server knows how many documents the indexes refused; the reasons are those that were foreseen."""
         foreseen = self._store.not_indexed
         failures, last_error = foreseen.total(), b""
-        if self._database is not None and not self._options.dry_run:
-            before = {each.name: each.failures for each in self._indexes}
+        if self._database is not None and self._is_searchable and not self._options.dry_run:
+            before = self._failures_before
             after = indexes_at(self._database, self._prefix) if self._indexes or self._index else []
             refused = ((each.failures - before.get(each.name, 0), each.last_error) for each in after)
             failures, last_error = max(refused, default=(0, b""))
+            failures = max(failures - self._store.passing_failures, min(failures, foreseen.total()))
             failures = max(failures, 0 if self._existing else foreseen.total())
             for each in after:
                 if not self._is_other(each):
-                    documents = counted(each.documents, "document")
+                    documents = counted(each.documents, "document") + " so far" * each.is_scanning
                     self._say(f"The index has {documents}.  Try: FT.SEARCH {shlex.quote(self._index)} '*'")
                     query = each.plain_query([record for _, record in self._preview])
                     if query and not self._options.json:

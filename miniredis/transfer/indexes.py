@@ -7,6 +7,7 @@ import math
 import re
 import shlex
 import struct
+import time
 from array import array
 from dataclasses import dataclass
 from typing import Any, Final
@@ -23,6 +24,9 @@ MAX_LATITUDE: Final = 85.05112878
 #: The most words in the example of a query, and the most characters of each.
 EXAMPLE_WORDS: Final = 4
 EXAMPLE_LETTERS: Final = 30
+#: How often an index is asked whether it has read the existing keys, and how long it may make no progress.
+POLL_S: Final = 0.05
+MAX_STALL_S: Final = 30
 
 #: The names that lead to a value; None stands for the elements of a list.
 Place = tuple[str | None, ...]
@@ -166,6 +170,10 @@ class Index:
     documents: int
     failures: int
     last_error: bytes
+    language: str
+    #: Whether it is still reading the keys that existed before it, and the share that it has read.
+    is_scanning: bool
+    scanned: float
 
     def covers(self, prefix: bytes) -> bool:
         return any(map(prefix.startswith, self.prefixes))
@@ -206,7 +214,21 @@ def read_index(database: Database, name: bytes) -> Index | None:
             fields.append(Field(place, texts["attribute"], texts["type"], *vector, texts.get("SEPARATOR") or ","))
     last_error = pairs(info.get(b"Index Errors", [])).get(b"last indexing error", b"")
     counts = int(info[b"num_docs"]), int(info[b"hash_indexing_failures"])
-    return Index(name, is_json, definition[b"prefixes"] or [b""], fields, *counts, last_error)
+    language = definition.get(b"default_language", b"english").decode("utf-8", "replace")
+    scan = bool(float(info.get(b"indexing", 0))), float(info.get(b"percent_indexed", 1))
+    return Index(name, is_json, definition[b"prefixes"] or [b""], fields, *counts, last_error, language, *scan)
+
+
+def scanned_index(database: Database, name: bytes) -> Index | None:
+    """Waits until the index has read the existing keys, or has stopped making progress."""
+    share, deadline = -1.0, 0.0
+    while (index := read_index(database, name)) and index.is_scanning:
+        if index.scanned != share:
+            share, deadline = index.scanned, time.monotonic() + MAX_STALL_S
+        elif time.monotonic() > deadline:
+            break
+        time.sleep(POLL_S)
+    return index
 
 
 def indexes_at(database: Database, prefix: bytes) -> list[Index]:

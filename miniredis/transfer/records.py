@@ -151,12 +151,20 @@ def paths_of(record: Record, path: str = "") -> Iterator[str]:
             yield path + name
 
 
-def holder_of(record: Record, name: str) -> tuple[Record, str]:
-    """The object that has the value with a name such as `address.city`, and the value's name there."""
+def steps_to(record: Record, name: str) -> tuple[str, ...]:
+    """The members that lead to the value with a name such as `address.city`.  The last one may be missing."""
     if name not in record:
         for at, character in enumerate(name):
             if character == "." and isinstance(inner := record.get(name[:at]), dict):
-                return holder_of(inner, name[at + 1 :])
+                return (name[:at], *steps_to(inner, name[at + 1 :]))
+    return (name,)
+
+
+def holder_of(record: Record, name: str) -> tuple[Record, str]:
+    """The object that has the value with such a name, and the value's name there."""
+    *outer, name = steps_to(record, name)
+    for step in outer:
+        record = record[step]
     return record, name
 
 

@@ -45,6 +45,12 @@ STOPWORDS: Final = (
     "a is the an and are as at be but by for if in into it no not of on or such that their then there these they"
     " this to was will with"
 )
+#: The languages of an index; a copy for the same reason.
+LANGUAGES: Final = (
+    "arabic armenian basque catalan chinese danish dutch english finnish french german greek hindi hungarian"
+    " indonesian irish italian lithuanian malay nepali norwegian porter portuguese romanian russian serbian spanish"
+    " swedish tagalog tamil turkish yiddish"
+)
 _ONLY_STOPWORDS: Final = re.compile(rf"\W*+(?:(?:{STOPWORDS.replace(' ', '|')})\b\W*+)+", re.IGNORECASE)
 #: For tags that contain commas.
 SEPARATORS: Final = "|;~^`\x1f"
@@ -278,6 +284,8 @@ class Schema:
     def options(self, fields: list[Field], language: str | None, notes: Notes) -> list[str]:
         """The words of FT.CREATE for the language and the stop words."""
         places = [] if is_like(self._like, "0.4") else [each.place for each in fields if each.type == "TEXT"]
+        if language and language.lower() not in LANGUAGES.split():
+            raise TransferError(f"the language {shown(language)} is none of {', '.join(LANGUAGES.split())}")
         language = language or _language([self._places[place] for place in places], self._like, notes)
         words = ["LANGUAGE", language] if language else []
         lost = {dotted(place): found for place in places if (found := self._places[place].stopwords)}

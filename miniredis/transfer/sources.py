@@ -115,6 +115,8 @@ class TableSource(Source):
     def __init__(self, table: Table, delimiter: str, notes: Notes, options: argparse.Namespace, spool: Spool) -> None:
         super().__init__(notes, options, spool)
         self.names = table.names
+        #: The unconverted columns of the latest batch.
+        self.cells: dict[str, Sequence[str]] = {}
         self._table = table
         self._delimiter = delimiter
         self._guessing = SURVEYS.get(options.like, Survey)
@@ -145,6 +147,7 @@ class TableSource(Source):
 
     def batches(self, skipped: Findings, is_json: bool, key: str | None = None) -> Iterator[tuple[Batch, list[str]]]:
         for lines, cells in self._table.columns(skipped):
+            self.cells = dict(zip(self.names, cells, strict=True))
             columns: list[Sequence[Any]] = [
                 self._conversions[name].values(lines, column, is_json, self._notes)
                 if name in self._conversions

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable, Sequence
 from enum import Enum
 from itertools import chain
@@ -10,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from miniredis.transfer.database import Command, Database, ErrorReply
 from miniredis.transfer.indexes import Field, dotted, is_vector, packed
+from miniredis.transfer.keys import as_record
 from miniredis.transfer.records import (
     AS_MEMBER,
     KEY_COLUMN,
@@ -19,6 +19,7 @@ from miniredis.transfer.records import (
     flattened,
     holder_of,
     paths_of,
+    steps_to,
     to_json,
     to_text,
 )
@@ -137,10 +138,13 @@ class Store:
         #: `changed` counts the records whose keys existed.
         self.hashes = self.documents = self.changed = 0
         self.first_key: bytes | None = None
+        #: An update of a hash may take two commands, and an index counts a failure for each.  These are the first ones.
+        self.passing_failures = 0
         #: `dropped` has what the keys that existed no longer have.
         self.skipped, self.not_indexed, self.dropped = Findings(), Findings(), Findings()
 
-    def write(self, writes: Sequence[Write]) -> None:
+    def write(self, writes: Sequence[Write], fields: Sequence[Field]) -> None:
+        """`fields` are those for which an index may refuse a record."""
         existing = self._database.existing([write.key for write in writes]) if self._database else set()
         stored = self._stored([each for each in writes if each.key in existing and self.existing is not Existing.STAYS])
         accepted: list[tuple[Write, bool]] = []
@@ -170,6 +174,8 @@ class Store:
             if write.flaw:
                 self.not_indexed.add(write.flaw, f"line {write.line}")
             if write.key in stored:
+                if self.existing is Existing.UPDATED and write.is_hash:
+                    self.passing_failures += stored[write.key].fails_before_removal(write, fields)
                 for what in stored.pop(write.key).dropped_by(write, self.existing):
                     self.dropped.add(what, shown(write.key))
 
@@ -177,7 +183,7 @@ class Store:
         if self._database is None or not writes:
             return {}
         keys = [write.key for write in writes]
-        values = self._database.run([[b"HKEYS" if each.is_hash else b"JSON.GET", each.key] for each in writes], keys)
+        values = self._database.run([[b"HGETALL" if each.is_hash else b"JSON.GET", each.key] for each in writes], keys)
         replies = zip(
             self._database.run_on_each(b"TYPE", keys), values, self._database.run_on_each(b"PTTL", keys), strict=True
         )
@@ -191,20 +197,39 @@ class _Stored:
         self.is_other_type = isinstance(type_, bytes) and type_ not in (b"none", b"hash" if is_hash else b"ReJSON-RL")
         self._is_unread = isinstance(value, ErrorReply)
         self._expires = isinstance(ttl_ms, int) and ttl_ms >= 0
-        self._names = [each.decode("utf-8", "replace") for each in value] if isinstance(value, list) else []
+        self._record = as_record(value)
         if isinstance(value, bytes):
-            document = json.loads(value)
-            self.is_other_type = not isinstance(document, dict)
-            self._names = [] if self.is_other_type else [*paths_of(document)]
+            self.is_other_type = not value.startswith(b"{")
+
+    def fails_before_removal(self, write: Write, fields: Sequence[Field]) -> bool:
+        """Whether an index refuses the hash when it has its new values, and still has the emptied fields."""
+        removed = {name: self._record[name] for name in write.emptied if name in self._record}
+        flaws = (each.flaw(removed, is_json=False) for each in fields if each.type != "VECTOR")
+        return bool(removed) and (bool(write.flaw) or any(flaws))
+
+    def _loses_object(self, name: str, write: Write) -> bool:
+        """Whether an update gives another value to an object around this member."""
+        patch = write.record
+        for step in steps_to(self._record, name)[:-1]:
+            if not isinstance(patch.get(step), dict):
+                return step in patch
+            patch = patch[step]
+        return False
 
     def dropped_by(self, write: Write, existing: Existing) -> list[str]:
         kept, emptied = set(paths_of(write.record)), set(write.emptied)
         if not write.is_hash and existing is Existing.REPLACED:
             emptied -= kept  # the new document has the null
         noun = "field" if write.is_hash else "member"
-        lost = [name for name in self._names if name not in kept or name in emptied]
+        names = [*paths_of(self._record)]
+        lost = [name for name in names if name not in kept or name in emptied]
         dropped = [f"the {noun} {shown(name)}, which is empty in the file" for name in lost if name in emptied]
-        if existing is Existing.REPLACED:
+        if existing is Existing.UPDATED:
+            inside = (name for name in lost if name not in emptied and self._loses_object(name, write))
+            dropped += [f"the member {shown(name)}, whose object the file replaces" for name in inside]
+        else:
+            flat = (name for name in names if name in write.record and name not in self._record)
+            dropped += [f"the nesting of {shown(name)}; --update keeps it" for name in flat]
             dropped += [f"the {noun} {shown(name)}; --update keeps it" for name in lost if name not in emptied]
             dropped += ["the expiry; --update keeps it"] * self._expires
             if self.is_other_type or self._is_unread:

@@ -76,3 +76,56 @@ def test_replace_names_nested_members_and_is_silent_without_a_loss(desk):
     for dropped in (["1: the member 'at.zip'; --update keeps it ('shop:1')"], []):
         assert desk.load('{"id":1,"at":{"city":"Bonn"},"note":null}\n', "--replace") == 0
         assert desk.output.partition("Dropped:")[2].split("\n  ")[1:] == [f"{each}\n" for each in dropped]
+
+
+DOCUMENTS = (
+    '{"id":1,"at":{"city":"Old Town","zip":"123","floor":2},"ok":true,"tags":["a"],"flag":"True"}\n'
+    '{"id":2,"at":null,"ok":false,"tags":[],"flag":"False"}\n'
+)
+
+
+@pytest.mark.parametrize("words", [["--index"], ["--as", "json"]])
+def test_update_takes_back_an_edited_table_of_documents(desk, words):
+    assert desk.load(DOCUMENTS, *words) == 0
+    expected = desk.documents()
+    table = desk.export("out.csv").replace(b"Old Town", b"New York").replace(b"123,2", b"123,")
+    assert desk.load(table, "--update", *words) == 0
+    assert "1: the member 'at.floor', which is empty" in desk.output and "'at.city'" not in desk.output
+    expected["shop:1"]["at"] = {"city": "New York", "zip": "123"}
+    assert desk.documents() == expected
+
+
+def test_update_follows_the_index_and_the_options_before_the_stored_document(desk):
+    desk.load('{"id":1,"at":{"city":"Oslo"},"n":1,"ok":true}\n', "--index")
+    desk.client.execute_command("JSON.SET", "shop:1", "$.n", '"ask"')
+    assert desk.load("id,at.city,n,ok\n1,Oslo,5,true\n2,Bonn,6,\n", "--update", "--type", "ok=tag") == 0
+    assert desk.documents() == {
+        "shop:1": {"id": 1, "at": {"city": "Oslo"}, "n": 5, "ok": "true"},
+        "shop:2": {"id": 2, "at": {"city": "Bonn"}, "n": 6},
+    }
+
+
+@pytest.mark.parametrize(
+    ("table", "option", "dropped"),
+    [
+        ("id,at.city\n1,Bonn\n", "--replace", "the nesting of 'at.city'; --update keeps it"),
+        ("id,at\n1,\n", "--update", "the member 'at.city', whose object"),
+        ("id,at\n1,home\n", "--update", "the member 'at.city', whose object"),
+    ],
+)
+def test_a_table_says_what_it_drops_of_an_object(desk, table, option, dropped):
+    desk.load('{"id":1,"at":{"city":"Oslo"}}\n')
+    assert desk.load(table, option, "--as", "json") == 0
+    assert dropped in desk.output
+
+
+def test_update_names_the_columns_that_the_index_lacks(shop):
+    assert shop.load("id,name,colour\n1,Flask,red\n", "--update") == 0
+    assert "The index has no field for 'colour'; FT.ALTER" in shop.output
+
+
+@pytest.mark.parametrize("words", [["--replace"], ["--update", "--row-keys", "--dry-run"]])
+def test_a_shorter_table_names_the_rows_that_stay(desk, words):
+    desk.load("name,note\nAnn,tea\nBob,beer\nEve,milk\n")
+    assert desk.load("name,note\nBob,beer\nEve,milk\n", *words) == 0
+    assert "The file ends at 'shop:2'.  The later keys, up to 'shop:3', stay" in desk.output

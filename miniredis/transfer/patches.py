@@ -1,0 +1,97 @@
+"""Turns a row of a table into a patch for the JSON document that it updates.
+
+A table has neither nesting nor types.  So the row takes them from the stored document.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+from miniredis.transfer.columns import TRUTHS
+from miniredis.transfer.database import Database
+from miniredis.transfer.indexes import Field, dotted
+from miniredis.transfer.records import Record, holder_of, is_too_deep, parse_json, steps_to
+
+Path = tuple[str, ...]
+
+
+def stored_documents(database: Database | None, keys: list[bytes]) -> list[Record]:
+    """Empty for a key without a JSON object."""
+    replies = database.run_on_each(b"JSON.GET", keys) if database else [None] * len(keys)
+    values = (parse_json(each.decode("utf-8", "replace")) if isinstance(each, bytes) else None for each in replies)
+    return [each if isinstance(each, dict) else {} for each in values]
+
+
+class Patcher:
+    """`fields` are those of the indexes.  The columns in `fixed` have their types from an option."""
+
+    def __init__(self, fields: Sequence[Field], fixed: Collection[str]) -> None:
+        self._fixed = fixed
+        self._fields: dict[str, Field] = {}
+        for each in fields:
+            self._fields.setdefault(dotted(each.place), each)
+
+    def patch(self, row: Record, cells: Mapping[str, str], stored: Record) -> Record:
+        """`row` has the converted values of the `cells`.  A null in the result removes its member."""
+        patch: Record = {}
+        # An object's own column comes before those of its members.
+        for name in sorted(cells, key=lambda name: name.count(".")):
+            holder, member = holder_of(stored, name)
+            path = steps_to(stored, name)
+            value = row.get(name)
+            if member not in holder:
+                path = self._indexed_path(name, stored) or path
+            elif cells[name] and name not in self._fixed:
+                typed = _like(holder[member], value, str(cells[name]))
+                field = self._fields.get(name)
+                if typed is not value and not (field and field.flaw(_nested(path, typed), is_json=True)):
+                    value = typed
+            if (value is not None or member in holder) and not _put(patch, path, value):
+                patch[name] = value
+        return patch
+
+    def _indexed_path(self, name: str, stored: Record) -> Path:
+        """Where an index reads a member that the document lacks; empty if another value is in the way."""
+        place = self._fields[name].place if name in self._fields else ()
+        path = tuple(step for step in place if step is not None)
+        if None in place[: len(path)]:
+            return ()
+        holder: Any = stored
+        for step in path[:-1]:
+            holder = {} if holder.get(step) is None else holder[step]
+            if not isinstance(holder, dict):
+                return ()
+        return path
+
+
+def _nested(path: Path, value: object) -> Record:
+    return {path[0]: _nested(path[1:], value) if path[1:] else value}
+
+
+def _put(patch: Record, path: Path, value: object) -> bool:
+    """False if another column has put a value where this one needs an object."""
+    for step in path[:-1]:
+        if patch.get(step) is None:
+            patch[step] = {}
+        if not isinstance(patch[step], dict):
+            return value is None
+        patch = patch[step]
+    patch[path[-1]] = value
+    return True
+
+
+def _like(old: object, value: object, cell: str) -> object:
+    """The cell with the type of the old value if it is the text of such a value, else its converted `value`."""
+    if type(old) is str:
+        return cell
+    if old is None or isinstance(value, type(old)):
+        return value
+    if isinstance(old, bool):
+        return TRUTHS.get(cell.lower(), value)
+    with suppress(ValueError, RecursionError):
+        parsed = parse_json(cell)
+        if type(parsed) is type(old) and not is_too_deep(parsed, cell):
+            return parsed
+    return value
