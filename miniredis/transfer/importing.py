@@ -629,8 +629,6 @@ class Import:
             self._say("\n".join(["Would drop:" if is_dry else "Dropped:", *store.dropped.lines()]))
         if store.skipped.total():
             self._say("\n".join(["Not stored:", *store.skipped.lines()]))
-        if store.has_left_keys and not self._options.json:  # the console has no such option
-            self._say("--update sets the file's columns in the keys that exist, and keeps their other fields.")
 
     def _report_indexing(self) -> int:
         """The server knows how many documents the indexes refused; the reasons are those that were foreseen."""

@@ -137,7 +137,6 @@ class Store:
         self._written: set[bytes] = set()
         #: `changed` counts the records whose keys existed.
         self.hashes = self.documents = self.changed = 0
-        self.has_left_keys = False
         self.first_key: bytes | None = None
         #: An update of a hash may take two commands, and an index counts a failure for each.  These are the first ones.
         self.passing_failures = 0
@@ -152,7 +151,6 @@ class Store:
         for write in writes:
             exists = write.key in existing or write.key in self._written
             if exists and self.existing is Existing.STAYS:
-                self.has_left_keys |= write.key not in self._written
                 reason = "an earlier record has the key" if write.key in self._written else "the key exists"
                 self.skipped.add(f"{reason}; --replace replaces it", f"line {write.line}")
             elif self.existing is Existing.UPDATED and write.key in stored and stored[write.key].is_other_type:

@@ -65,8 +65,3 @@ def test_an_interrupted_import_of_numbered_rows_says_how_to_go_on(desk, monkeypa
     monkeypatch.setattr(storing.Store, "write", interrupted)
     assert desk.load("name\nAnn\nBob\n") == 130 and "with --row-keys" in desk.output
     assert desk.load("name\nEve\nJoe\n") == 130 and "delete the keys from 'shop:2' to 'shop:3'" in desk.output
-
-
-def test_a_key_that_exists_is_reported_with_both_options(desk):
-    assert desk.load(TABLE) == 0 and "--update" not in desk.output
-    assert desk.load(TABLE) == 1 and "--replace" in desk.output and "--update" in desk.output
