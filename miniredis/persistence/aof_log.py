@@ -137,7 +137,6 @@ class AofLog(LogBuffer):
             if problem is not None:
                 self._sync_failed(problem, old_path)
 
-        self._queue(sync_and_close, done)
         self.descriptor = new
         self.path = path
         self.size = 0
@@ -152,6 +151,7 @@ class AofLog(LogBuffer):
         self.forget_database()
         if self.annotation:
             self.annotate(self.annotation)
+        self._queue(sync_and_close, done)  # last: without a thread it runs at once, and what follows it may write
 
     def end(self) -> LogEnd:
         return self.path, self.size - self._uncovered, self.size

@@ -612,12 +612,13 @@ def test_without_hot_memory_maxmemory_has_no_reserve(begin):
 
 
 def test_a_saved_sorted_set_of_short_members_is_not_refused_for_its_size_in_memory(begin):
-    client = (server := begin(maxdisk="300kb", **PLAIN)).client()
+    client = (server := begin(maxdisk="300kb", rdbcompression="no")).client()
     for first in count(0, 200):
         words = [word for number in range(first, first + 200) for word in (b"1", b"member%d" % number)]
-        if b"OOM" in send(server, client, [[b"ZADD", b"ranking", *words]]):
+        if (reply := send(server, client, [[b"ZADD", b"ranking", *words]])) != b":200\r\n":
             break
+        assert first < 30_000
         if first == 400:
             server.checkpoint()
     server.checkpoint()
-    assert figure(server, "disk_data_bytes") > 0.95 * 300 * 1024
+    assert reply.startswith(b"-OOM") and figure(server, "disk_data_bytes") > 0.95 * 300 * 1024
