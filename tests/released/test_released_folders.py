@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import json
 import shutil
-import unicodedata
 from contextlib import closing, contextmanager
-from importlib.util import find_spec
 from pathlib import Path
 from unittest.mock import patch
 
 import pytest
 
 import miniredis
-from miniredis.modules.search.analysis.tokenizer import stemmer_version
-from miniredis.modules.search.index.lexicon import native
 from released import content, folders
 from released.transfers import run_program
 
@@ -50,21 +46,14 @@ def test_a_folder_with_a_key_map_is_converted_to_segments(unpack):
         assert list(folder.glob("appendonlydir/*.seg.aof")) and not list(folder.glob("appendonlydir/*.keymap"))
 
 
-def test_released_graphs_and_terms_are_kept(unpack):
-    """The terms hold for the same Unicode tables and libraries, as with the pinned versions on Python 3.11."""
+def test_released_graphs_are_kept_and_terms_built_again(unpack):
+    """The releases found other terms in a text."""
     folder, noted = unpack("indexed")
-    saved = (folder / "dump.rdb.terms").read_bytes()
-    libraries = f"{native.add_texts is None}, {unicodedata.unidata_version!r}), [{stemmer_version()!r}"
-    libraries += f", {find_spec('rjieba') is None}]"
     with opened(folder) as call:
         assert folders.read_indexed(call) == noted["answers"]
     log = (folder / "miniredis.log").read_text()
     assert log.count(f"Vectors with saved links: {folders.COUNT}, to insert: 0") == 2
-    if libraries.encode() in saved:
-        assert f"'notes': {folders.COUNT}, unchanged: {folders.COUNT}" in log
-        assert "built again" not in log
-    else:
-        assert "'notes' is built again: its definition, the server or a library has changed" in log
+    assert "'notes' is built again: its definition, the server or a library has changed" in log
 
 
 def test_a_released_folder_keeps_its_settings_and_continues_its_history(unpack, tmp_path):

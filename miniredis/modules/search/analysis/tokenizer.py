@@ -6,6 +6,7 @@ removed, so a line break does not separate words.  Letters become lower case.
 
 from __future__ import annotations
 
+import re
 from importlib import import_module
 from typing import Any, Final
 
@@ -46,13 +47,19 @@ MAX_STEMS: Final = 100_000
 MAX_QUERY_STEMS: Final = 2000
 #: Query words of more bytes are not cached, so that long ones cannot fill the memory.
 MAX_CACHED_WORD: Final = 40
+#: A capital sigma at the end of a word, whose lower case is another letter there.  `str.lower` knows that only when it
+#: is interpreted, and takes a full stop for a part of the word.
+_last_sigma: Final = re.compile(r"\u03a3(?<=[\w\u0300-\u036f]\u03a3)(?![^\W\d_])")
 
 
 def lower_case(text: bytes) -> bytes:
     """Convert to lower case; beyond ASCII if the text is UTF-8."""
     if text.isascii():
         return text.lower()
-    return text.decode("utf-8", "surrogateescape").lower().encode("utf-8", "surrogateescape")
+    letters = text.decode("utf-8", "surrogateescape")
+    if "\u03a3" in letters:
+        letters = _last_sigma.sub("\u03c2", letters).replace("\u03a3", "\u03c3")
+    return letters.lower().encode("utf-8", "surrogateescape")
 
 
 def folded(text: bytes) -> bytes:

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
+from miniredis.modules.search.analysis.tokenizer import lower_case
 from miniredis.modules.search.base.object_sizes import STRING_BYTES, SUGGESTION_BYTES
 from miniredis.modules.search.execution.scoring import single
 from miniredis.modules.search.index.term_dictionary import is_alike
@@ -156,7 +157,7 @@ def _folded(text: bytes) -> str:
 
 
 def _lowered(text: bytes) -> str:
-    return text.decode("utf-8", "surrogateescape").lower()
+    return lower_case(text).decode("utf-8", "surrogateescape")
 
 
 def is_close(one: bytes, other: bytes, distance: int) -> bool:

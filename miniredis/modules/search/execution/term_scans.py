@@ -19,6 +19,8 @@ TERMS_AT_ONCE: Final = 2000
 
 #: More than any index has, and far from the limit of 64 bits.
 MAX_TERMS: Final = 1 << 40
+FINAL_SIGMA: Final = "\u03c2".encode()
+INNER_SIGMA: Final = "\u03c3".encode()
 
 
 def in_lower_case(node: Node) -> Node:
@@ -105,10 +107,18 @@ def expansions(vocabulary: TermDictionary, are_tags: bool, node: Node, options: 
     if isinstance(node, Affix) and node.is_prefix:
         if len(node.text) < options.min_affix:
             return []
-        return options.limited(vocabulary.beginning(node.text, _one_more(options)))
+        found = vocabulary.beginning(node.text, _one_more(options))
+        if node.text.endswith(FINAL_SIGMA):
+            found += vocabulary.beginning(_continued(node.text), _one_more(options))
+        return options.limited(found)
     scan = TermScan(vocabulary, are_tags, node, node, options)
     run_to_end(scan.run())
     return scan.found
+
+
+def _continued(text: bytes) -> bytes:
+    """How a text that ends with a final sigma is spelled within a longer word."""
+    return text.removesuffix(FINAL_SIGMA) + INNER_SIGMA
 
 
 def _one_more(options: Options) -> int:
@@ -122,6 +132,9 @@ def _chosen(terms: list[bytes], are_tags: bool, node: Node, options: Options) ->
     if isinstance(node, Affix):
         if len(node.text) < options.min_affix:
             return []
-        return containing(terms, node.text, node.is_suffix, most, are_tags)
+        found = containing(terms, node.text, node.is_suffix, most, are_tags)
+        if node.text.endswith(FINAL_SIGMA) and not node.is_suffix:
+            return sorted({*found, *containing(terms, _continued(node.text), node.is_suffix, most, are_tags)})
+        return found
     assert isinstance(node, Pattern)
     return fitting(terms, node.text, most)

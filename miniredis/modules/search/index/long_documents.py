@@ -20,8 +20,7 @@ LONG: Final = 20_000
 #: The parts of a document that one step indexes.
 BYTES_AT_ONCE: Final = 4096
 VALUES_AT_ONCE: Final = 500
-#: A separator without a backslash before it.  Others, such as the colon, can change how the letter before them is
-#: converted to lower case.
+#: A frequent separator without a backslash before it.
 _division: Final = re.compile(rb'[^\\][ \t,;"]')
 #: The same for Chinese, which has its own commas and full stop.
 _chinese_division: Final = re.compile('[^\\\\][ \t,;"]|\u3001|\u3002|\uff0c'.encode())

@@ -251,3 +251,13 @@ def test_a_long_text_is_analysed_in_steps_and_each_word_gets_one_node(client: Me
     parser = parser_for(PLAIN.encode(), parse_definition(b"i", b"SCHEMA t TEXT".split()), STOPWORDS, request)
     assert len(list(build_tree(parser, request))) >= 20
     assert len(parser.tree.children) == 701
+
+
+@pytest.mark.parametrize("written", ["οδος", "ΟΔΟΣ", "ΟΔΟΣ.ΑΘΗΝΑ"])
+def test_a_final_sigma_is_found_in_either_case(written: str) -> None:
+    client = indexed("SCHEMA t TEXT NOSTEM t AS g TAG SEPARATOR .", written, "ΟΔΟΣΤΡΩΜΑ")
+    for word in ("οδος", "ΟΔΟΣ"):
+        for query in (PLAIN, word, f"@g:{{{word}}}"):
+            assert list(scores(client, word, query)) == ["0"], query
+    for query in ("ΟΔΟΣ*", "*ΔΟΣ*", "@g:{ΟΔΟΣ*}"):
+        assert sorted(scores(client, "", query)) == ["0", "1"], query

@@ -255,7 +255,7 @@ def test_another_way_of_indexing_needs_another_version(tmp_path: Path, monkeypat
     database.client.call(b"HSET", b"d0", b"t", text, b"u", text, b"g", text)
     index = database.server.engine.parts.find(Catalog).entries[b"i"].current_index
     postings = repr([postings_of(terms) for terms in (index.terms, *index.tags.values())])
-    assert (term_file.INDEXING_VERSION, sha256(postings.encode()).hexdigest()[:8]) == ("0.4.0", "5807825e")
+    assert (term_file.INDEXING_VERSION, sha256(postings.encode()).hexdigest()[:8]) == ("0.8.0", "5807825e")
     database.stop()
     monkeypatch.setattr(term_file, "INDEXING_VERSION", "99.0.0")
     assert database.start() == COUNT
