@@ -4,7 +4,7 @@
 commands; the others are inner packages.
 
     base         the query tree, the schema, values, and containers that grow or are freed in steps
-    analysis     turns texts into terms: tokenizer, Chinese words, stems, phonetic codes
+    analysis     turns texts into terms: tokenizer, parts of words, Chinese words, stems, phonetic codes
     expr         the expressions of APPLY and FILTER
     index        postings, term dictionary, document table; numeric, shape and vector fields
     query        parses the text of a query into a tree, and expands its words

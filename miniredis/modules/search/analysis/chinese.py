@@ -26,9 +26,9 @@ MAX_SIMPLE_BYTES: Final = 6
 FULL_WIDTH_OFFSET: Final = 0xFEE0
 
 _HAN: Final = "\u3005\u3007\u3400-\u4dbf\u4e00-\u9fff\uf900-\ufaff\U00020000-\U000323af"
-_PUNCTUATION: Final = "\u00b7\u2010-\u2027\u3000-\u303f\uff00-\uff0f\uff1a-\uff20\uff3b-\uff40\uff5b-\uff65"
+PUNCTUATION: Final = "\u00b7\u2010-\u2027\u3000-\u303f\uff00-\uff0f\uff1a-\uff20\uff3b-\uff40\uff5b-\uff65"
 #: Chinese characters, or a word in another script.
-_piece: Final = re.compile(f"([{_HAN}]+)|[^{_HAN}{_PUNCTUATION}]+")
+_piece: Final = re.compile(f"([{_HAN}]+)|[^{_HAN}{PUNCTUATION}]+")
 
 
 def _characters(text: str, guesses: bool) -> list[str]:

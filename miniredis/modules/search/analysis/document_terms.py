@@ -5,11 +5,15 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
-from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer
+from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer, segmented_words
+from miniredis.modules.search.analysis.word_parts import has_breaks, next_break, next_broken_word, with_blanks
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import Definition, Field
 
 #: An occurrence is stored as one number: position * FIELD_PLACES + number of the text field.
 FIELD_PLACES: Final = 128
+#: The parts in about so many bytes of a broken word are added in one step.
+PART_BYTES_AT_ONCE: Final = 4096
 _NO_GROUPS: Final[list[bytes]] = []
 
 
@@ -18,6 +22,7 @@ class DocumentTerms:
 
     def __init__(self, stopwords: frozenset[bytes], definition: Definition, stemmer: Stemmer) -> None:
         self._stopwords = stopwords
+        self._definition = definition
         self._synonyms = definition.synonyms
         self._settings = definition.analysis
         self._stemmer = stemmer
@@ -28,13 +33,54 @@ class DocumentTerms:
         self.position: int = 0
         #: The number of words, each counted with the weight of its field.
         self.length: int = 0
+        #: The terms of the parts of broken words, each at the position of its word; see word_parts.py.
+        self.parts: DocumentTerms | None = None
+        #: Whether other words are only counted, because C has indexed them.
+        self.only_parts = False
 
     def begin_next_text(self) -> None:
         """Leave a gap after a text of an array."""
         self.position += self._settings.between_texts
 
-    def add(self, words: list[bytes], field: Field) -> None:
-        """Add the next words of a text field."""
+    def read(self, text: bytes, field: Field) -> Steps:
+        """Add the next text of a field.  Only a long broken word takes several steps."""
+        segmenter = self._stemmer.segmenter
+        if not has_breaks(text):
+            self._add([b""] if not text and field.index_empty else segmented_words(text, segmenter), field)
+            return
+        at = 0
+        while at < len(text):
+            start, end = next_broken_word(text, at, segmenter is not None)
+            self._add(segmented_words(text[at:start], segmenter), field)
+            word = text[start:end]
+            whole = segmented_words(word, segmenter)
+            known = set(whole)
+            done = 0
+            while done < len(word):
+                if done:
+                    yield
+                cut = next_break(word, done + PART_BYTES_AT_ONCE)[1]
+                parts = segmented_words(with_blanks(word[done:cut]), segmenter)
+                self._add_parts([part for part in parts if part not in known], field)
+                done = cut
+            self._add(whole, field)
+            at = end
+
+    def _add_parts(self, words: list[bytes], field: Field) -> None:
+        if not words:
+            return
+        if self.parts is None:
+            self.parts = DocumentTerms(self._stopwords, self._definition, self._stemmer)
+        self.parts.position = self.position + 1
+        self.parts._add(words, field, distance=0)
+
+    def _add(self, words: list[bytes], field: Field, distance: int = 1) -> None:
+        """Add the next words, each `distance` positions after the last."""
+        if self.only_parts:
+            for word in words:
+                if word not in self._stopwords:
+                    self.position += 1
+            return
         once = self.once
         several = self.several
         stopwords = self._stopwords
@@ -47,13 +93,12 @@ class DocumentTerms:
         min_stemmed = self._settings.min_stemmed
         segmenter = stemmer.segmenter
         if segmenter is not None:
-            words = [word for text in words for word in segmenter.words(text)]
             words = [word for word in words if segmenter.simplified(word) not in stopwords]
         count = 0
         for word in words:
             if word in stopwords:
                 continue
-            position += 1
+            position += distance
             count += 1
             occurrence = position * FIELD_PLACES + place
             _note(several, once, word, occurrence)

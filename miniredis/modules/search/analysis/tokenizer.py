@@ -78,6 +78,12 @@ def split_words(text: bytes) -> list[bytes]:
     return text.translate(_FOLDING, CONTROL).split()
 
 
+def segmented_words(text: bytes, segmenter: Segmenter | None) -> list[bytes]:
+    """`split_words`, and then the segmenter of the language if it has one."""
+    words = split_words(text)
+    return words if segmenter is None else [word for each in words for word in segmenter.words(each)]
+
+
 def _split_escaped(text: bytes) -> list[bytes]:
     found: list[bytes] = []
     word = bytearray()

@@ -78,7 +78,7 @@ class Matches:
         special = special_nodes(tree)
         self._scans = scans_of(special, index, options)
         self._searches = searches_of(special, index)
-        self._plain_texts = [node for node in special if isinstance(node, PlainText)]
+        self.plain_texts = [node for node in special if isinstance(node, PlainText)]
         self._budget = self._planner.budget
         #: The vector search of a KNN query.
         self._search: VectorSearch | None = None
@@ -137,7 +137,7 @@ class Matches:
             planner.searches[id(node)] = search
             yield
         plain_words = 0
-        for text in self._plain_texts:
+        for text in self.plain_texts:
             plain_words += len(text.children)
             yield from planner.plain_words().count(text.children)
         subqueries: list[Subquery] = []

@@ -40,6 +40,7 @@ class PlainWords:
         self._options = options
         self._budget = budget
         self._documents = index.documents.size()
+        self._sources = [index.terms, index.parts] if index.parts.size() else [index.terms]
         fields = index.definition.text_fields
         self._every_field: int = (1 << len(fields)) - 1
         gains = [field.gain(is_stem=False) for field in fields]
@@ -130,9 +131,10 @@ class PlainWords:
         return FormsIterator(node.text, forms, disjoint, node.weight, self._documents) if forms else None
 
     def _add_present(self, terms: dict[bytes, int], forms: list[FormIterator]) -> None:
-        for term, its_fields in terms.items():
-            postings = self._index.terms.present(term)
-            mask = its_fields & self._options.mask & self._every_field
-            if postings is not None and mask:
-                mask = ALL_FIELDS if mask == self._every_field else mask  # then no posting's fields are read
-                forms.append(FormIterator(term, postings, mask, self._documents, self._budget))
+        for source in self._sources:
+            for term, its_fields in terms.items():
+                postings = source.present(term)
+                mask = its_fields & self._options.mask & self._every_field
+                if postings is not None and mask:
+                    mask = ALL_FIELDS if mask == self._every_field else mask  # then no posting's fields are read
+                    forms.append(FormIterator(term, postings, mask, self._documents, self._budget))

@@ -12,6 +12,7 @@ from typing import Final
 
 from miniredis.modules.search.analysis.chinese import Segmenter
 from miniredis.modules.search.analysis.tokenizer import CONTROL, SEPARATORS, lower_case
+from miniredis.modules.search.analysis.word_parts import has_breaks, next_break, without_invisible
 
 #: Found words with this many others in between are in different fragments.
 FAR: Final = 8
@@ -60,26 +61,55 @@ def _spans(text: bytes, segmenter: Segmenter | None) -> list[tuple[int, int]]:
     return found
 
 
+def _with_parts(
+    text: bytes, spans: list[tuple[int, int]], term_of: Callable[[bytes], bytes | None]
+) -> list[tuple[int, int]]:
+    """Replace each broken word by its parts, if the query has found one of them."""
+    found: list[tuple[int, int]] = []
+    for start, end in spans:
+        word = text[start:end]
+        parts: list[tuple[int, int]] = []
+        is_found = False
+        at = 0 if has_breaks(word) else len(word)
+        while at < len(word):
+            stop, following = next_break(word, at)
+            if stop > at:
+                parts.append((start + at, start + stop))
+                is_found = is_found or term_of(_as_indexed(without_invisible(word[at:stop]))) is not None
+            at = following
+        found += parts if is_found else [(start, end)]
+    return found
+
+
+def _as_indexed(written: bytes) -> bytes:
+    return lower_case(written.translate(None, b"\\" + CONTROL))
+
+
 def fragments_of(
     text: bytes,
     term_of: Callable[[bytes], bytes | None],
     stopwords: frozenset[bytes],
-    segmenter: Segmenter | None = None,
+    segmenter: Segmenter | None,
+    finds_parts: bool,
 ) -> list[Fragment]:
     """The fragments of a text.  `term_of` returns the query term that a word matches, or None."""
+    spans = _spans(text, segmenter)
+    has_parts = finds_parts and has_breaks(text)
+    if has_parts:
+        spans = _with_parts(text, spans, term_of)
     found: list[Fragment] = []
     between = 0
     # Most words of a long text occur often: examine each once.
     ignored: set[bytes] = set()
     terms: dict[bytes, bytes | None] = {}
-    for start, end in _spans(text, segmenter):
+    for start, end in spans:
         written = text[start:end]
         if written in ignored:
             continue
         if written in terms:
             term = terms[written]
         else:
-            word = lower_case(written.translate(None, b"\\" + CONTROL))
+            word = _as_indexed(without_invisible(written) if has_parts else written)
             if word in stopwords:
                 ignored.add(written)
                 continue

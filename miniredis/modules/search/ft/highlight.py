@@ -106,8 +106,12 @@ class Highlight:
         stopwords: frozenset[bytes],
         stemmer: Stemmer,
         terms: dict[bytes, float],
+        finds_parts: bool,
     ) -> None:
-        """Highlight and summarize the fields of one document, which matched these terms."""
+        """Highlight and summarize the fields of one document, which matched these terms.
+
+        `finds_parts`: whether the query also finds the parts of broken words.
+        """
         finder = _Finder(terms, definition, stemmer)
         for name, text in list(fields.items()):
             is_marked = self.marks is not None and (self._marked is None or name in self._marked)
@@ -116,7 +120,7 @@ class Highlight:
                 continue
             field = definition.field(name)
             is_text = field is not None and field.kind is FieldType.TEXT
-            fragments = fragments_of(text, finder.term_of, stopwords, stemmer.segmenter) if is_text else []
+            fragments = fragments_of(text, finder.term_of, stopwords, stemmer.segmenter, finds_parts) if is_text else []
             marks = self.marks if is_marked else None
             if is_short:
                 assert self.summary is not None

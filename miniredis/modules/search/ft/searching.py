@@ -17,7 +17,7 @@ from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.top_k import Hit, Order, TopK
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.indexing.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry, language_of
 from miniredis.modules.search.ft.query_parsing import query_tree, run_query
 from miniredis.modules.search.ft.request import ReturnField, SearchRequest, demand_expandable, parse_request
 from miniredis.modules.search.ft.result_cursors import PagedSearch
@@ -311,8 +311,11 @@ class Search(SlicedQuery):
                     nulls.add(each.name)
         if request.highlight is not None:
             index_terms = self._terms.get(hit.document.number, {})
-            stemmer = stemmer_for(request.language or self._definition.language)
-            request.highlight.apply(fields, self._definition, self._stopwords, stemmer, index_terms)
+            definition = self._definition
+            language = language_of(definition, source) if definition.language_field else request.language
+            stemmer = stemmer_for(language or definition.language)
+            finds_parts = bool(self.matches.plain_texts)
+            request.highlight.apply(fields, definition, self._stopwords, stemmer, index_terms, finds_parts)
         # Fields are in the order in which they first occurred, in this document or an earlier one.
         for name in nulls:
             self._place_of(name)

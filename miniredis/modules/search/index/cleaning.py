@@ -53,7 +53,7 @@ def _clean(index: SearchIndex) -> Iterator[int]:
 
 def _all_postings(index: SearchIndex) -> Iterator[Postings]:
     """The postings of all terms and tags.  Deletes a term afterwards if no document has it."""
-    for terms in [index.terms, *index.tags.values()]:
+    for terms in list(index.all_terms.values()):
         some = terms.vocabulary.after(None, TERMS_AT_ONCE)
         while some:
             for term in some:

@@ -8,7 +8,7 @@ from typing import Final
 
 from miniredis.modules.search.analysis.chinese import CHINESE
 from miniredis.modules.search.analysis.document_terms import DocumentTerms
-from miniredis.modules.search.analysis.tokenizer import split_words, stemmer_for
+from miniredis.modules.search.analysis.tokenizer import stemmer_for
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.index.doc_table import Draft
@@ -78,12 +78,11 @@ def put_in_steps(
     draft = index.begin(key, values, prepared, score, payload)
     draft.length = terms.length
     draft.digest = digest
-    while terms.once:
-        part = dict([terms.once.popitem() for _ in range(min(len(terms.once), VALUES_AT_ONCE))])
-        index.add_terms(draft, part, terms.several)
-        for term in part:
-            terms.several.pop(term, None)  # free it now: freeing all at the end takes long
+    for _ in _add_terms(index, terms, draft, are_parts=False):
         yield
+    if terms.parts is not None:
+        for _ in _add_terms(index, terms.parts, draft, are_parts=True):
+            yield
     for _ in _add_lists(index, prepared, draft):
         yield
     index.remove(key)
@@ -106,13 +105,20 @@ def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms,
             at = 0
             while at < len(text):
                 end = end_of_chunk(text, at, language)
-                words = split_words(text[at:end])
+                yield from terms.read(text[at:end], field)
                 at = end
-                if words:
-                    terms.add(words, field)
                 yield
-            if not text and field.index_empty:
-                terms.add([b""], field)
+            if not text:
+                yield from terms.read(text, field)
+
+
+def _add_terms(index: SearchIndex, terms: DocumentTerms, draft: Draft, are_parts: bool) -> Steps:
+    while terms.once:
+        some = dict([terms.once.popitem() for _ in range(min(len(terms.once), VALUES_AT_ONCE))])
+        index.add_terms(draft, some, terms.several, are_parts)
+        for term in some:
+            terms.several.pop(term, None)  # free it now: freeing all at the end takes long
+        yield
 
 
 def _add_lists(index: SearchIndex, prepared: list[Value], draft: Draft) -> Steps:

@@ -18,7 +18,6 @@ from typing import Final
 
 from miniredis.modules.search.base.values import NULL
 from miniredis.modules.search.index.doc_table import PAGE, Document, Page, SortValue
-from miniredis.modules.search.index.lexicon import TEXTS
 from miniredis.modules.search.index.numeric import NumericIndex
 from miniredis.modules.search.index.packed import items_of, pack, unpack
 from miniredis.modules.search.index.search_index import MAX_SHARED_IDS, SearchIndex
@@ -41,7 +40,7 @@ def records_of(index: SearchIndex, is_cleaning: bool) -> Iterator[bytes]:
     documents = index.documents
     # The newest number may be that of a long document whose postings are still being added.
     complete = documents.last_number - (0 if documents.alive[documents.last_number] else 1)
-    for field, terms in [(TEXTS, index.terms), *index.tags.items()]:
+    for field, terms in list(index.all_terms.items()):
         yield from _term_records(field, terms)
     for kind, fields in ((b"present", index.numbers), (b"missing", index.missing)):
         for field, numbers in list(fields.items()):
@@ -141,7 +140,7 @@ class IndexReader:
 
     def _read_terms(self, parts: list[bytes]) -> None:
         field, names, ids, lists = parts
-        terms = self._index.terms if int(field) == TEXTS else self._index.tags.get(int(field))
+        terms = self._index.all_terms.get(int(field))
         numbers: list[int] = array("I", ids).tolist()
         if terms is None or max(numbers, default=0) >= self._id_limit:
             raise ValueError("a term has no field, or too high an ID")

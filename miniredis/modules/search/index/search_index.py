@@ -8,14 +8,9 @@ from typing import Any, Final
 from miniredis.datatypes.discarded import DISCARDED, LARGE
 from miniredis.datatypes.vectors.vector_bytes import Blob
 from miniredis.modules.search.analysis.document_terms import FIELD_PLACES, DocumentTerms
-from miniredis.modules.search.analysis.tokenizer import (
-    STOPWORDS,
-    Stemmer,
-    folded,
-    lower_case,
-    split_words,
-    stemmer_for,
-)
+from miniredis.modules.search.analysis.tokenizer import STOPWORDS, Stemmer, folded, lower_case, stemmer_for
+from miniredis.modules.search.analysis.word_parts import has_breaks
+from miniredis.modules.search.base.long_work import run_to_end
 from miniredis.modules.search.base.object_sizes import (
     CORNER_BYTES,
     DOCUMENT_BYTES,
@@ -36,7 +31,7 @@ from miniredis.modules.search.index.doc_table import DocTable, Document, Draft, 
 from miniredis.modules.search.index.field_values import AfterNull, CannotIndex, Value, prepare_values, tags_of
 from miniredis.modules.search.index.form_counts import FormCounts
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
-from miniredis.modules.search.index.lexicon import MAX_TEXT_BYTES, TEXTS, Text, discard, native
+from miniredis.modules.search.index.lexicon import MAX_TEXT_BYTES, PARTS, TEXTS, Text, discard, native
 from miniredis.modules.search.index.numeric import NumericIndex
 from miniredis.modules.search.index.postings import make_detail, stored_bytes
 from miniredis.modules.search.index.scope import SlotMarks
@@ -69,10 +64,13 @@ class SearchIndex:
         self.documents = DocTable()
         self._lexicon = native.new_lexicon()
         self.terms = Terms(self._lexicon, TEXTS)
+        self.parts = Terms(self._lexicon, PARTS)
         self.form_counts = FormCounts()
         self.tags: dict[int, Terms] = {}
         #: Those of SORTABLE fields.
         self._sorted_tags: list[Terms] = []
+        #: The terms, the parts and the tags, by their field in the lexicon.
+        self.all_terms: dict[int, Terms] = {TEXTS: self.terms, PARTS: self.parts}
         self.numbers: dict[int, NumericIndex] = {}
         self.vectors: dict[int, VectorField] = {}
         self.shapes: dict[int, Shapes] = {}
@@ -109,7 +107,7 @@ class SearchIndex:
         discard(self._lexicon)
         parts: list[Any] = list(self.documents.pages())
         count = self.documents.size()
-        for terms in [self.terms, *self.tags.values()]:
+        for terms in self.all_terms.values():
             parts += terms.vocabulary.blocks()
             count += terms.size()
         if count >= LARGE:
@@ -127,7 +125,7 @@ class SearchIndex:
             if field.index_missing and number not in self.missing:
                 self.missing[number] = NumericIndex()
             if field.kind is FieldType.TAG and number not in self.tags:
-                self.tags[number] = Terms(self._lexicon, number)
+                self.tags[number] = self.all_terms[number] = Terms(self._lexicon, number)
                 if field.is_sortable:
                     self._sorted_tags.append(self.tags[number])
             elif field.kind in (FieldType.NUMERIC, FieldType.GEO) and number not in self.numbers:
@@ -140,7 +138,7 @@ class SearchIndex:
     def roots(self) -> Iterator[object]:
         """For defragmentation.  A walk of the index does not enter the parts that are referred to here."""
         documents = self.documents
-        vocabularies = [terms.vocabulary for terms in [self.terms, *self.tags.values()]]
+        vocabularies = [terms.vocabulary for terms in self.all_terms.values()]
         yield from [self, self._lexicon, *self.vectors.values(), *vocabularies]
         yield from documents.roots()
 
@@ -291,7 +289,7 @@ class SearchIndex:
 
     def _drop_terms(self, emptied: list[tuple[int, bytes]]) -> None:
         for field, term in emptied:
-            (self.terms if field == TEXTS else self.tags[field]).drop_if_empty(term)
+            self.all_terms[field].drop_if_empty(term)
 
     def note_failure(self, problem: CannotIndex, key: bytes) -> None:
         self.count_failure(problem.reason, key)
@@ -333,7 +331,7 @@ class SearchIndex:
         add_texts = native.add_texts
         texts = None if add_texts is None or stemmer.segmenter is not None else _plain_texts(definition, values)
         if add_texts is None or texts is None:
-            self._add_any_text(draft, values, stemmer)
+            self._add_any_text(draft, values, stemmer, only_parts=False)
             return
         ids, count, draft.length, draft.max_frequency, detail_bytes = add_texts(
             self._lexicon,
@@ -348,9 +346,14 @@ class SearchIndex:
         )
         _count_postings(draft, ids, count)
         draft.size += detail_bytes
+        for text in texts:
+            if has_breaks(text[0]):
+                self._add_any_text(draft, values, stemmer, only_parts=True)
+                break
 
-    def _add_any_text(self, draft: Draft, values: list[Value], stemmer: Stemmer) -> None:
+    def _add_any_text(self, draft: Draft, values: list[Value], stemmer: Stemmer, only_parts: bool) -> None:
         terms = DocumentTerms(self.stopwords, self.definition, stemmer)
+        terms.only_parts = only_parts
         for field in self.definition.text_fields:
             value = values[field.number]
             if value is None or field.no_index:
@@ -359,12 +362,18 @@ class SearchIndex:
             for number, text in enumerate(texts):
                 if number:
                     terms.begin_next_text()
-                terms.add([b""] if not text and field.index_empty else split_words(text), field)
-        self.add_terms(draft, terms.once, terms.several)
-        draft.length = terms.length
+                run_to_end(terms.read(text, field))
+        if not only_parts:
+            self.add_terms(draft, terms.once, terms.several, are_parts=False)
+            draft.length = terms.length
+        if terms.parts is not None:
+            self.add_terms(draft, terms.parts.once, terms.parts.several, are_parts=True)
 
-    def add_terms(self, draft: Draft, once: dict[bytes, int], several: dict[bytes, list[int]]) -> None:
-        """Add terms with their first occurrences; `several` has all of those that occur more than once."""
+    def add_terms(self, draft: Draft, once: dict[bytes, int], several: dict[bytes, list[int]], are_parts: bool) -> None:
+        """Add terms with their first occurrences; `several` has all of those that occur more than once.
+
+        Parts count only for the memory, so that they change no score of other queries.
+        """
         fields = self.definition.text_fields
         gains = [field.gain(is_stem=False) for field in fields]
         stem_gains = [field.gain(is_stem=True) for field in fields]
@@ -383,9 +392,12 @@ class SearchIndex:
             detail = make_detail(frequency if counts else 1, mask, positions)
             details.append(detail)
             draft.size += stored_bytes(detail)
-            if frequency > draft.max_frequency:
+            if frequency > draft.max_frequency and not are_parts:
                 draft.max_frequency = frequency
-        _count_postings(draft, self.terms.add(draft.document.number, list(once), details), len(once))
+        terms = self.parts if are_parts else self.terms
+        _count_postings(draft, terms.add(draft.document.number, list(once), details), len(once))
+        if are_parts:
+            draft.records -= len(once)
 
     def add_tags(self, field: Field, found: list[bytes], draft: Draft) -> None:
         """Add different tags of a document."""

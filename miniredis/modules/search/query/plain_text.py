@@ -5,12 +5,12 @@ All words with one stem become one `Forms` node.  Its weight is the number of th
 
 from __future__ import annotations
 
-import re
 from typing import Final
 
 from miniredis.modules.search.analysis.function_words import FUNCTION_WORDS
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
-from miniredis.modules.search.analysis.tokenizer import STEM_MARK, SYNONYM_MARK, split_words, stemmer_for
+from miniredis.modules.search.analysis.tokenizer import STEM_MARK, SYNONYM_MARK, segmented_words, stemmer_for
+from miniredis.modules.search.analysis.word_parts import has_breaks, with_blanks
 from miniredis.modules.search.base.ast import Forms, PlainText
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps
@@ -24,11 +24,6 @@ WORDS_AT_ONCE: Final = 100
 FUNCTION_WORD_WEIGHT: Final = 0.1
 #: The value of `expander` with which words have no other forms.
 NO_KIND: Final = b"NONE"
-#: Line breaks, and the blanks, quotes, dashes and marks beyond ASCII.  They separate words for people, but not in
-#: documents.  So a text is searched both ways.
-_BREAKS: Final = "\n\r\v\f\xa0\xa1\xab\xbb\xbf\u060c\u061f\u0964\u2009\u2013\u2014\u2026\u202f\u3000"
-_QUOTES: Final = "\u2018\u2019\u201a\u201c\u201d\u201e"
-_break: Final = re.compile("|".join(_BREAKS + _QUOTES).encode())
 
 
 class PlainAnalysis:
@@ -73,17 +68,15 @@ class PlainAnalysis:
             yield
 
     def _words(self, text: bytes) -> list[bytes]:
-        words = self._split(text)
-        if _break.search(text) is None:
-            return words
-        parts = self._split(_break.sub(b" ", text))
-        known = set(parts)
-        return parts + [word for word in words if word not in known]
-
-    def _split(self, text: bytes) -> list[bytes]:
-        words = split_words(text)
         segmenter = self._stemmer.segmenter
-        return words if segmenter is None else [word for each in words for word in segmenter.words(each)]
+        if not has_breaks(text):
+            return segmented_words(text, segmenter)
+        parts = segmented_words(with_blanks(text), segmenter)
+        if segmenter is None:
+            return parts
+        # A line of Chinese may end within a word.
+        known = set(parts)
+        return parts + [word for word in segmented_words(text, segmenter) if word not in known]
 
     def _add_word(self, word: bytes) -> None:
         segmenter = self._stemmer.segmenter

@@ -261,3 +261,47 @@ def test_a_final_sigma_is_found_in_either_case(written: str) -> None:
             assert list(scores(client, word, query)) == ["0"], query
     for query in ("ΟΔΟΣ*", "*ΔΟΣ*", "@g:{ΟΔΟΣ*}"):
         assert sorted(scores(client, "", query)) == ["0", "1"], query
+
+
+@pytest.mark.parametrize(
+    ("language", "document", "texts"),
+    [
+        ("english", "Keeps tea hot\nDishwashers\r\nsafe", "hot dishwasher dishwashers safe"),
+        ("english", "Men\u2019s \u201cMerino\u201d wait\u2026 word\u2014dash 5\xa0kg", "men men's merino wait dash kg"),
+        ("english", "\ufefflamp sun\xadshine a\\\nx", "lamp lamp\uff1f \ufefflamp \u200elamp sunshine x"),
+        ("russian", "«Москва»", "москве"),
+        ("french", "¿Dónde l\u2019hôtel", "dónde hôtels"),
+        ("arabic", "كتاب، पानी।", "كتاب पानी"),
+        ("chinese", "«大學»\uff0chello\nworld 北\n京", "大学 world 北\n京"),
+    ],
+)
+def test_a_word_is_found_beside_a_line_break_or_any_punctuation(language: str, document: str, texts: str) -> None:
+    client = indexed(f"LANGUAGE {language} SCHEMA t TEXT", document, "other")
+    for text in texts.split(" "):
+        assert list(scores(client, text)) == ["0"], text
+        assert b"<b>" in client.call(*command("FT.SEARCH i", PLAIN, text, "HIGHLIGHT")), text
+
+
+@pytest.mark.parametrize("weight", [1, 5])
+def test_a_part_of_a_word_ranks_like_a_word(weight: int) -> None:
+    texts = ("runs x", "runs\n x", "y\nruns x", "«run» x", "runs run", "runs\nruns x", "run «running»")
+    found = scores(indexed(f"SCHEMA t TEXT WEIGHT {weight}", *texts), "run")
+    assert found["0"] == found["1"] == found["2"] == found["3"] < found["4"] == found["5"] == found["6"]
+
+
+def test_only_a_plain_text_sees_the_parts_of_words() -> None:
+    client = indexed("SCHEMA t TEXT", "tea hot\nPots «tea»", "hot")
+    for query in ("hot", "ho*", "*ot", "%hut%", "w'h?t'", "pot | hot"):
+        assert ("0" in scores(client, "", query)) == (query == "ho*"), query
+    info = ask(client, "FT.INFO i")
+    assert [info[info.index(name) + 1] for name in ("num_terms", "num_records")] == [5, 5]
+    assert ask(client, "FT.SPELLCHECK i pods") == [["TERM", "pods", []]]
+    assert ask(client, "FT.SEARCH i tea HIGHLIGHT")[2] == ["t", "<b>tea</b> hot\nPots «tea»"]
+    reply = parsed(client.call(*command("FT.SEARCH i", PLAIN, "pot tea", "HIGHLIGHT")))
+    assert reply[2] == ["t", "<b>tea</b> hot\n<b>Pots</b> «<b>tea</b>»"]
+
+
+def test_a_stem_is_highlighted_in_the_language_of_its_document() -> None:
+    client = indexed("LANGUAGE_FIELD l SCHEMA t TEXT")
+    ask(client, "HSET 0 t 'les chevaux' l french")
+    assert b"<b>chevaux</b>" in client.call(*command("FT.SEARCH i", PLAIN, "cheval", "HIGHLIGHT"))

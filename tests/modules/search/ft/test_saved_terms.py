@@ -251,11 +251,11 @@ def test_the_file_of_another_definition_changes_no_reply(tmp_path: Path, options
 
 def test_another_way_of_indexing_needs_another_version(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     database = Database(tmp_path)
-    text = "The RUNNING dog's a\\-b, x_y 3.5 ÄÖ e@mail\tend".encode()
+    text = "The RUNNING dog's a\\-b, x_y 3.5 ÄÖ e@mail\tend «a»\nlines".encode()
     database.client.call(b"HSET", b"d0", b"t", text, b"u", text, b"g", text)
     index = database.server.engine.parts.find(Catalog).entries[b"i"].current_index
-    postings = repr([postings_of(terms) for terms in (index.terms, *index.tags.values())])
-    assert (term_file.INDEXING_VERSION, sha256(postings.encode()).hexdigest()[:8]) == ("0.8.0", "5807825e")
+    postings = repr([postings_of(terms) for terms in index.all_terms.values()])
+    assert (term_file.INDEXING_VERSION, sha256(postings.encode()).hexdigest()[:8]) == ("0.8.0", "482e2137")
     database.stop()
     monkeypatch.setattr(term_file, "INDEXING_VERSION", "99.0.0")
     assert database.start() == COUNT

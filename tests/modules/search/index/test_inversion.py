@@ -14,7 +14,7 @@ from native_build import build_native
 
 PIECES = [
     *(b"running", b"run", b"Trees", b"the", b"THE", b"+run", b"\\+run", b"a_b", "Häuser".encode(), "İSTANBUL".encode()),
-    *(b" ", b" ", b" ", b", ", b"\\", b"\\\\", b"\n", b"\xe9", b"\0", b"x " * 70),
+    *(b" ", b" ", b" ", b", ", b"\\", b"\\\\", b"\n", b"\xe9", b"\0", b"x " * 70, "\u2019".encode(), "\xad".encode()),
 ]
 MANY_FIELDS = b" ".join([b"f%d TEXT" % number for number in range(124)])
 SCHEMAS = [

@@ -37,6 +37,8 @@ PIECES = [
     ".",
     '"',
     "\t",
+    "\n",
+    "«",
 ]
 
 
@@ -48,6 +50,14 @@ def _short_parts(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def any_text(random: Random) -> bytes:
     return "".join(random.choices(PIECES, k=random.randrange(400))).encode()
+
+
+def test_the_lines_of_a_text_without_blanks_are_read_in_steps() -> None:
+    index = SearchIndex(parse_definition(b"i", b"SCHEMA t TEXT".split()))
+    assert len(list(put_in_steps(index, b"d", [b"some\nwords\n" * 4000], 1.0, b"english", None))) > 10
+    assert index.parts.vocabulary.terms() == [b"+word", b"some", b"words"]
+    index.remove(b"d")
+    assert index.parts.size() == 0
 
 
 @pytest.mark.medium_after_first

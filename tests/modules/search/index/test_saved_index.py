@@ -37,7 +37,7 @@ def lexicon(request, native, monkeypatch) -> Iterator[None]:
 
 def values_of(seed: int) -> list:
     return [
-        b"all w%d all x y r%d" % (seed % 7, seed // 9),
+        b"all w%d all x%by r%d" % (seed % 7, b" " if seed % 50 else b"\n", seed // 9),
         b"k%d" % (seed % 3) if seed % 5 else None,
         b"%d" % (seed % 999),
     ]
@@ -60,7 +60,7 @@ def by_key(index: SearchIndex) -> list[object]:
     """What the index has for its present documents, whatever their numbers."""
     documents = index.documents
     found: list[object] = [index.memory() - documents.page_bytes(), documents.total_length, index.records]
-    for terms in (index.terms, index.tags[1]):
+    for terms in index.all_terms.values():
         for term in terms.vocabulary.terms():
             reader, number, postings = PostingReader(terms.get(term)), 0, []
             while (number := reader.seek(number + 1)) > 0:

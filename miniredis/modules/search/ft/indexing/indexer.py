@@ -541,7 +541,7 @@ class Indexer:
             index.remove(key)
             return None
         score = _score_of(definition, source)
-        language = _language(definition, source)
+        language = language_of(definition, source)
         payload = _payload(definition, source)
         try:
             values = source.values(definition)
@@ -621,7 +621,7 @@ class Indexer:
             return False
         score = _score_of(definition, source)
         if document.digest != _digest(
-            definition, values, score, _language(definition, source), _payload(definition, source)
+            definition, values, score, language_of(definition, source), _payload(definition, source)
         ):
             return False
         entry.deadlines.note(database, key)
@@ -799,7 +799,7 @@ def _spell(value: object, parts: list[bytes | memoryview]) -> None:
         parts.append(_NUMBER.pack(b",", value))
 
 
-def _language(definition: Definition, source: Source) -> bytes:
+def language_of(definition: Definition, source: Source) -> bytes:
     if not definition.language_field:
         return definition.language
     named = (source.text(definition.language_field) or b"").lower()
