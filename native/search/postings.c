@@ -390,8 +390,9 @@ add_texts(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     PyMem_Free(inversion.texts);
     if (ids == NULL)
         return NULL;
-    return Py_BuildValue("(NIKKK)", ids, inversion.term_count, (unsigned long long)inversion.length,
-                         (unsigned long long)inversion.max_frequency, (unsigned long long)inversion.detail_bytes);
+    return Py_BuildValue("(NIKKKN)", ids, inversion.term_count, (unsigned long long)inversion.length,
+                         (unsigned long long)inversion.max_frequency, (unsigned long long)inversion.detail_bytes,
+                         PyBool_FromLong(inversion.may_have_breaks));
 }
 
 static PyMethodDef methods[] = {

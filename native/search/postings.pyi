@@ -18,7 +18,7 @@ def add_texts(
     counts: bool,
     on_new: Callable[[bytes], None],
     /,
-) -> tuple[bytes, int, int, int, int]: ...
+) -> tuple[bytes, int, int, int, int, bool]: ...
 def new_matcher(
     plan: Plan,
     formula: int,

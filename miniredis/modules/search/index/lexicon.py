@@ -192,8 +192,9 @@ class NativeIndex:
     def __init__(self) -> None:
         self.new_lexicon: Callable[[], Lexicon] = from_native("postings", "new_lexicon", new_lexicon_in_python)
         #: Does the work of `DocumentTerms` and `SearchIndex.add_terms` for texts without synonyms, sounds or Chinese.
-        #: Returns the IDs, the number of terms, the length, the highest frequency, and the sum of `stored_bytes`.
-        self.add_texts: Callable[..., tuple[bytes, int, int, int, int]] | None = from_native(
+        #: Returns the IDs, the number of terms, the length, the highest frequency, the sum of `stored_bytes`, and
+        #: whether a text may have broken words, whose parts it does not add.
+        self.add_texts: Callable[..., tuple[bytes, int, int, int, int, bool]] | None = from_native(
             "postings", "add_texts", None
         )
 

@@ -333,7 +333,7 @@ class SearchIndex:
         if add_texts is None or texts is None:
             self._add_any_text(draft, values, stemmer, only_parts=False)
             return
-        ids, count, draft.length, draft.max_frequency, detail_bytes = add_texts(
+        ids, count, draft.length, draft.max_frequency, detail_bytes, may_have_breaks = add_texts(
             self._lexicon,
             draft.document.number,
             texts,
@@ -346,10 +346,8 @@ class SearchIndex:
         )
         _count_postings(draft, ids, count)
         draft.size += detail_bytes
-        for text in texts:
-            if has_breaks(text[0]):
-                self._add_any_text(draft, values, stemmer, only_parts=True)
-                break
+        if may_have_breaks and any(has_breaks(text[0]) for text in texts):
+            self._add_any_text(draft, values, stemmer, only_parts=True)
 
     def _add_any_text(self, draft: Draft, values: list[Value], stemmer: Stemmer, only_parts: bool) -> None:
         terms = DocumentTerms(self.stopwords, self.definition, stemmer)

@@ -7,6 +7,7 @@ from types import ModuleType
 
 import pytest
 
+from miniredis.modules.search.analysis.word_parts import has_breaks
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.search_index import SearchIndex
 from modules.inverted_index import content, index_in
@@ -57,6 +58,16 @@ def test_c_and_python_build_the_same_index(native: ModuleType, schema: bytes) ->
         in_c = contents(schema)
     with index_in(None):
         assert contents(schema) == in_c
+
+
+def test_c_notices_every_break(native: ModuleType) -> None:
+    def is_noticed(text: bytes) -> bool:
+        texts = [(text, 0, 1, 1, False, 0)]
+        return native.add_texts(native.new_lexicon(), 1, texts, frozenset(), 0, bytes, 4, True, len)[-1]
+
+    characters = [chr(code).encode(errors="ignore") for code in range(1 << 16)]
+    assert [each for each in characters if has_breaks(each) and not is_noticed(each)] == []
+    assert not is_noticed("Plain words,\tслова".encode())
 
 
 def test_wrong_texts_and_stems_are_refused(native: ModuleType) -> None:
