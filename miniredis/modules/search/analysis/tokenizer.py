@@ -6,6 +6,7 @@ removed, so a line break does not separate words.  Letters become lower case.
 
 from __future__ import annotations
 
+import re
 from importlib import import_module
 from typing import Any, Final
 
@@ -46,13 +47,19 @@ MAX_STEMS: Final = 100_000
 MAX_QUERY_STEMS: Final = 2000
 #: Query words of more bytes are not cached, so that long ones cannot fill the memory.
 MAX_CACHED_WORD: Final = 40
+#: A capital sigma at the end of a word, whose lower case is another letter there.  `str.lower` knows that only when it
+#: is interpreted, and takes a full stop for a part of the word.
+_last_sigma: Final = re.compile(r"\u03a3(?<=[\w\u0300-\u036f]\u03a3)(?![^\W\d_])")
 
 
 def lower_case(text: bytes) -> bytes:
     """Convert to lower case; beyond ASCII if the text is UTF-8."""
     if text.isascii():
         return text.lower()
-    return text.decode("utf-8", "surrogateescape").lower().encode("utf-8", "surrogateescape")
+    letters = text.decode("utf-8", "surrogateescape")
+    if "\u03a3" in letters:
+        letters = _last_sigma.sub("\u03c2", letters).replace("\u03a3", "\u03c3")
+    return letters.lower().encode("utf-8", "surrogateescape")
 
 
 def folded(text: bytes) -> bytes:
@@ -69,6 +76,12 @@ def split_words(text: bytes) -> list[bytes]:
     if b"\\" in text:
         return _split_escaped(text)
     return text.translate(_FOLDING, CONTROL).split()
+
+
+def segmented_words(text: bytes, segmenter: Segmenter | None) -> list[bytes]:
+    """`split_words`, and then the segmenter of the language if it has one."""
+    words = split_words(text)
+    return words if segmenter is None else [word for each in words for word in segmenter.words(each)]
 
 
 def _split_escaped(text: bytes) -> list[bytes]:
