@@ -173,7 +173,7 @@ def large_hashes(begin, count):
 
 @pytest.mark.medium
 @pytest.mark.parametrize("in_transaction", [False, True])
-def test_large_values_in_use_stay_and_are_named(begin, in_transaction):
+def test_large_values_in_use_stay_and_are_counted(begin, in_transaction):
     client = (server := large_hashes(begin, 3)).client()
     assert not in_transaction or client.run("MULTI") == OK
     for number in range(45):
@@ -182,7 +182,7 @@ def test_large_values_in_use_stay_and_are_named(begin, in_transaction):
     client.run("EXEC")
     server.poll()
     assert figure(server, "cold_hits") <= 6 and figure(server, "disk_written_bytes") < 20_000
-    assert figure(server, "hot_excess_bytes") > 2 * MB and server.said("stay in memory: 'h0', 'h1', 'h2'")
+    assert figure(server, "hot_excess_bytes") > 2 * MB and server.said("stay in memory: 3 of them")
     for _ in range(3):
         server.poll(600)
     assert figure(server, "hot_excess_bytes") == 0 and figure(server, "hot_bytes") < MB
