@@ -54,6 +54,8 @@ class Machine:
         self.step_s = self.disk.chance.choice([2e-6, 2e-5, 1e-4, 3e-4])
         #: By how much its clock is wrong, and until when it has last been.
         self.clock_error_s, self.clock_set_s = 0.0, -1.0
+        #: The seconds by which the monotonic clock is ahead, since a rehearsal has skipped them.
+        self.skipped_s = 0.0
         self.boots = 0
         #: When the operator has last begun a backup on it.
         self.backed_up_s = 0.0

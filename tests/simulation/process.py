@@ -110,7 +110,7 @@ class Process:
         """Work is charged for each look at the clock, so every loop that has a deadline reaches it."""
         if not self.world.is_observing:
             self.spent_s += self.machine.step_s
-        return int((UPTIME_S + max(self.world.now, self.busy_until) + self.spent_s) * 1e9)
+        return int((UPTIME_S + self.machine.skipped_s + max(self.world.now, self.busy_until) + self.spent_s) * 1e9)
 
     def in_thread(self, work) -> None:
         before, self.is_in_thread = self.is_in_thread, True

@@ -89,8 +89,9 @@ async def start_from_snapshot(spare, **settings) -> None:
 
 
 async def rest(spare, skipped_s: float = 0) -> None:
-    """Wait for a periodic check that finds nothing to do.  The clock jumps by `skipped_s` before."""
+    """Wait for a periodic check that finds nothing to do.  Both clocks jump by `skipped_s` before."""
     spare.machine.clock_error_s += skipped_s
+    spare.machine.skipped_s += skipped_s
     written = -1
     while written != spare.disk.written and not spare.world.failure:
         written = spare.disk.written
