@@ -391,7 +391,7 @@ class TableBacking(SegmentSet):
         """The memory of the heavy changed values that is no growth on disk, by the ratio of their last records."""
         total = 0
         for key in list(self._heavy) if self._heavy else []:
-            address = cast(bytes, self.changed.peek(key))
+            address = cast("bytes | None", self.changed.peek(key))
             if not address or key in self.paged.by_key:
                 del self._heavy[key]
             else:
