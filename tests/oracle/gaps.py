@@ -76,6 +76,7 @@ OWN_FIELDS: Final = (
     "forkless_snapshots_in_progress",
     "forkless_delayed_commands",
     "forkless_longest_slice_usec",
+    "replica_has_data",
     "problems",
 )
 
