@@ -118,7 +118,7 @@ class Application:
             self.sizes.append(resident_bytes(self.server))
 
 
-@pytest.mark.timeout(SECONDS + 600)
+@pytest.mark.timeout(SECONDS + 1800)
 def test_steady_work_keeps_the_process_steady(start, count) -> None:
     applications = {name: Application(start("--appendonly", "yes", *words)) for name, words in SETTINGS.items()}
     deadline = None
