@@ -314,7 +314,8 @@ def drop_retired_passwords(engine: Engine) -> None:
         return
     try:
         text = acl.read_file()
-        if (kept := acl.without_retired_passwords(text)) != text:
+        kept = acl.without_retired_passwords(text)
+        if kept != text:
             acl.write_file(kept)
     except (OSError, AclError) as problem:
         engine.problems.enter(NOT_SAVED, "", f"A retired password could not be taken out of the aclfile: {problem}")

@@ -73,7 +73,8 @@ class ConfigFile:
             return
         try:
             text = read_file(self.path)
-            if (kept := acl.without_retired_passwords(text)) != text:
+            kept = acl.without_retired_passwords(text)
+            if kept != text:
                 self._disk.save_state(self.path, kept, is_shared=True, claim=self._claim)
         except (OSError, ConfigError) as problem:
             cause = f"A retired password could not be taken out of {self.path}: {problem}"
