@@ -76,9 +76,10 @@ OWN_FIELDS: Final = (
     "forkless_snapshots_in_progress",
     "forkless_delayed_commands",
     "forkless_longest_slice_usec",
-    "replica_has_data",
     "problems",
 )
+#: Own fields that only a replica has.
+OWN_REPLICA_FIELDS: Final = ("replica_has_data",)
 
 #: Fields of INFO that came with Redis 8.
 REDIS_8_FIELDS: Final = (
