@@ -23,7 +23,7 @@ CALM_MS: Final = 10_000
 #: The pause after a trial that has failed.
 RETRY_MS: Final = 2000
 ANSWER_MS: Final = 3000
-#: So many trials begin in one check, so that the nodes of a large cluster do not flood each other.
+#: The most trial logins that one check begins, so that the nodes of a large cluster do not flood each other.
 MAX_AT_ONCE: Final = 2
 LONGEST_REPLIES: Final = 16_384
 

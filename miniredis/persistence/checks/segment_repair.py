@@ -26,7 +26,7 @@ _CHECKSUM: Final = re.compile(rb"\*2\r\n\$4\r\nPING\r\n\$\d\d\r\n#CRC64:[0-9a-f]
 _PAGE: Final = b"*4\r\n$4\r\nHSET\r\n$%d\r\n%b\r\n" % (len(PAGES_KEY), PAGES_KEY)
 _SWAP: Final = b"*3\r\n$6\r\nSWAPDB\r\n"
 
-#: So many first bytes of a segment tell its database, and whether it has pages.
+#: The bytes at the start of a segment that tell its database, and whether it has pages.
 SEGMENT_HEAD_BYTES: Final = 256
 #: Takes the place of each lost element of a list, because the commands in the log count positions.
 LOST_ELEMENT: Final = b"miniredis:lost"
