@@ -107,9 +107,9 @@ class PrimaryConnection(ConnectionUser):
         self.last_problem: str = ""
         #: Why the link does not work, as (cause, remedy); None once it does.
         self.failure: tuple[str, str] | None = None
-        #: The same for a snapshot that has not arrived.
+        #: Why a snapshot has not arrived, as (cause, remedy).
         self.sync_failure: tuple[str, str] | None = None
-        #: The same for data that this server cannot apply.
+        #: Why this server cannot apply the data of its primary, as (cause, remedy).
         self.stoppage: tuple[str, str] | None = None
         #: The number of links in a row that have ended by repl-timeout, and its value in seconds at the last one.
         self.timeouts: int = 0

@@ -1,4 +1,4 @@
-"""What is stored of the passwords of a user that has some in files.
+"""How a user is stored whose passwords come from files, wholly or in part.
 
 The path of a file stays in the user's line, whatever commands do.  A container's secret changes only at its next start,
 so a command may withdraw a password that the file still has.  The line then gets the rule `withdrawn=OLD,NEW,...` with
