@@ -28,7 +28,7 @@ CHECKOUT = "" if find_spec("miniredis") else os.path.dirname(os.path.dirname(os.
 if CHECKOUT:
     sys.path.insert(0, CHECKOUT)
 
-pytest_plugins = ["tiers", "bench_rows", "global_reactor", "times"]
+pytest_plugins = ["tiers", "bench_rows", "global_reactor", "times", "machines.plugin"]
 
 settings.register_profile(
     "default", deadline=None, print_blob=True, suppress_health_check=[HealthCheck.too_slow], derandomize=True
