@@ -17,7 +17,6 @@ from twisted.internet.protocol import Protocol
 from simulation import directives, installations
 from simulation.books import check_values, wrong_total
 from simulation.connection import OPERATOR, ClientHost
-from simulation.contents import places_of, states_of
 from simulation.invariants import broken_rule
 from simulation.machine import PORT, Machine
 from simulation.network import Connector
@@ -29,7 +28,6 @@ from simulation.world import Cause
 #: What a test waits for must happen within this time, unless it names another.
 PATIENCE_S = 5
 SLOTS = 16384
-BUSY = "aof_rewrite_in_progress", "aof_rewrite_scheduled", "rdb_bgsave_in_progress", "aof_checkpoint_in_progress"
 
 
 def _directives(settings: dict) -> dict:
@@ -218,7 +216,7 @@ class Server(Machine):
 
     async def settle(self) -> None:
         """Wait for the end of snapshots, rewrites and checkpoints."""
-        await self.site.until(lambda: "1" not in map(self.info("persistence").get, BUSY), 20)
+        await self.site.until(lambda: not self.is_saving(), 20)
 
     def problems(self) -> set[str]:
         return {each.kind.name for each in self.engine.problems.listed()}
@@ -232,7 +230,7 @@ class Server(Machine):
         with self.process.inspected():
             assert not (wrong := wrong_total(self)), wrong
             check_values(self)
-            return states_of(self.engine, places_of(self.engine))
+        return self.states()
 
     def node_id(self) -> str:
         return self.peek("CLUSTER MYID").split()[1].decode()

@@ -29,8 +29,6 @@ class Aim:
     #: Most of the operations and mishaps, and the number of other kinds beside them.
     acts: str = ""
     other_acts: int = 1
-    #: Whether each seed goes on in the list of operations where the last one has stopped, so that a few seeds have all.
-    shares_deck: bool = False
     #: The number of rounds, and the numbers of operations that each may have.
     rounds: int = 2
     operations: tuple = (1, 3, 5)
@@ -41,8 +39,6 @@ class Aim:
     slowness: float = 1
     #: The share of the audits that convert their copy of a log (conversions.py).
     conversions: float = 0.3
-    #: The modules of the folder `rehearsals` with which each seed ends.
-    rehearsals: str = ""
 
 
 SMALL_PAGES = "PAGED_BYTES=400|2000; MIN_UNSAVED_BYTES=4096; READ_BYTES=0; LONG_BYTES=0; PAGE_ROWS=2|4"
@@ -61,17 +57,6 @@ QUEUES = """RPUSH <queue> <many>; RPUSH <queue> <many>; LPUSH <queue> <many>; RP
     XDEL <stream> <id> <id>; XACK <stream> g <id> <id> <id>; XAUTOCLAIM <stream> g <consumer> 0 0 COUNT 3"""
 
 
-def _trials(rehearsals: str, constants: str) -> Aim:
-    """An aim without rounds of load: its rehearsals make their own data."""
-    without = f"{LIMITS} log save-points visits messages caching defects events mounts statistics"
-    return Aim("single", "tiny", without, "string", "hz=1", constants=constants, rounds=0, rehearsals=rehearsals)
-
-
-#: Pages have many blocks, and segments many records.
-SMALL_FILES = """PAGED_BYTES=4000; MIN_SEGMENT_BYTES=40000; MIN_WASTE_BYTES=4000; MIN_UNSAVED_BYTES=4096; MANY_KEYS=20
-    MIN_DATA_BYTES=2000; LARGE_BYTES=8192; READ_BYTES=0|200; BLOCK_RECORDS=16|256; SLICE_STEPS=2; STEP_ELEMENTS=32
-    PAGE_ROWS=16|40"""
-
 AIMS = {
     "anything": Aim("single replicas cluster sentinels single group cluster sync-cluster", rounds=3),
     "disks": Aim(
@@ -86,7 +71,6 @@ AIMS = {
         mishaps=0.9,
         slowness=3,
         conversions=0.8,
-        rehearsals="starts saves",
     ),
     "pages": Aim(
         "single single replicas",
@@ -101,7 +85,6 @@ AIMS = {
         acts="save restart back_up switch_log kill cut_power fail_reads",
         load_s=0.3,
         conversions=0.8,
-        rehearsals="pages costs",
     ),
     "patches": Aim(
         "single",
@@ -121,12 +104,22 @@ AIMS = {
         acts="change_replies change_replies save restart kill cut_power fail_reads",
         load_s=0.5,
         conversions=0.8,
-        rehearsals="costs",
     ),
-    "page-trials": _trials("queues", SMALL_FILES),
-    "segment-trials": _trials("segments cold_values", SMALL_FILES),
-    "index-trials": _trials(
-        "documents", f"{SLICED_SEARCHES}; MIN_GARBAGE=8; MIN_DOCUMENTS=4; MAX_INDEXING_BACKLOG=1; SLICE_NS=100000"
+    "boundaries": Aim(
+        "cluster replicas",
+        features="log hot-memory tiny",
+        without=f"{LIMITS} flushes visits renamed",
+        kinds="string",
+        settings="hot-memory=4000",
+        constants=SMALL_PAGES,
+        clients="Drill",
+        calls="PING",
+        acts="meet_expiries meet_expired_keys meet_cold_keys meet_moving_keys cut_streams kill",
+        other_acts=0,
+        rounds=4,
+        operations=(1,),
+        mishaps=0.2,
+        slowness=20,
     ),
     "clients": Aim(
         "single replicas",
@@ -137,7 +130,6 @@ AIMS = {
         acts="pause pause configure change_password kill_clients break_connections",
         mishaps=0.2,
         load_s=0.6,
-        rehearsals="clients leftovers",
     ),
     "eviction": Aim(
         "single single replicas",
@@ -172,7 +164,6 @@ AIMS = {
         other_acts=0,
         mishaps=0.3,
         load_s=0.6,
-        rehearsals="limits",
     ),
     "indexes": Aim(
         "single single replicas",
@@ -190,7 +181,6 @@ AIMS = {
             FT.SEARCH trees <query> LIMIT 0 999; {SEARCHES}""",
         acts="restart restart save create_anew create_anew kill fail_late_in_start set_clock stall_at_work",
         load_s=0.4,
-        rehearsals="indexes leftovers",
     ),
     "promotions": Aim(
         "replicas",
@@ -202,7 +192,7 @@ AIMS = {
         calls="HSET <doc> t <text> g <colour> n <small>",
         reads=SEARCHES,
         acts="""promote promote promote hand_over abort_failover reconnect stop_before_replica
-            break_connections stall_at_work""",
+            break_connections cut_streams stall_at_work""",
         mishaps=0.3,
     ),
     "cold-replicas": Aim(
@@ -217,7 +207,7 @@ AIMS = {
             MULTI & SET {a}string:0 <serial> & SORT <list> BY nosort GET {a}tenant:* STORE {a}list:9 & EXEC
             SET <tenant> <job>; RPUSH <list> <small> & LTRIM <list> 0 3""",
         reads="MGET {a}string:0 {a}string:1",
-        acts="promote save replace_replica fail_reads_of_replica",
+        acts="promote save replace_replica fail_reads_of_replica cut_streams",
         mishaps=0.9,
     ),
     "deposed": Aim(
@@ -230,31 +220,6 @@ AIMS = {
         operations=(3, 4),
         mishaps=0.3,
         slowness=2,
-    ),
-    "annex": Aim(
-        "single",
-        without=f"{LIMITS} log save-points visits messages caching defects",
-        kinds="string",
-        settings="hz=5",
-        clients="Drill",
-        calls="PING",
-        acts="""copy_as_tools search_backlog outlive_backlog fall_behind fall_silent stall_snapshot
-            share_snapshot fail_snapshot serve_old_replica restart_chain promote_in_chain follow_late_replica
-            refuse_handshake follow_old_primary burst_stream break_stream trust_primary send_bad_snapshot
-            promote_emptied_replica lack_room_for_snapshot send_failing_command write_on_replica mistype_in_pair
-            wait_for_offsets hand_over_in_turn fail_to_hand_over stop_before_acknowledgement lose_member
-            change_members lose_confirmations raise_number switch_group restart_members crash_members
-            spoil_state_file copy_members meet_strangers attach_newcomer spoil_trials promote_late_member
-            promote_beside_foreigner force_takeover break_pair return_with_less fail_state_file compete
-            hand_over_in_group fence_by_hand hear_nonsense
-            interrupt_takeover give_up_group promote_foreigner load_slowly draw_rosters
-            sweep_snapshot follow_first_release apply_to_group lead_member question_impostor idle_in_group""",
-        other_acts=0,
-        rounds=1,
-        operations=(20,),
-        shares_deck=True,
-        mishaps=0,
-        slowness=60,
     ),
     "moves": Aim(
         "cluster cluster sync-cluster",
@@ -269,28 +234,6 @@ AIMS = {
             break_connections kill fail_over_late""",
         operations=(5, 7),
         mishaps=0.3,
-    ),
-    "slot-trials": Aim(
-        "cluster cluster cluster sync-cluster",
-        without=f"{LIMITS} flushes defects visits messages caching statistics",
-        kinds="string",
-        settings="hz=10; rdbcompression=no; aof-history-seconds=0; hot-memory=8000|40000",
-        constants=SMALL_PAGES,
-        # Those that fit only some installations are named more often.
-        acts="""move_cargo move_large_values move_in_steps pause_writes slow_writers end_move_early spoil_move
-            doubt_offer doubt_taking decide_offer time_out_move log_in retry_import cancel_import refuse_import
-            move_to_valkey move_to_redis move_to_old_release fail_foreign_move lose_foreign_handover time_out_valkey
-            migrate_keys fail_migrate hold_keys migrate_queues depose_sender refuse_orders usurp_slot remove_slot
-            restore_source restore_target delay_commits """
-        + "depose_source depose_target depose_empty_shard promote_late_source promote_late_target " * 2
-        + "restore_as_replica delay_commits lose_commits crash_in_handover give_last_slot " * 2,
-        other_acts=0,
-        rounds=1,
-        operations=(10,),
-        shares_deck=True,
-        mishaps=0,
-        slowness=60,
-        conversions=0,
     ),
     "shards": Aim(
         "cluster",

@@ -10,7 +10,6 @@ from simulation.books import check_values, leftover, wrong_total
 from simulation.contents import NEVER, places_of, states_of
 from simulation.ledger import Loss
 from simulation.mirror import stored_in
-from simulation.spare import spare_machine
 from simulation.weights import miscount
 from simulation.wire import Error
 
@@ -109,7 +108,7 @@ def _compare_data(site) -> dict:
 
 
 async def _compare_log(site, machine) -> None:
-    spare = spare_machine(site)
+    spare = site.new_spare()
     shutil.copytree(machine.disk.folder, spare.disk.folder, dirs_exist_ok=True)
     with machine.process.inspected():
         stored = {area: stored_in(machine, area) for area in site.areas}

@@ -9,7 +9,6 @@ from miniredis.persistence.checkpoints.checkpoints import HOLD_OVERRIDDEN
 from simulation.conversions import Conversion
 from simulation.mirror import stored_in
 from simulation.process import End
-from simulation.spare import spare_machine
 from simulation.wire import Error, fields_of
 from simulation.world import OUTAGES, Cause
 
@@ -32,7 +31,7 @@ async def back_up(site, chance) -> None:
     machine, world = site.primary_of(chance.choice(site.areas)), site.world
     if not machine.is_primary:
         return
-    spare, witness, number = spare_machine(site), machine.witness, site.ledger.number
+    spare, witness, number = site.new_spare(), machine.witness, site.ledger.number
     way = chance.choice([_snapshot, _sealed, *[_log_files] * (site.settings["appendonly"] == "yes")])
     world.tell("operator", f"copies {machine} to {spare}:{way.__name__.replace('_', ' ')}")
     if way is _log_files:

@@ -94,10 +94,14 @@ class Calls:
             return self.fill(f"PEXPIRE <{self._kind}> <10|100|1000>")
         if luck < (0.75 if self._kind == "doc" else 0.4):
             return self.fill(chance.choice(templates.calls_in(templates.FREQUENT[self._kind])))
-        call = chance.choice(repertoire("generic" if luck > 0.9 else self._kind))
-        words = self.fill(call) if isinstance(call, str) else call[0] + self._sequence(call[1])
+        words = self.words(self._kind, chance.choice(repertoire("generic" if luck > 0.9 else self._kind)))
         is_refused = {b"RESTORE": "renamed" in self.plan.features, b"MOVE": self.plan.databases == 1}.get(words[0])
         return self.draw() if is_refused else words
+
+    def words(self, kind: str, call) -> list[bytes]:
+        """For a call of `repertoire`, on keys of this kind."""
+        self._kind = kind
+        return self.fill(call) if isinstance(call, str) else call[0] + self._sequence(call[1])
 
     def fill(self, template: str) -> list[bytes]:
         words = []

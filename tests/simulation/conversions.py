@@ -5,20 +5,26 @@ a step is unsafe under load.
 """
 
 import os
-from pathlib import Path
 
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.keyspace.segments.key_list import offset_at, size_at
 from miniredis.keyspace.segments.segment import LOCATION, slot_of
+from simulation.books import check_values, wrong_total
 from simulation.contents import ABSENT, agree, state_at
-from simulation.spare import Spare
+from simulation.process import End
 from simulation.wire import Error
+from simulation.world import Cause
+
+#: A key that is written between the steps, so that a start from the files of an earlier step shows.
+MARKER = b"{a}marker"
 
 
-class Conversion(Spare):
+class Conversion:
     def __init__(self, machine) -> None:
-        super().__init__(machine, "A conversion")
-        self.remember()
+        self.machine, self.site, self.world, self.chance = machine, machine.site, machine.world, machine.disk.chance
+        #: The data that `compare` demands.
+        self.states = machine.states()
+        self.site.strike(Cause.STORAGE, machine)
 
     async def run(self) -> None:
         steps = [self.reload, self.move_folder]
@@ -26,14 +32,39 @@ class Conversion(Spare):
             steps += [self.reload_log, self.do_without_log, self.change_format, self.leave_segments]
         else:
             steps += [self.begin_log]
-        step = self.chance.choice(steps + [self.damage] * 5 * bool(self.store().segments))
-        self.world.tell("operator", f"{step.__name__.replace('_', ' ')} on {self}")
+        step = self.chance.choice(steps + [self.damage] * 5 * bool(self.machine.store().segments))
+        self.world.tell("operator", f"{step.__name__.replace('_', ' ')} on {self.machine}")
         self.world.counts[f"did {step.__name__}"] += 1
         await step()
 
     async def _order(self, *commands: str) -> None:
         for command in commands:
             await self.site.insist(self.machine, *command.split())
+
+    async def mark(self) -> None:
+        await self._order("REPLICAOF NO ONE", f"APPEND {MARKER.decode()} x")
+        self.states[0, MARKER] = self.machine.states()[0, MARKER]
+
+    async def settle(self) -> None:
+        await self.site.demand(lambda: f"{self.machine} stays busy" * self.machine.is_saving(), 20)
+
+    async def restart(self, **settings: str) -> None:
+        spare = self.machine
+        await self.settle()
+        await spare.call("SHUTDOWN")
+        await self.site.demand(lambda: f"{spare} does not stop" * (spare.process.ending is not End.STOP), 20)
+        spare.settings |= {name.replace("_", "-"): value for name, value in settings.items()}
+        spare.disk.sync_all()
+        spare.start()
+        await self.site.demand(lambda: f"{spare} does not start" * (not spare.is_ready), 20)
+        self.compare()
+
+    def compare(self) -> None:
+        spare = self.machine
+        self.site.ledger.require_equal(spare.states(), self.states, f"A conversion changes the data of {spare}")
+        with spare.process.inspected():
+            self.world.require(not (wrong := wrong_total(spare)), wrong)
+            check_values(spare)
 
     async def reload(self) -> None:
         await self.settle()
@@ -75,7 +106,7 @@ class Conversion(Spare):
     async def change_format(self) -> None:
         """The two formats store fields with an expiry differently, so a rewrite must encode cold values again."""
         await self._order("REPLICAOF NO ONE", "HSETEX own:hash EX 9999 FIELDS 1 f v", "BGREWRITEAOF")
-        self.remember()
+        self.states = self.machine.states()
         await self.restart()
         for name in self.chance.sample(["redis-8", "valkey-9"], 2):
             await self._order(f"CONFIG SET rdb-format {name}", "BGREWRITEAOF")
@@ -88,7 +119,7 @@ class Conversion(Spare):
 
     async def damage(self) -> None:
         """One byte of a record or a page on disk changes.  Its key gets an error, and never another value."""
-        spare, store = self.machine, self.store()
+        spare, store = self.machine, self.machine.store()
         await self.settle()
         await self.mark()
         tables = [database.table for database in spare.engine.keyspace.databases]
@@ -96,7 +127,7 @@ class Conversion(Spare):
         addresses = self.chance.choice([list(store.cache.addresses.values())] * 2 + [addresses]) or addresses
         for address in self.chance.sample(addresses, min(len(addresses), 4)):
             offset = offset_at(address, LOCATION) + self.chance.randrange(max(size_at(address, LOCATION), 1))
-            self.flip(Path(store.segments[slot_of(address)].file.path), offset)
+            spare.disk.flip(store.segments[slot_of(address)].file.path, offset)
         for place in [place for place in self.states if self._is_damaged(place)]:
             self.world.reach("a damaged value is refused")
             await self._replace(place)
@@ -108,7 +139,7 @@ class Conversion(Spare):
             except UnreadableValue:
                 return True
         is_same = agree(state, self.states.get(place, ABSENT), self.world.latest_ms)
-        self.world.require(is_same, f"{self} takes damaged bytes for the value of {place}")
+        self.world.require(is_same, f"{self.machine} takes damaged bytes for the value of {place}")
         return False
 
     async def _replace(self, place) -> None:
@@ -116,4 +147,4 @@ class Conversion(Spare):
         commands = [f"SELECT {place[0]}", ["DUMP", place[1]], ["DEL", place[1]], ["EXISTS", place[1]]]
         _, dump, deleted, left = await self.machine.call_all(commands, foreseen=(b"ERR",))
         is_refused = dump is None or (isinstance(dump, Error) and b"cannot be read" in dump)
-        self.world.require(is_refused and left == 0, f"{self} answers {dump!r:.80} and {deleted} for {place}")
+        self.world.require(is_refused and left == 0, f"{self.machine} answers {dump!r:.80} and {deleted} for {place}")

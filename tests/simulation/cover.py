@@ -70,24 +70,20 @@ class Cover:
         return self.site.ledger.allowed_losses[area] is Loss.ANY or area in self.site.ledger.missed_areas
 
     def _check_documents(self) -> None:
-        site, argv = self.site, self.request.argv
-        if self._has_new_index or site.has_new_index() or site.flushed_s >= self._began_s:
-            self.world.counts["queries of a new index"] += 1
-            return
-        if any(map(self._is_unknown, site.areas)):
-            self.world.counts["queries after a loss"] += 1
-            return
+        site, ledger, argv = self.site, self.site.ledger, self.request.argv
+        is_incomplete = self._has_new_index or site.has_new_index() or site.flushed_s >= self._began_s
         is_of_primaries = not site.had(OUTAGES, site.audited_s) and not self._is_of_replica
         first = self._first if is_of_primaries else self._replicated
-        lacking = {area for area in site.areas if self._may_lack(area)}
+        lacking = {area for area in site.areas if is_incomplete or self._is_unknown(area) or self._may_lack(area)}
         states = {
-            place[1]: site.ledger.states_since(place, first) + [ABSENT] * (site.area_of(place) in lacking)
-            for place in site.ledger.places()
-            if scan.is_covered(argv[1], place)
+            place[1]: (ledger.all_states[place] if self._is_unknown(area) else ledger.states_since(place, first))
+            + [ABSENT] * (area in lacking)
+            for place in ledger.all_states
+            if scan.is_covered(argv[1], place) and (area := site.area_of(place)) is not None
         }
         if objection := scan.objection(argv, self.request.reply, states, self.world.latest_ms):
             self._fail(*objection)
-        self.world.counts["checked queries of all shards"] += 1
+        self.world.counts["checked queries of all shards" + " that may lack keys" * bool(lacking)] += 1
         if argv[0] == b"FT.AGGREGATE":
             self.world.reach("an aggregation of all shards is compared")
         if site.is_moving:

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from miniredis.real_time import untouched
+from simulation.wire import cuts_in
 
 #: The functions of `os` before system.py has replaced them.
 posix = untouched("os")
@@ -75,6 +76,14 @@ class Disk:
         self.delay_s = 0.2
         yield
         self.delay_s = self.usual_delay_s
+
+    def flip(self, path, offset: int) -> None:
+        """Damage one bit of a file."""
+        self.failures += 1
+        with open(path, "r+b") as file:
+            byte = os.pread(file.fileno(), 1, offset)[0]
+            file.seek(offset)
+            file.write(bytes([byte ^ 1]))
 
     def is_mounted(self, file: int | str) -> bool:
         paths = Path(self.folder).glob("*.conf") if self.has_mounts else ()
@@ -164,5 +173,6 @@ class Disk:
                 with open(path, "wb") as file:
                     file.write(os.pread(self._held[inode], status.st_size, 0))
             synced = min(self._synced.get(inode, 0), status.st_size)
-            os.truncate(path, synced + int((status.st_size - synced) * self.chance.choice([0, 1, 0.37, 0.93])))
+            unsynced = os.pread(self._held[inode], status.st_size - synced, synced)
+            os.truncate(path, synced + self.chance.choice([0, len(unsynced), *cuts_in(unsynced, self.chance)]))
             os.utime(path, ns=(status.st_mtime_ns, status.st_mtime_ns))

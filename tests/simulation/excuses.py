@@ -7,9 +7,8 @@ No error is excused by the name of its command.  refusals.py has the proofs for 
 The checks of all files tolerate these outcomes:
 
 - An asynchronous shard may lose its last writes in a failover, and with them keys of a slot that has just arrived.
-  After a start from older files its data is only checked for being some earlier state.  Until the next audit, queries
-  on all shards are not compared then, since no single state is the right one.
-- A search is not compared while a new index reads the existing keys: as in Redis, it does not wait for them.
+  After a start from older files its data is only checked for being some earlier state, also in queries on all shards.
+- A search may lack documents while a new index reads the existing keys: as in Redis, it does not wait for them.
 - A command on a stream may stop at a page that cannot be read.  Logs and replicas must get the part that it has done.
 - A mishap counts until the installation is healthy again, since a recovery has no fixed length.  One on any shard
   explains `CLUSTERDOWN`, which is a state of the whole cluster.
@@ -297,10 +296,16 @@ def _room_was_short(case: Case) -> bool:
     return any(room.may_refuse(case.error, case.words, case.since_s, is_worker) for room in rooms)
 
 
+def lacked_disk(machine, since_s: float) -> bool:
+    """Whether its disk has failed since that time, or an earlier failure still made it refuse writes."""
+    was_refusing = any(each.gates & GATE_WRITES_REFUSED for each in machine.conditions.since(since_s))
+    return machine.had([Cause.DISK], since_s) and (was_refusing or machine.disk.refused_s >= since_s)
+
+
 @proves(b"|".join([b"^MISCONF", *DISK_TEXTS]))
 def _disk_has_failed(case: Case) -> bool:
     machines = case.site.machines if case.asks_shards() else [case.machine]
-    return any(each.had([Cause.DISK], case.since_s) and each.disk.refused_s >= case.site.audited_s for each in machines)
+    return any(lacked_disk(each, case.since_s) for each in machines)
 
 
 @proves(rb"appendonly is disabled")

@@ -10,6 +10,7 @@ from miniredis.keyspace.slots import LEAVING, OURS, SLOTS, key_slot
 from miniredis.persistence.checkpoints import checkpoints
 from simulation import directives, resharding, templates
 from simulation.contents import DEFINITIONS, state_at
+from simulation.disk import ROOMY_BYTES
 from simulation.excuses import is_of_disk
 from simulation.ledger import Ledger, Loss
 from simulation.machine import PORT, Machine
@@ -66,6 +67,8 @@ class Site:
         self.moved_slot, self.busy_tag = self._areas[b"{a}"], ""
         #: The source and the target of the last move.
         self.movers: list[Machine] = []
+        #: The machine that the operator has last taken for the owner of slots, and its node ID then.
+        self.last_source: tuple = ()
         #: Copies of the folders of all machines, or None.
         self.old_folders = None
         #: The machine that the last act has found in the middle of long work, if any.
@@ -81,6 +84,16 @@ class Site:
     def new_machine(self, is_sentinel: bool = False) -> Machine:
         self._machine_count += 1
         return Machine(self, self._machine_count, is_sentinel)
+
+    def new_spare(self) -> Machine:
+        """A machine outside of the installation, for a copy of somebody's files."""
+        spare = self.new_machine()
+        spare.settings = {"cluster-enabled": "no", "min-sync-replicas": "0", "maxmemory": "0", "maxdisk": "0"}
+        spare.settings |= {"aof-checkpoints": "yes"} if "maxdisk" in self.plan.features else {}
+        spare.settings |= {"min-replicas-to-write": "0", "stream-keyspace-events": ""}
+        spare.is_spare = True
+        spare.disk.usual_capacity = spare.disk.capacity = ROOMY_BYTES
+        return spare
 
     def area_of(self, place) -> int | None:
         if place == DEFINITIONS:

@@ -45,6 +45,8 @@ class Ledger:
         #: By place: its states since the last audit with their numbers, and the number of the acknowledged one.
         self._histories: dict = defaultdict(lambda: [(0, ABSENT)])
         self._acknowledged: dict = {}
+        #: By place: each state that it has had in the whole run.
+        self.all_states: dict = defaultdict(list)
 
     # -- moments
 

@@ -17,6 +17,7 @@ from miniredis.resp.encoder import encode_reply
 from simulation.books import wrong_total
 from simulation.conditions import Conditions
 from simulation.connection import OPERATOR, Connection
+from simulation.contents import places_of, states_of
 from simulation.disk import SMALL_BYTES, Disk
 from simulation.invariants import broken_rule
 from simulation.ledger import Loss
@@ -31,6 +32,7 @@ CALL_TIMEOUT_S = 20
 #: The figures of INFO that show how often a rare path was taken.
 COUNTED = """evicted_keys expired_keys expired_subkeys sync_full sync_partial_ok aof_rewrites rdb_saves aof_checkpoints
 aof_merges cold_hits cold_errors disk_delayed_reads disk_delayed_writes""".split()
+SAVING = "aof_rewrite_in_progress", "aof_rewrite_scheduled", "rdb_bgsave_in_progress", "aof_checkpoint_in_progress"
 #: The invariants of persistence are checked after one in so many turns, and the totals of books.py.
 CHECKED_TURNS, RECOUNTED_TURNS = 16, 128
 
@@ -54,7 +56,7 @@ class Machine:
         self.step_s = self.disk.chance.choice([2e-6, 2e-5, 1e-4, 3e-4])
         #: By how much its clock is wrong, and until when it has last been.
         self.clock_error_s, self.clock_set_s = 0.0, -1.0
-        #: The seconds by which the monotonic clock is ahead, since a rehearsal has skipped them.
+        #: The seconds by which the monotonic clock is ahead, since a test has skipped them.
         self.skipped_s = 0.0
         self.boots = 0
         #: When the operator has last begun a backup on it.
@@ -66,15 +68,14 @@ class Machine:
         self.is_behind = False
         #: The slots that have moved to its asynchronous shard since the last audit.
         self.arrived_areas: set[int] = set()
+        #: For each replication ID, the highest offset that any of its processes has reached as a replica.
+        self.copied: dict[bytes, int] = {}
         #: The operator keeps it stopped.
         self.is_held = False
         #: Directives that override those of the installation.
         self.settings: dict[str, str] = {}
         #: Whether it only tries a copy of another machine's files.
         self.is_spare = False
-        #: If set, these take the place of the lines of the plan in its configuration.
-        self.plan_lines: list[str] | None = None
-        self.inherits_settings = True
         self.refuses_forks = False
         #: The warnings in the log of its last process.
         self.warnings: list[str] = []
@@ -125,10 +126,10 @@ class Machine:
             if self.config_file.exists() and self.site.sentinels and not self.is_spare
             else ""
         )
-        settings = (self.site.settings if self.inherits_settings else {}) | self.settings
+        settings = self.site.settings | self.settings
         lines = [f"{name} {value or repr('')}" for name, value in settings.items()]
         self.write_configuration(
-            [*lines, *(self.plan_lines or self.site.plan.lines()), *re.findall("(?m)^replicaof .*", old)]
+            [*lines, *self.site.plan.lines(), *re.findall("(?m)^replicaof .*", old)]
         )
 
     def write_configuration(self, lines: list[str]) -> None:
@@ -176,6 +177,9 @@ class Machine:
 
     def after_turn(self) -> None:
         self.conditions.look()
+        if self.is_ready and not self.is_sentinel and self.engine.role.is_replica:
+            history = self.service.replication.replication.history.id
+            self.copied[history] = max(self.copied.get(history, 0), self.offset())
         for observe in self.on_turn:
             observe()
         if not self.is_ready or self.is_sentinel:
@@ -222,6 +226,17 @@ class Machine:
         with self.process.inspected():
             text = render_info(self.engine, [section.encode() for section in sections]).decode()
         return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
+
+    def states(self) -> dict:
+        """All its data (contents.py)."""
+        with self.process.inspected():
+            return states_of(self.engine, places_of(self.engine))
+
+    def store(self):
+        return self.service.persistence.persistence.checkpoints.store
+
+    def is_saving(self) -> bool:
+        return "1" in map(self.info("persistence").get, SAVING)
 
     def has_index(self, name: bytes) -> bool:
         catalog = self.engine.parts.find(Catalog)

@@ -3,15 +3,19 @@
 from collections import Counter
 
 from simulation import source
+from simulation.boundaries import STATES
 from simulation.directives import POLICIES
 
 PREFIX = "rare: "
 #: The simulation reports these with `World.reach`.
 OWN = [
     *[f"{policy} evicts a key" for policy in dict.fromkeys(POLICIES) if policy != "noeviction"],
+    *[f"each write meets a key that {state}" for state in STATES],
     "a blocked client is served",
     "a process ends within a turn",
     "a client reads from a deposed primary",
+    "a stream is cut",
+    "a stream ends within a transaction",
     "a range of slots moves",
     "a damaged value is refused",
     "a command fails by a defect",

@@ -4,6 +4,8 @@ While the server is the primary of an area, only commands, expiry and eviction m
 read from the server when it is needed, and must be a moment that the ledger knows.
 """
 
+from contextlib import contextmanager
+
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.keyspace.slots import COMING, LEAVING, OURS
 from simulation.contents import ABSENT, DEFINITIONS, agree, places_of, state_at, states_of
@@ -158,6 +160,26 @@ class Mirror:
                 self.plain.copy_from(self.engine, place)
                 self.copies += 1
 
+    @contextmanager
+    def without_expired_items(self, places: list):
+        """A write must treat an expired key or field as an absent one.
+
+        The plain engine has the server's code for that, so it deletes them by reads before it repeats the write.
+        """
+        now_ms, before = self.engine.keyspace.clock.now_ms, {}
+        for place in [each for each in places if self.site.area_of(each) in self.promises.trails]:
+            for end, expiry, content in sorted(self.state(place), key=lambda fact: fact[0]):
+                if end < now_ms:
+                    before[place] = None
+                    read = [b"EXISTS", place[1]] if end == expiry else [b"HEXISTS", place[1], content[1]]
+                    self.plain.ask(read, place[0])
+        yield
+        for place in before if self.machine.is_up else ():
+            stored, plain = state_at(self.engine, place), state_at(self.plain.engine, place)
+            if stored != plain and agree(stored, plain, now_ms):
+                self.plain.copy_from(self.engine, place)
+                self.copies += 1
+
     def follow_transfer(self, places: list) -> None:
         """Another node has sent these keys, or has got them."""
         places = [place for place in places if self.site.area_of(place) in self.promises.trails]
@@ -184,6 +206,7 @@ class Mirror:
                 self.states[area][place] = new
             else:
                 del self.states[area][place]
+            self.ledger.all_states[place].append(new)
             self.site.note_change(self.plain.engine, place)
             if old and new and not is_transfer:
                 self.room.check_value(place, old, new)

@@ -4,6 +4,7 @@ from contextlib import contextmanager
 
 from simulation.network import RESET
 from simulation.process import End
+from simulation.wire import cuts_in
 from simulation.world import STILL, Cause
 
 #: Whether a machine reads in slices, fetches values, writes a checkpoint or a new log, or has a child.
@@ -94,6 +95,30 @@ async def break_connections(site, chance) -> None:
         if machine.process in (transport.owner, transport.other.owner) and chance.random() < 0.5:
             transport.was_broken = transport.other.was_broken = True
             transport.close(RESET)
+
+
+async def cut_streams(site, chance) -> None:
+    """Streams to replicas and to the targets of moves end at chosen offsets.  All bytes before these arrive."""
+    site.strike(Cause.NETWORK, *site.machines)
+    hosts, ended, wanted = {each.host for each in site.machines}, set(), chance.choice([1, 2, 3, 3])
+
+    def tap(transport, data: bytes) -> bytes:
+        ends = transport.address, transport.other.address
+        if transport in ended:
+            return b""
+        if len(ended) > 2 or {each.host for each in ends} - hosts or b"{" not in data or data[:1] != b"*":
+            return data
+        if len(cuts := cuts_in(data, chance)) < wanted:
+            return data
+        ended.add(transport)
+        transport.was_broken = transport.other.was_broken = True
+        site.world.at(site.world.time(), transport.loseConnection)
+        site.world.reach("a stream ends within a transaction" if wanted == 3 else "a stream is cut")
+        return data[: cuts[wanted - 1]]
+
+    site.network.tap = tap
+    await site.keep_busy(0.4)
+    site.network.tap = None if site.network.tap is tap else site.network.tap
 
 
 async def stall(site, chance) -> None:
@@ -207,4 +232,4 @@ def mishaps_of(site) -> list:
     found += [fail_reads, fail_reads, fail_late_in_start] * bool(site.plan.features & {"checkpoints", "hot-memory"})
     found += [fail_reads_of_replica] * ("hot-memory" in site.plan.features and len(site.machines) > 1)
     found += [fail_over_late] * (bool(site.sentinels) + 2 * site.is_cluster) * site.survives_any_crash()
-    return found + [partition] * 3 * (len(site.machines) > 1)
+    return found + [partition, partition, partition, cut_streams, cut_streams] * (len(site.machines) > 1)

@@ -6,10 +6,11 @@ from functools import partial
 from miniredis.dispatch.gates import GATE_STREAM_WAITS
 from simulation import backups, directives
 from simulation.audit import unfinished_work
+from simulation.excuses import lacked_disk
 from simulation.machine import PORT
 from simulation.mishaps import cut_off, machine_at
 from simulation.process import End
-from simulation.refusals import FIRST_BASE, lacked_disk
+from simulation.refusals import FIRST_BASE
 from simulation.resharding import drain, reshard
 from simulation.restores import restore_all, restore_one
 from simulation.world import OUTAGES, Cause

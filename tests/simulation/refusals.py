@@ -5,8 +5,7 @@ Most say that the command does not fit the server's state.  `Request.reports` ha
 
 import re
 
-from miniredis.dispatch.gates import GATE_WRITES_REFUSED
-from simulation.excuses import Case, excuse_for, proves
+from simulation.excuses import Case, excuse_for, lacked_disk, proves
 from simulation.wire import Error
 from simulation.world import OUTAGES, Cause
 
@@ -57,13 +56,7 @@ def _server_shows_no_such_thing(case: Case) -> bool:
 
 @proves(rb"^ERR$|Can't execute an AOF|Unable to turn on AOF|config: it could not be|could not be kept on disk")
 def _file_could_not_be_written(case: Case) -> bool:
-    return case.on_machine(Cause.DISK) and case.machine.disk.refused_s >= case.site.audited_s
-
-
-def lacked_disk(machine, since_s: float) -> bool:
-    """Whether its disk has failed since that time, or an earlier failure still made it refuse writes."""
-    was_refusing = any(each.gates & GATE_WRITES_REFUSED for each in machine.conditions.since(since_s))
-    return machine.had([Cause.DISK], since_s) and (was_refusing or machine.disk.refused_s >= since_s)
+    return lacked_disk(case.machine, case.since_s)
 
 
 @proves(rb"Errors trying to SHUTDOWN")
@@ -101,8 +94,19 @@ def _group_was_not_whole(case: Case) -> bool:
 @proves(rb"slot has no owner|slots belong to different source")
 @proves(rb"not the owner of hash slot|already the owner|not served by this node|is served by this node|span multiple")
 def _nodes_disagreed_on_owner(case: Case) -> bool:
-    """The operator takes the owner from the nodes that serve the slot, but the bus spreads a new one later."""
-    return case.site.changed_owner_s >= case.since_s - case.site.node_timeout_s or case.anywhere(*OUTAGES)
+    """The operator has taken the source from the nodes that serve the slots.  This node must show another owner.
+
+    The bus spreads a new owner within the node timeout, unless a fault has struck one of the two shards.
+    """
+    site, (source, source_id) = case.site, case.site.last_source
+    numbers = [int(word) for word in case.request.argv[2:] if word.isdigit() and len(word) < 6]
+    pairs = zip(numbers[::2], numbers[1::2] or numbers, strict=True)
+    named = {slot for first, last in pairs for slot in range(first, last + 1)}
+    line = re.search(rb"(?m)^%b .* (?:dis)?connected(.*)" % source_id, case.request.reports)
+    ranges = re.findall(rb" (\d+)(?:-(\d+))?", line[1]) if line else []
+    shown = {slot for first, last in ranges for slot in range(int(first), int(last or first) + 1)}
+    is_struck = case.in_shard(*OUTAGES) or site.shard_had(source, OUTAGES, case.since_s)
+    return not named <= shown and (is_struck or site.changed_owner_s >= case.since_s - site.node_timeout_s)
 
 
 @proves(rb"primary has changed during")

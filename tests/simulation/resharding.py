@@ -7,7 +7,6 @@ from miniredis.keyspace.slots import COMING, LEAVING, OURS, SLOTS, key_slot
 from simulation.ledger import Loss
 from simulation.machine import PORT
 from simulation.room import PROOF_S
-from simulation.slot_trials.cargo import ask
 from simulation.wire import Error
 from simulation.world import OUTAGES, Cause
 
@@ -21,9 +20,12 @@ NEIGHBOURS = 140
 
 async def reshard(site, chance) -> None:
     """The same slot often moves again, alone or in a range, and clients crowd on it as the move begins."""
-    tags = {key_slot(tag.encode()): tag for tag in site.tags}
-    slot = site.moved_slot = chance.choice([*tags, key_slot(b"a"), *[site.moved_slot] * 4])
-    site.busy_tag = tags[slot]
+    slots = [key_slot(tag.encode()) for tag in site.tags]
+    await move_slot(site, chance, chance.choice([*slots, key_slot(b"a"), *[site.moved_slot] * 4]))
+
+
+async def move_slot(site, chance, slot: int) -> None:
+    site.moved_slot, site.busy_tag = slot, next(tag for tag in site.tags if key_slot(tag.encode()) == slot)
     site.world.at(site.world.now + 30 * site.network.delay_s + 0.01, setattr, site, "busy_tag", "")
     way, slots = chance.choice([_by_keys, _by_keys, _by_source, _by_source, _by_target]), {slot}
     if way is not _by_keys and chance.random() < 0.7:
@@ -56,7 +58,7 @@ async def _move(site, chance, source, slots: set[int], way) -> None:
         client.hurry()
     for machine in [] if site.is_synchronous else site.mates_of(target):
         machine.arrived_areas.update(areas)
-    site.movers = [source, target]
+    site.movers, site.last_source = [source, target], (source, site.id_of(source).encode())
     site.strike(Cause.RESHARD, source, target)
     for machine in site.mates_of(source) if is_drain else ():
         site.strike(Cause.FAILOVER, machine)
@@ -160,12 +162,12 @@ def _open_ends(site, slot: int) -> list:
 
 async def close_open_slots(site) -> None:
     """Finish the moves by keys that have stopped, as `redis-cli --cluster fix` does."""
-    await _flush_old_cargo(site)
     for slot in site.areas:
         owners, ends = site.owners_of(slot), _open_ends(site, slot)
         if len(owners) == 1 and ends and all(machine.is_ready for machine in site.machines):
             site.strike(Cause.RESHARD, *owners, *ends)
             site.world.tell("operator", f"closes the open slot {slot}")
+            site.last_source = owners[0], site.id_of(owners[0]).encode()
             if targets := [each for each in ends if each is not owners[0]]:
                 await _by_keys(site, [slot], owners[0], targets[0])
             else:
@@ -173,11 +175,3 @@ async def close_open_slots(site) -> None:
         for machine in site.primaries() if len(owners) == 1 and not ends else ():
             if b"[%d->-" % slot in machine.peek("CLUSTER NODES"):  # the source has missed the last step
                 await machine.call("CLUSTER", "SETSLOT", slot, "STABLE")
-
-
-async def _flush_old_cargo(site) -> None:
-    """Older files may bring back keys of a trial (slot_trials), which a node keeps if their slot has moved."""
-    for machine in site.primaries():
-        for slot in map(int, re.findall(rb"\[(\d+)-<-", machine.peek("CLUSTER NODES"))):
-            if slot not in site.areas:
-                await ask(machine, [f"CLUSTER FLUSHSLOT {slot}"])

@@ -7,7 +7,6 @@ from simulation.backups import loaded_by
 from simulation.contents import NEVER, places_of
 from simulation.ledger import Loss
 from simulation.process import End
-from simulation.spare import spare_machine
 from simulation.world import Cause
 
 #: The time after a start in which the nodes of a cluster settle who owns the restored keys.
@@ -46,7 +45,7 @@ async def restore_one(site, chance) -> None:
 
 async def _in_kept_copy(machine) -> set:
     """A replica saves the keys of a shard that it has left to a file, before a full sync replaces them."""
-    name, spare = machine.engine.config.string("dbfilename"), spare_machine(machine.site)
+    name, spare = machine.engine.config.string("dbfilename"), machine.site.new_spare()
     newest = max(Path(machine.disk.folder).glob(f"{name}.unread-*"), key=lambda path: int(path.suffix.split("-")[1]))
     shutil.copy2(newest, Path(spare.disk.folder, name))
     return {place for states in (await loaded_by(spare)).values() for place in states}

@@ -40,9 +40,6 @@ class Room:
         self._refusals = 0
         self._client_bytes = 0
 
-    def _store(self):
-        return self.machine.service.persistence.persistence.checkpoints.store
-
     def _limit(self, name: str, for_worker: bool) -> int:
         """Workers have an eighth more; of maxmemory only with hot-memory."""
         limit = self.engine.config.int(name)
@@ -55,12 +52,12 @@ class Room:
         config, figures = self.engine.config, self.machine.info("persistence")
         memory = self.engine.memory.counted() + KEY_BYTES
         if config.int("hot-memory"):  # an eighth is kept for values, and clients take their room from those
-            largest = self._store().largest.weight(even_if_cold=True)
+            largest = self.machine.store().largest.weight(even_if_cold=True)
             memory += max(config.int("maxmemory") // 8, largest) - self.engine.clients.memory.total
             # hot_bytes counts the list of changed keys twice, since a checkpoint will copy it.  It also counts that of
             # an empty database, which used_memory does not.
-            counted = self.engine.keyspace.keys_memory() + self._store().reported_page_bytes()
-            memory -= min(int(figures["hot_bytes"]) - self._store().account.dirty_overhead // 2, counted)
+            counted = self.engine.keyspace.keys_memory() + self.machine.store().reported_page_bytes()
+            memory -= min(int(figures["hot_bytes"]) - self.machine.store().account.dirty_overhead // 2, counted)
             memory += ADDRESS_BYTES * self.plain.engine.keyspace.total_keys()
             tables = [database.table for database in self.engine.keyspace.databases]
             memory += NAME_BYTES * sum([*map(table.address, table.keys())].count(None) for table in tables)
@@ -119,8 +116,7 @@ class Room:
             self._check_growth([command], session)
 
     def _check_growth(self, commands: list, session) -> None:
-        """A rehearsal may take the rule away, and then checks the server's guess itself."""
-        config, self._is_worker = self.engine.config, session.user_name == b"worker" or self.machine.is_spare
+        config, self._is_worker = self.engine.config, session.user_name == b"worker"
         self._is_adding = any(
             each.flags & DENYOOM and not (config.int("hot-memory") and _is_move(each)) for each in commands
         )
@@ -129,7 +125,7 @@ class Room:
         if config.int("maxmemory") and config.string("maxmemory-policy") == "noeviction":
             figures = self.machine.info("persistence")
             slack = LATE_BYTES + self._client_bytes + int(figures["hot_bytes"]) if "hot_bytes" in figures else 0
-            slack -= self._store().largest.weight(even_if_cold=False) if config.int("hot-memory") else 0
+            slack -= self.machine.store().largest.weight(even_if_cold=False) if config.int("hot-memory") else 0
             is_within = self.engine.memory.counted() <= self._limit("maxmemory", self._is_worker) + KEY_BYTES + slack
             self.world.require(is_within, f"{self.machine} adds data above maxmemory")
 
@@ -162,6 +158,6 @@ class Room:
         late = LATE_BYTES if "aof_segments" in figures else 0
         slack = {"hot-memory": KEY_BYTES, "maxdisk": late, "maxmemory": KEY_BYTES + late + self._client_bytes}
         for name in ("hot-memory", "maxmemory"):  # large values that have returned stay for minutes
-            slack[name] += self._store().account.pinned()
+            slack[name] += self.machine.store().account.pinned()
         passed = [f"{name}: {size}" for name, size in used.items() if 0 < config.int(name) < size - slack[name]]
         return f"{self.machine} stays above {passed[0]}" if passed else ""

@@ -27,7 +27,6 @@ from simulation.calls import KINDS
 from simulation.disk import posix
 from simulation.marks import Marks
 from simulation.plan import FEATURES, Plan
-from simulation.rehearsals import BY_NAME
 from simulation.source import PLANT
 from simulation.whole import ACTS
 from simulation.world import World
@@ -43,8 +42,8 @@ def seeds_in(text: str) -> list[int]:
 
 def acts_in(text: str) -> list[str]:
     for name in text.split(","):
-        if name not in BY_NAME and not any(iscoroutinefunction(getattr(module, name, None)) for module in ACTS):
-            raise argparse.ArgumentTypeError(f"no operation, mishap or rehearsal has the name {name!r}")
+        if not any(iscoroutinefunction(getattr(module, name, None)) for module in ACTS):
+            raise argparse.ArgumentTypeError(f"no operation or mishap has the name {name!r}")
     return text.split(",")
 
 

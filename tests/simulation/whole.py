@@ -1,9 +1,8 @@
 """One run of the whole server: rounds of load, operations and mishaps, each followed by recovery and an audit."""
 
 from importlib import import_module
-from itertools import count, islice
+from itertools import islice
 from pkgutil import walk_packages
-from random import Random
 
 from twisted.internet.defer import gatherResults
 from twisted.logger import globalLogBeginner
@@ -16,17 +15,7 @@ from miniredis.persistence.history.keeper import NO_HISTORY
 from miniredis.persistence.index_files import INDEX_FILE
 from miniredis.persistence.live_log import REWRITE
 from miniredis.persistence.snapshots import SNAPSHOT
-from simulation import (
-    backups,
-    mishaps,
-    operations,
-    ordeals,
-    rehearsals,
-    replica_ordeals,
-    slot_ordeals,
-    source,
-    system,
-)
+from simulation import backups, boundaries, mishaps, operations, source, system, timed_operations
 from simulation.aimed_clients import clients_of
 from simulation.audit import audit
 from simulation.calls import KINDS, repertoire
@@ -38,9 +27,8 @@ from simulation.process import Ended
 from simulation.restores import OldFolders
 from simulation.world import Cause
 
-ORDEALS = ordeals, replica_ordeals, slot_ordeals
 #: The modules of the operations and mishaps.
-ACTS = backups, mishaps, operations, *ORDEALS, *replica_ordeals.IN_ANNEX
+ACTS = backups, boundaries, mishaps, operations, timed_operations
 #: The problems of a failed command, which nothing but the operator tries again.
 REMEDIES = [(NOT_REWRITTEN, "CONFIG REWRITE"), (SNAPSHOT, "BGSAVE"), (REWRITE, "BGREWRITEAOF"), (INDEX_FILE, "SAVE")]
 
@@ -93,27 +81,17 @@ def _deck_of(acts: list, chance):
         yield from chance.sample(acts, len(acts))
 
 
-def _shared_deck(acts: list, plan):
-    by_name, names = {each.__name__: each for each in acts}, plan.aim.acts.split()
-    first, skipped = divmod(plan.turn * plan.aim.operations[0], len(names))
-    drawn = (name for number in count(first) for name in Random(number).sample(names, len(names)))
-    return (by_name[name] for name in islice(drawn, skipped, None) if name in by_name)
-
-
 async def _story(site, acts) -> None:
     world, chance = site.world, site.world.chance("story")
-    await slot_ordeals.run_prelude(site, acts)
     await site.set_up()
     await _recover(site)
-    site.clients = clients_of(site) if site.plan.aim.rounds else []
+    site.clients = clients_of(site)
     for coroutine in [_supervise(site), *[client.run() for client in site.clients]]:
         world.spawn(coroutine)
-    possible = operations_of(site) + [each for module in ORDEALS for each in module.ordeals_of(site)]
+    possible = operations_of(site) + timed_operations.operations_of(site) + boundaries.operations_of(site)
     planned, faults = (
         _deck_of(_some_of(each, acts, site.plan.aim, chance), chance) for each in (possible, mishaps_of(site))
     )
-    if site.plan.aim.shares_deck and not acts and site.plan.installation in site.plan.aim.installations.split():
-        planned = _shared_deck(possible, site.plan)
     for _ in range(site.plan.aim.rounds):
         await site.define()
         site.begin_round(has_mishaps=chance.random() < site.plan.aim.mishaps)
@@ -134,8 +112,6 @@ async def _story(site, acts) -> None:
             site.old_folders = OldFolders(site, on_disk)
     for machine in site.machines:
         machine.count_figures()
-    for rehearsal in rehearsals.chosen_for(site.plan.aim, acts, chance):
-        await rehearsals.rehearse(site, rehearsal)
     world.counts["seconds"] = int(world.now)
 
 

@@ -1,5 +1,6 @@
 """Requests and replies as the simulated clients see them, without the server's own codec."""
 
+import re
 from contextlib import suppress
 
 
@@ -56,6 +57,14 @@ def commands_in(data: bytes) -> list[list[bytes]]:
             argv, end = parse(data, end)
             commands.append(argv)
     return commands
+
+
+def cuts_in(data: bytes, chance) -> list[int]:
+    """Offsets at which to cut a stream or a log: any byte, between two commands, and that within a transaction."""
+    between = [each.start() for each in re.finditer(rb"(?:^|(?<=\n))\*\d+\r\n\$", data)]
+    blocks = [each.span() for each in re.finditer(rb"(?is)\*1\r\n\$5\r\nMULTI\r\n.*?\$4\r\nEXEC\r\n", data)]
+    within = [at for at in between if any(start < at < end for start, end in blocks)]
+    return [chance.choice(each) for each in (range(len(data) + 1), between, within) if each]
 
 
 def fields_of(flat: list) -> dict:

@@ -28,7 +28,6 @@ from simulation.promises import Promises
 from simulation.room import Room
 from simulation.story import shown
 from simulation.wire import Error
-from simulation.world import OUTAGES
 
 DROPPING = (b"ft.drop", b"ft._drop")
 #: Writes that change keys which they do not name.
@@ -321,7 +320,9 @@ class Witness:
     def _repeat(self, command, session, own, request, call: Call) -> None:
         plain, name = self.plain, command.full_name
         self._follow_unblocked()
-        reply = plain.repeat(own, call)
+        places = [(own.context.db.index, call.argv[at]) for at in command.key_positions(call.argv)]
+        with self.mirror.without_expired_items(places if command.flags & WRITE else []):
+            reply = plain.repeat(own, call)
         self._enter(request, plain.calls, plain.has_written())
         request.normal = _is_error if name in choices.ONLY_SUCCESS else choices.NORMAL_FORMS.get(name)
         request.is_drawn = isinstance(call.reply, (DrawnReply, Deferred)) and not command.flags & BLOCKING
@@ -409,16 +410,20 @@ class Witness:
         elif verb == b"SAVE" and not self.engine.config.flag("appendonly"):
             request.on_acknowledged.append(partial(self.promises.note_synced, self.site.ledger.number))
 
+    def _holders(self, request, offset: int) -> int:
+        """The other machines that have had this server's stream beyond an offset, whatever has struck them since."""
+        histories = {each.history for each in self.machine.conditions.since(request.sent_s)}
+        others = [each for each in self.site.machines if each is not self.machine]
+        return sum(any(each.copied.get(history, -1) > offset for history in histories) for each in others)
+
     def _check_wait(self, request, offset: int) -> None:
         """`offset` is that before the client's last write.  If WAIT ran at the same one, that has written nothing."""
-        if not self.site.shard_had(self.machine, OUTAGES, request.sent_s) and offset < request.offset:
-            holders = sum(replica.offset() > offset for replica in self.site.shard_of(self.machine)[1:])
-            self.world.require(request.reply <= holders, f"WAIT on {self.machine} counts a replica without the write")
+        is_right = offset == request.offset or request.reply <= self._holders(request, offset)
+        self.world.require(is_right, f"WAIT on {self.machine} counts a replica without the write")
 
     def _check_confirmed(self, request) -> None:
-        if not self.site.shard_had(self.machine, OUTAGES, request.sent_s):
-            is_held = any(replica.offset() >= request.offset for replica in self.site.shard_of(self.machine)[1:])
-            self.world.require(is_held, f"{self.machine} acknowledges a write that no replica has")
+        is_held = self._holders(request, request.offset) > 0
+        self.world.require(is_held, f"{self.machine} acknowledges a write that no replica has")
 
     def forbids(self, connection, request) -> bool:
         """Whether the rights of the connection's user may refuse this request."""

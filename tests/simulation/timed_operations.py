@@ -182,7 +182,7 @@ async def restore_after_move(site, chance) -> None:
     site.old_folders = None
 
 
-def ordeals_of(site) -> list:
+def operations_of(site) -> list:
     has_replicas, is_logged = len(site.machines) > len(site.primaries()), "log" in site.plan.features
     found = [stop_on_bad_disk, fail_without_keys] + [spoil_log] * is_logged
     found += [reconnect, stop_before_replica] * has_replicas
