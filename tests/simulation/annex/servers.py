@@ -8,7 +8,6 @@ from itertools import count
 from pathlib import Path
 
 from simulation import directives
-from simulation.annex.rules import Watch, mistakes_of_replication
 from simulation.books import leftover
 from simulation.connection import ClientHost
 from simulation.contents import places_of, states_of
@@ -17,6 +16,7 @@ from simulation.machine import PORT, Machine
 from simulation.plan import USERS
 from simulation.process import End
 from simulation.replica_books import totals_of_replication
+from simulation.replication_invariants import Watch, mistakes_of_replication
 from simulation.story import shown
 from simulation.wire import Error, parse
 

@@ -6,10 +6,10 @@ from pathlib import Path
 from miniredis.cluster.migration.moving import TargetLinks
 from miniredis.testing.memory import MemoryServer
 from simulation import books
-from simulation.annex.rules import Watch
 from simulation.annex.stand_ins import Responder
 from simulation.contents import places_of, states_of
 from simulation.machine import PORT
+from simulation.replication_invariants import Watch
 from simulation.slot_trials.rules import mistakes_of_moves
 from simulation.slot_trials.trial import cluster_of, leftover
 from simulation.wire import encode

@@ -7,8 +7,8 @@ from itertools import permutations
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.slot_stream import SlotStream
 from miniredis.dispatch.gates import GATE_HELD_KEYS, GATE_SLOT_EXPORT, GATE_SNAPSHOT
-from simulation.annex.rules import Watch
 from simulation.machine import PORT
+from simulation.replication_invariants import Watch
 from simulation.slot_trials.cargo import ANSWER_S, BLESSED, SMALL, Cargo, ask
 from simulation.slot_trials.rules import mistakes_of_moves
 from simulation.slot_trials.wiretap import Hold, Wiretap
