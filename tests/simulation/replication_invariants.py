@@ -12,36 +12,62 @@ from miniredis.replication.synchronous.terms import parse_reign
 
 #: A longer time between two turns is a stall, in which the server could mend nothing.
 LONGEST_IDLE_S = 0.2
+#: The periodic check has run within this time, also with `hz 1`.
+REVIEW_S = 1.4
 
 
-class Watch:
-    """`tables` yields tables of mistakes, each with the time for which one may last."""
+class Ages:
+    """How long each mistake of one server has lasted."""
 
-    def __init__(self, machine, tables) -> None:
-        self.machine, self.tables = machine, tables
+    def __init__(self) -> None:
         self._ages_s: dict[str, float] = {}
         self._last_s = 0.0
 
+    def overdue(self, tables, now_s: float) -> list[str]:
+        """The mistakes that have lasted too long.  `tables` has pairs of the allowed time and a table of mistakes."""
+        ages_s, passed_s = self._ages_s, min(now_s - self._last_s, LONGEST_IDLE_S)
+        self._ages_s, self._last_s, found = {}, now_s, []
+        for most_s, table in tables:
+            for mistake in filter(table.get, table) if any(table.values()) else ():
+                self._ages_s[mistake] = ages_s.get(mistake, -passed_s) + passed_s
+                if self._ages_s[mistake] >= most_s:
+                    found.append(mistake)
+        return found
+
+
+class Watch:
+    """Call it after each turn of a machine.  `tables(machine)` yields what `Ages.overdue` takes."""
+
+    def __init__(self, machine, tables) -> None:
+        self.machine, self.tables, self._ages = machine, tables, Ages()
+
     def __call__(self) -> None:
-        machine, now = self.machine, self.machine.world.now
-        ages_s, passed_s, self._ages_s, self._last_s = self._ages_s, min(now - self._last_s, LONGEST_IDLE_S), {}, now
-        if machine.is_ready and machine.is_up and not machine.process.is_stopping:
-            for most_s, table in self.tables(machine):
-                for mistake in filter(table.get, table) if any(table.values()) else ():
-                    age_s = self._ages_s[mistake] = ages_s.get(mistake, -passed_s) + passed_s
-                    machine.world.require(age_s < most_s, f"{machine} {mistake}")
+        machine = self.machine
+        is_running = machine.is_ready and machine.is_up and not machine.process.is_stopping
+        for mistake in self._ages.overdue(self.tables(machine) if is_running else (), machine.world.now):
+            machine.world.fail(f"{machine} {mistake}")
 
 
-def mistakes_of_replication(server):
-    engine, replication = server.engine, server.replication
-    problems, link = engine.problems._entered, replication.primary_link
+def mistakes_of_replication(machine):
+    """The tables for `Watch`.  A sentinel has none."""
+    if machine.is_sentinel:
+        return ()
+    replication = machine.service.replication.replication
+    connection = replication.primary_link._link
+    return mistakes_in(replication, not connection or not connection.connected or connection.transport._is_reading)
+
+
+def mistakes_in(replication, is_reading: bool):
+    """`is_reading` is false while the connection to the primary is paused."""
+    engine, link = replication.engine, replication.primary_link
+    problems = engine.problems._entered
     yield 0, _of_role(engine, replication, link, problems)
-    yield 0, _of_link(link, link.state.value)
+    yield 0, _of_link(link, link.state.value, is_reading)
     yield 0, _of_primary(engine, replication.primary)
-    yield 1.4, _of_checklist(engine, replication, link, problems)
+    yield REVIEW_S, _of_checklist(engine, replication, link, problems)
     if (group := replication.group) is not None:
         yield 0, _of_group(group, group.ledger, group.commits, problems)
-        yield 1.4, _of_reports(group, problems)
+        yield REVIEW_S, _of_reports(group, problems)
 
 
 def _of_role(engine, replication, link, problems) -> dict:
@@ -66,12 +92,11 @@ def _of_role(engine, replication, link, problems) -> dict:
     }
 
 
-def _of_link(link, state: str) -> dict:
+def _of_link(link, state: str, is_reading: bool) -> dict:
     stream, incoming, connection = link.stream, link.incoming, link._link
     is_loading, is_waiting = bool(link.engine.admission.gates & GATE_LOADING), stream and link.is_behind()
     unread = incoming.unread_bytes if incoming else stream.waiting_bytes() if is_waiting else 0
     is_full = unread > primary_link.MAX_WAITING + (0 if incoming else 1 << 20)
-    is_reading = not connection or not connection.connected or connection.transport._is_reading
     blamed = link.sync_failure or link.stoppage
     return {
         "is wrong about its connection": (not connection, not link.host)
