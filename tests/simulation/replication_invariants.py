@@ -4,7 +4,7 @@ A periodic check mends many a forgotten step a moment later, so that a reply wou
 tables names a mistake, and says whether the server has it now.
 """
 
-from miniredis.dispatch.gates import GATE_LOADING, GATE_STALE
+from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_STALE
 from miniredis.dispatch.postponing.pause import FOR_FAILOVER, FOR_SHUTDOWN
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.replication import primary_link
@@ -59,15 +59,17 @@ def mistakes_of_replication(machine):
 
 def mistakes_in(replication, is_reading: bool):
     """`is_reading` is false while the connection to the primary is paused."""
-    engine, link = replication.engine, replication.primary_link
+    engine, link, group = replication.engine, replication.primary_link, replication.group
     problems = engine.problems._entered
     yield 0, _of_role(engine, replication, link, problems)
     yield 0, _of_link(link, link.state.value, is_reading)
     yield 0, _of_primary(engine, replication.primary)
-    yield REVIEW_S, _of_checklist(engine, replication, link, problems)
-    if (group := replication.group) is not None:
+    if group is not None:
         yield 0, _of_group(group, group.ledger, group.commits, problems)
-        yield REVIEW_S, _of_reports(group, problems)
+    if not engine.admission.gates & GATE_BUSY:  # periodic work waits for the end of a script
+        yield REVIEW_S, _of_checklist(engine, replication, link, problems)
+        if group is not None:
+            yield REVIEW_S, _of_reports(group, problems)
 
 
 def _of_role(engine, replication, link, problems) -> dict:
@@ -84,7 +86,7 @@ def _of_role(engine, replication, link, problems) -> dict:
         "keeps the state of a replica": not is_replica and (of_replica or differs),
         "leads without a history": not is_replica and not history.is_whole,
         "has half of a second ID": (history.second_until == -1) != (history.second_id == b"0" * 40),
-        "has half of a failover": is_failing_over != (FOR_FAILOVER in pauses),
+        "has half of a failover": engine.role.mode == b"standalone" and is_failing_over != (FOR_FAILOVER in pauses),
         "keeps a failover": (replication.primary.is_paused or link.asks_failover) and not is_failing_over,
         "has half of a shutdown": replication.shutdown_wait._has_paused and FOR_SHUTDOWN not in pauses,
         "keeps needless marks of its log": len(marks) > 64 or (len(marks) > 1 and marks[-2][1] >= marks[-1][1]),
@@ -119,9 +121,14 @@ def _of_primary(engine, primary) -> dict:
     return {
         "does not feed its replicas": (jobs or late) and primary._pumping is None,
         "makes two snapshots at once": jobs and sum(not job.is_ready for job in jobs) > 1,
-        "keeps a child that has ended": jobs and any(job.is_ready and job.snapshot.child for job in jobs),
+        "keeps a child that has ended": jobs and any(job.is_ready and _has_child(job.snapshot) for job in jobs),
         "lists a replica twice": primary.introduced and {*primary.introduced.values()} & {*replicas},
     }
+
+
+def _has_child(snapshot) -> bool:
+    """Only a forked snapshot has that attribute."""
+    return bool(getattr(snapshot, "child", None))
 
 
 def _of_checklist(engine, replication, link, problems) -> dict:
@@ -171,8 +178,9 @@ def _of_group(group, ledger, commits, problems) -> dict:
 def _of_reports(group, problems) -> dict:
     """The periodic check takes these from the group."""
     is_serving, diagnosis, is_attached = group.is_serving(), group.diagnosis, group._is_attached()
+    is_short = bool(group.commits) and not is_serving and not group.barrier.is_new_node()
     return {
-        "misreports a shortage": ("sync_shortage" in problems) != bool(group.commits and not is_serving),
+        "misreports a shortage": ("sync_shortage" in problems) != is_short,
         "hides that it is stuck": group.is_candidate() and "sync_takeover" not in problems,
         "reports a past takeover": is_attached and "sync_takeover" in problems and not group.takeover,
         "hides a risk": is_attached and group.ledger.dropped and "sync_risk" not in problems,
