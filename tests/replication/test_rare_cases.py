@@ -370,6 +370,7 @@ def test_role_is_an_error_without_replication():
 def test_replicaof_and_failover_are_refused_in_cluster_mode(world: World):
     node = world.add(7001, cluster_enabled="yes")
     assert node.call("REPLICAOF", "h", 1) == b"-ERR REPLICAOF not allowed in cluster mode.\r\n"
+    assert node.call("SLAVEOF", "NO", "ONE") == b"-ERR REPLICAOF not allowed in cluster mode.\r\n"
     assert node.call("FAILOVER") == b"-ERR FAILOVER not allowed in cluster mode.\r\n"
 
 

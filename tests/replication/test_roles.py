@@ -466,6 +466,7 @@ def test_a_replica_that_does_not_read_is_disconnected_at_its_output_limit(world:
         world.run(0.001)
     assert primary.info("connected_slaves") == "0"
     assert primary.said("closed for overcoming of output buffer limits")
+    assert primary.info("client_output_buffer_limit_disconnections", "stats") == "1"
     assert primary.replication.history.open_backlog().kept_bytes() < 60_000
     replica.is_paused = False
     world.run_until(replica.is_in_step)

@@ -82,3 +82,11 @@ def test_a_command_that_fails_on_a_key_of_a_client_is_counted(
     assert replica.info("master_link_status") == "up"
     assert replica.info("unexpected_error_replies", "stats") == "1"
     assert replica.said("cannot execute what its primary sent")
+
+
+@pytest.mark.parametrize("command", ["DEBUG SET-ACTIVE-EXPIRE 0", "CLIENT PAUSE 9000 WRITE", "PERSIST k"])
+def test_a_key_of_a_client_is_not_deleted_while_expiry_is_off(world: World, replica: Node, command: str):
+    replica.call("SET", "k", "v", "PX", "100")
+    replica.call(*command.split())
+    world.run(0.5)
+    assert replica.engine.keyspace.total_keys() == 1

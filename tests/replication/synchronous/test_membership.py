@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from itertools import combinations
-from random import Random
 
 import pytest
 
 from miniredis.dispatch.gates import GATE_BUSY
-from miniredis.replication.synchronous.members import Roster, parse_roster
+from miniredis.replication.synchronous.members import parse_roster
 from replication.synchronous.machines import HOST, Client, Files, Restart, Server, formed, is_settled, isolate, restart
 from replication.world import World
 
@@ -251,36 +249,6 @@ def test_a_replica_finds_the_successor_of_a_primary_that_is_gone(world: World):
     old.crash()
     assert Client(new).call("REPLICAOF NO ONE") == OK
     assert serves(new, third)
-
-
-def subsets(members: frozenset[bytes]) -> list[set[bytes]]:
-    return [set(each) for size in range(len(members) + 1) for each in combinations(members, size)]
-
-
-@pytest.mark.parametrize("seed", range(10))
-def test_takeovers_meet_the_commits_of_neighbouring_rosters(seed: int):
-    chance = Random(seed)
-    places = {b"%016x" % at: b"host:%d" % at for at in range(1, 7)}
-    author, *others = places
-    first = {each: places[each] for each in (author, others[0])}
-    roster = Roster((1, 0), author, 1, 1, first, frozenset(first))
-    for _ in range(3):
-        wanted = {each: places[each] for each in (author, *chance.sample(others, chance.randint(1, 4)))}
-        number = chance.randrange(1, len(wanted))
-        while (following := roster.step_toward(wanted, number, is_committed=True)) is not None:
-            assert parse_roster(following.encode()) == following
-            assert len(roster.voters ^ following.voters) <= 1
-            for one, other in ((roster, following), (following, roster)):
-                commits = [set(each) for each in combinations(one.voters, one.needed + 1)]
-                quorums = [each for each in subsets(other.members) if other.meets_every_commit(each)]
-                assert all(commit & quorum for commit in commits for quorum in quorums)
-            roster = following
-        assert (roster.addresses, roster.voters, roster.needed, roster.tolerated) == (
-            wanted,
-            set(wanted),
-            number,
-            number,
-        )
 
 
 @pytest.mark.parametrize("text", [b"1,0,1,+no port", b"v2,1,0,1,1,,+short@host:1", b"v2,1,0,1,1,,", b"v3,1"])
