@@ -4,7 +4,7 @@ A periodic check mends many a forgotten step a moment later, so that a reply wou
 tables names a mistake, and says whether the server has it now.
 """
 
-from miniredis.dispatch.gates import GATE_LOADING, GATE_STALE
+from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_STALE
 from miniredis.dispatch.postponing.pause import FOR_FAILOVER, FOR_SHUTDOWN
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.replication import primary_link
@@ -12,36 +12,64 @@ from miniredis.replication.synchronous.terms import parse_reign
 
 #: A longer time between two turns is a stall, in which the server could mend nothing.
 LONGEST_IDLE_S = 0.2
+#: The periodic check has run within this time, also with `hz 1`.
+REVIEW_S = 1.4
 
 
-class Watch:
-    """`tables` yields tables of mistakes, each with the time for which one may last."""
+class Ages:
+    """How long each mistake of one server has lasted."""
 
-    def __init__(self, machine, tables) -> None:
-        self.machine, self.tables = machine, tables
+    def __init__(self) -> None:
         self._ages_s: dict[str, float] = {}
         self._last_s = 0.0
 
+    def overdue(self, tables, now_s: float) -> list[str]:
+        """The mistakes that have lasted too long.  `tables` has pairs of the allowed time and a table of mistakes."""
+        ages_s, passed_s = self._ages_s, min(now_s - self._last_s, LONGEST_IDLE_S)
+        self._ages_s, self._last_s, found = {}, now_s, []
+        for most_s, table in tables:
+            for mistake in filter(table.get, table) if any(table.values()) else ():
+                self._ages_s[mistake] = ages_s.get(mistake, -passed_s) + passed_s
+                if self._ages_s[mistake] >= most_s:
+                    found.append(mistake)
+        return found
+
+
+class Watch:
+    """Call it after each turn of a machine.  `tables(machine)` yields what `Ages.overdue` takes."""
+
+    def __init__(self, machine, tables) -> None:
+        self.machine, self.tables, self._ages = machine, tables, Ages()
+
     def __call__(self) -> None:
-        machine, now = self.machine, self.machine.world.now
-        ages_s, passed_s, self._ages_s, self._last_s = self._ages_s, min(now - self._last_s, LONGEST_IDLE_S), {}, now
-        if machine.is_ready and machine.is_up and not machine.process.is_stopping:
-            for most_s, table in self.tables(machine):
-                for mistake in filter(table.get, table) if any(table.values()) else ():
-                    age_s = self._ages_s[mistake] = ages_s.get(mistake, -passed_s) + passed_s
-                    machine.world.require(age_s < most_s, f"{machine} {mistake}")
+        machine = self.machine
+        is_running = machine.is_ready and machine.is_up and not machine.process.is_stopping
+        for mistake in self._ages.overdue(self.tables(machine) if is_running else (), machine.world.now):
+            machine.world.fail(f"{machine} {mistake}")
 
 
-def mistakes_of_replication(server):
-    engine, replication = server.engine, server.replication
-    problems, link = engine.problems._entered, replication.primary_link
+def mistakes_of_replication(machine):
+    """The tables for `Watch`.  A sentinel has none."""
+    if machine.is_sentinel:
+        return ()
+    replication = machine.service.replication.replication
+    connection = replication.primary_link._link
+    return mistakes_in(replication, not connection or not connection.connected or connection.transport._is_reading)
+
+
+def mistakes_in(replication, is_reading: bool):
+    """`is_reading` is false while the connection to the primary is paused."""
+    engine, link, group = replication.engine, replication.primary_link, replication.group
+    problems = engine.problems._entered
     yield 0, _of_role(engine, replication, link, problems)
-    yield 0, _of_link(link, link.state.value)
+    yield 0, _of_link(link, link.state.value, is_reading)
     yield 0, _of_primary(engine, replication.primary)
-    yield 1.4, _of_checklist(engine, replication, link, problems)
-    if (group := replication.group) is not None:
+    if group is not None:
         yield 0, _of_group(group, group.ledger, group.commits, problems)
-        yield 1.4, _of_reports(group, problems)
+    if not engine.admission.gates & GATE_BUSY:  # periodic work waits for the end of a script
+        yield REVIEW_S, _of_checklist(engine, replication, link, problems)
+        if group is not None:
+            yield REVIEW_S, _of_reports(group, problems)
 
 
 def _of_role(engine, replication, link, problems) -> dict:
@@ -58,7 +86,7 @@ def _of_role(engine, replication, link, problems) -> dict:
         "keeps the state of a replica": not is_replica and (of_replica or differs),
         "leads without a history": not is_replica and not history.is_whole,
         "has half of a second ID": (history.second_until == -1) != (history.second_id == b"0" * 40),
-        "has half of a failover": is_failing_over != (FOR_FAILOVER in pauses),
+        "has half of a failover": engine.role.mode == b"standalone" and is_failing_over != (FOR_FAILOVER in pauses),
         "keeps a failover": (replication.primary.is_paused or link.asks_failover) and not is_failing_over,
         "has half of a shutdown": replication.shutdown_wait._has_paused and FOR_SHUTDOWN not in pauses,
         "keeps needless marks of its log": len(marks) > 64 or (len(marks) > 1 and marks[-2][1] >= marks[-1][1]),
@@ -66,12 +94,11 @@ def _of_role(engine, replication, link, problems) -> dict:
     }
 
 
-def _of_link(link, state: str) -> dict:
+def _of_link(link, state: str, is_reading: bool) -> dict:
     stream, incoming, connection = link.stream, link.incoming, link._link
     is_loading, is_waiting = bool(link.engine.admission.gates & GATE_LOADING), stream and link.is_behind()
     unread = incoming.unread_bytes if incoming else stream.waiting_bytes() if is_waiting else 0
     is_full = unread > primary_link.MAX_WAITING + (0 if incoming else 1 << 20)
-    is_reading = not connection or not connection.connected or connection.transport._is_reading
     blamed = link.sync_failure or link.stoppage
     return {
         "is wrong about its connection": (not connection, not link.host)
@@ -94,9 +121,14 @@ def _of_primary(engine, primary) -> dict:
     return {
         "does not feed its replicas": (jobs or late) and primary._pumping is None,
         "makes two snapshots at once": jobs and sum(not job.is_ready for job in jobs) > 1,
-        "keeps a child that has ended": jobs and any(job.is_ready and job.snapshot.child for job in jobs),
+        "keeps a child that has ended": jobs and any(job.is_ready and _has_child(job.snapshot) for job in jobs),
         "lists a replica twice": primary.introduced and {*primary.introduced.values()} & {*replicas},
     }
+
+
+def _has_child(snapshot) -> bool:
+    """Only a forked snapshot has that attribute."""
+    return bool(getattr(snapshot, "child", None))
 
 
 def _of_checklist(engine, replication, link, problems) -> dict:
@@ -146,8 +178,9 @@ def _of_group(group, ledger, commits, problems) -> dict:
 def _of_reports(group, problems) -> dict:
     """The periodic check takes these from the group."""
     is_serving, diagnosis, is_attached = group.is_serving(), group.diagnosis, group._is_attached()
+    is_short = bool(group.commits) and not is_serving and not group.barrier.is_new_node()
     return {
-        "misreports a shortage": ("sync_shortage" in problems) != bool(group.commits and not is_serving),
+        "misreports a shortage": ("sync_shortage" in problems) != is_short,
         "hides that it is stuck": group.is_candidate() and "sync_takeover" not in problems,
         "reports a past takeover": is_attached and "sync_takeover" in problems and not group.takeover,
         "hides a risk": is_attached and group.ledger.dropped and "sync_risk" not in problems,
