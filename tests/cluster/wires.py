@@ -28,6 +28,10 @@ class Wire:
         self.is_stuck = False
         self.disconnecting = False
 
+    @property
+    def connected(self) -> bool:
+        return self.is_open
+
     def write(self, data: bytes) -> None:
         if not self.is_open:
             return

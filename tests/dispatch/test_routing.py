@@ -90,6 +90,10 @@ def test_a_migrating_slot_redirects_missing_keys_with_ask() -> None:
     assert second.call("MGET", key, other) == b"-TRYAGAIN Multiple keys request during rehashing of slot\r\n"
     second.call("ASKING")
     assert second.call("MGET", other, other) == b"*2\r\n$1\r\nw\r\n$1\r\nw\r\n"
+    for words in (("ASKING",), ("MULTI",), ("GET", other), ("GET", other)):
+        second.call(*words)
+    assert second.call("EXEC") == b"*2\r\n$1\r\nw\r\n$1\r\nw\r\n"
+    assert second.call("GET", other) == b"-MOVED 0 127.0.0.1:7001\r\n"
     assert second.call("RESTORE-ASKING", key, 0, "x").startswith(b"-ERR DUMP payload")
     # MIGRATE is not redirected: it handles keys that are being migrated and keys that have left.
     assert first.call("MIGRATE", "127.0.0.1", 7002, other, 0, 100) == b"+NOKEY\r\n"

@@ -72,7 +72,7 @@ def _of_node(engine, cluster, record) -> dict:
 def _of_export(export, stream, sender) -> dict:
     has_ended, target, sessions = not export.is_running(), export.target, getattr(sender, "_sessions", ())
     is_streaming = stream.begun or stream._writes or stream.receiver.volatile_keys or not stream.has_at_most(0)
-    is_open = target and not target.has_ended and not export.is_cancelling
+    is_open = hasattr(target, "transport") and target.transport.connected and not export.is_cancelling
     return {
         "keeps the stream of an export": (has_ended or export.offer) and is_streaming,
         "keeps the timer of an export": has_ended and sender and sender._next,

@@ -154,6 +154,11 @@ def test_migration_import_refuses_slots_that_cannot_be_fetched(words: str, probl
     assert target.call("CLUSTER", "MIGRATION", *words.split()) == f"-ERR {problem}\r\n".encode()
 
 
+def test_a_replica_imports_no_slots() -> None:
+    replica = nodes_of(formed(2, 1))[3]
+    assert replica.call("CLUSTER", "MIGRATION", "IMPORT", 0, 0) == b"-ERR slot migration not allowed on replica.\r\n"
+
+
 def test_only_one_import_runs_at_a_time() -> None:
     fetching = Fetching()
     fetching.begin()

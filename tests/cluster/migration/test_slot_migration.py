@@ -287,6 +287,7 @@ def test_a_target_refuses_slots_that_the_source_does_not_own() -> None:
     establish = ("CLUSTER", "SYNCSLOTS", "ESTABLISH", "SOURCE", source.id, "NAME", "n", "SLOTSRANGE")
     assert target.call(*establish, 16000, 16001) == b"-ERR Slots are not served by the source\r\n"
     assert replica.call(*establish, 0, 1) == b"-ERR Unknown source, or not a primary\r\n"
+    assert target.call(*establish[:4], "f" * 40, *establish[5:], 0, 1) == b"-ERR Unknown source, or not a primary\r\n"
     assert target.call(*establish, 0, 1) == OK
     assert target.call(*establish, 1, 2) == b"-ERR Slots are being imported already\r\n"
     assert target.call("CLUSTER", "SYNCSLOTS", "FINISH", "other") == b"-ERR Unknown slot migration\r\n"

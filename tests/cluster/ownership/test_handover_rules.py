@@ -8,7 +8,7 @@ import pytest
 
 from miniredis.cluster.migration.slot_export import Export
 from miniredis.cluster.ownership.inquiries import GRACE_MS, record_question
-from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, parse_record
+from miniredis.cluster.ownership.record import MAX_EPOCHS, Kind, SlotRecord, Transfer, parse_record
 from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_SYNC
 from miniredis.dispatch.log_buffer import LogBuffer
@@ -222,6 +222,20 @@ def test_an_answer_counts_only_for_the_term_and_the_offer_of_its_question():
     assert shard.state() == "held"
 
 
+def test_a_node_without_an_answer_asks_a_few_times_a_second_and_lists_the_problem():
+    shard = Shard(OFFER)
+    problems, count = shard.node.engine.problems, 0
+    for _ in range(110):
+        shard.node.server.advance(0.1)
+        shard.inquiries.tick()
+        if shard.links.asked:
+            shard.answer(NO_LOGIN)
+            count += 1
+    assert (count, [each.kind.name for each in problems.listed()]) == (37, ["cluster_inquiry_failing"])
+    shard.inquire(theirs(shard_id=THIRD))
+    assert (shard.state(), problems.listed()) == ("held", [])
+
+
 def test_an_offer_ends_when_the_operator_has_forgotten_the_whole_shard():
     shard = Shard(OFFER, Transfer(Kind.OFFER, 0b10, b"e" * 40, b"e" * 40, b"to a node that is not known yet"))
     shard.view.make_replica(shard.view.find(THIRD), shard.other)
@@ -367,8 +381,11 @@ def test_a_shard_stays_until_the_source_needs_its_receipt_no_more(reply):
         ((MIGRATING,), theirs(owned=0b1, since=1), "yielded"),
         ((), theirs(owned=0b1, since=3, moved=0b1), "deleted"),
         ((), theirs(owned=0b1, since=4, moved=0b1), "yielded"),
+        ((), theirs(replace(MIGRATING, shard_id=WE), owned=0b1), "served"),
+        ((MIGRATING,), theirs(replace(OFFER, shard_id=WE), owned=0b1), "yielded"),
+        ((replace(MIGRATING, shard_id=THIRD, node_id=THIRD),), theirs(owned=0b1, since=1), "served"),
     ],
-    ids=range(15),
+    ids=range(18),
 )
 def test_a_slot_is_given_up_only_for_a_claim_that_its_record_confirms(ours, reply, state):
     shard = Shard(*ours)
@@ -395,6 +412,17 @@ def test_bumpepoch_makes_the_claimed_slots_the_newest():
     shard.lose_on_the_bus()
     shard.call("CLUSTER", "BUMPEPOCH")
     assert shard.world.record.epochs == ((2, 0b1), (10, 0b10))
+
+
+def test_each_imported_slot_has_its_own_epoch_and_the_oldest_epochs_are_merged():
+    shard = Shard()
+    for slot in range(5, 25):
+        shard.other.config_epoch = shard.view.current_epoch = shard.view.current_epoch + 1
+        shard.cluster.orders.import_from(slot, shard.other)
+        shard.cluster.orders.assign(slot, shard.view.myself)
+        assert shard.world.record.epochs[-1] == (shard.view.myself.config_epoch, 1 << slot)
+    assert len(shard.world.record.epochs) == MAX_EPOCHS
+    assert shard.world.record.owned_by(shard.view.current_epoch) == shard.world.record.owned
 
 
 def test_an_answer_decides_only_a_dispute_that_has_not_changed_since_the_question():

@@ -67,19 +67,36 @@ def test_a_late_replica_serves_a_slot_that_has_come_back(world, restarts):
     assert count_at(world, 7002) == b":1\r\n"
 
 
-def test_a_late_replica_does_not_take_back_a_slot_that_has_left(world):
+@pytest.mark.parametrize("crashes", [False, True])
+def test_a_late_replica_does_not_take_back_a_slot_that_has_left(world, crashes):
     primary, late = world.members(0)
     world.run(0.2)
     world.cut = {(7002, port) for _, port in world.nodes}
     world.migrate(to=1)
     world.run(0.5)
     assert Client(world.primary(1)).call("INCR {06S}a") == b":2\r\n"
-    primary.end(Restart.CRASH)
+    if crashes:
+        primary.end(Restart.CRASH)
     world.cluster(late).view.current_epoch += 5
     late.call("CLUSTER", "FAILOVER", "TAKEOVER")
     world.cut.clear()
     assert count_at(world, 7011) == b":3\r\n"
     world.run_until(lambda: not world.cluster(late).world.keys_in(0))
+
+
+@pytest.mark.parametrize("crashes", [False, True])
+def test_a_late_replica_gets_a_slot_that_has_come_to_its_shard(world, crashes):
+    primary, late = world.members(1)
+    world.run(0.2)
+    world.cut = {(7012, port) for _, port in world.nodes}
+    world.migrate(to=1)
+    world.run(0.5)
+    if crashes:
+        primary.end(Restart.CRASH)
+    world.cluster(late).view.current_epoch += 5
+    late.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    world.cut.clear()
+    assert count_at(world, 7012) == b":1\r\n"
 
 
 @pytest.mark.parametrize("with_nodes_file", [False, True])
