@@ -17,11 +17,11 @@ from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.keyspace.slots import key_slot
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.testing.memory import MemoryClient, MemoryServer
-from oracle.grammar import parse
 from simulation.cluster_invariants import leftover, mistakes_of_moves
 
 from cluster.harness import MemoryCluster, MemoryNode, quick_config
 from cluster.wires import Wires
+from oracle.grammar import parse
 
 OK = b"+OK\r\n"
 STEP_S = 0.02

@@ -36,8 +36,8 @@ CHANGES = [
     [
         ("miniredis", b""),
         ("old release", b"BLESS SET MSET APPEND INCR RPUSH HSET RESTORE"),
-        ("valkey", b"BLESS JSON.NUMINCRBY TS.ADD"),
-        ("redis", b"BLESS JSON.NUMINCRBY TS.ADD HPEXPIREAT"),
+        ("valkey", b"BLESS IFNE JSON.NUMINCRBY TS.ADD"),
+        ("redis", b"BLESS IFNE JSON.NUMINCRBY TS.ADD HPEXPIREAT"),
     ],
     ids=["miniredis", "old release", "valkey", "redis"],
 )
@@ -48,15 +48,16 @@ def test_keys_arrive_while_they_change_between_all_steps_of_the_snapshot(kind, n
     source, changes, changed = pair.source, cycle(CHANGES), 0
     pair.write(*KEYS, *["BLESS SET {a} NO-EVICT", "BLESS SET {a}queue NO-EVICT"] * (kind == "miniredis"))
     pair.write(*["SELECT 1", "SET {a} other", "RPUSH {b} z", "SELECT 0"] * (kind != "redis"))
+    pair.write("CONFIG SET slot-migration-max-failover-repl-bytes 1")
     source.engine.scheduler.budget_ns = 0  # one step for each slice
     take, writer, sent = slot_stream.SlotStream.take, source.server.connect(), []
 
     def change_and_take(stream, *limits):
         nonlocal changed
-        for _ in range(4):
-            if changed < 3 * len(CHANGES) and writer.session.waiting is None and not source.engine.pause.is_on():
+        for _ in range(len(CHANGES) if stream.has_all_keys else 3):
+            if changed < 2 * len(CHANGES) and writer.session.waiting is None and not source.engine.pause.is_on():
                 writer.run_in_turn(next(changes).encode().split())
-                changed += 1
+                changed += stream.has_all_keys
         sent.append(take(stream, *limits))
         return sent[-1]
 
@@ -75,10 +76,10 @@ def test_keys_arrive_while_they_change_between_all_steps_of_the_snapshot(kind, n
     parser = ReplyParser()
     parser.feed(b"".join(data for data, _ in sent))
     commands = list(iter(parser.next, NEEDS_MORE))
-    assert not {argv[0] for argv in commands} & {b"SORT", b"PUBLISH", *never_sent.split()}
+    assert not {word for argv in commands for word in argv} & {b"SORT", b"PUBLISH", *never_sent.split()}
     if kind != "old release":
         assert max(sum(map(len, argv)) for argv in commands) < 300_000, "long values go in pieces"
-        assert any(b"IFNE" in argv for argv in commands) == (kind == "miniredis")
+        assert [b"INCR", b"{b}count"] in commands, "a change that the target can repeat goes as a command"
 
 
 def test_a_migration_ends_although_each_request_is_slow_and_followed_by_writes():
