@@ -1,13 +1,22 @@
-"""What must hold between the moves, tasks and record of a node after each turn; see annex/rules.py."""
+"""Invariants of slot migrations on one server.  `machine` is anything with an `engine`, in cluster mode or not.
+
+Each entry of these tables names a mistake, and says whether the server has it now.
+"""
 
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.moving import TargetLinks
-from miniredis.dispatch.gates import GATE_HELD_KEYS, GATE_IMPORT
+from miniredis.cluster.migration.slot_stream import SlotStream
+from miniredis.cluster.ownership.record import KEPT
+from miniredis.dispatch.gates import GATE_HELD_KEYS, GATE_IMPORT, GATE_SLOT_EXPORT, GATE_SNAPSHOT
 from miniredis.dispatch.postponing.pause import FOR_SLOT_MIGRATION
+from miniredis.keyspace.slot_view import SlotView
 
 
 def mistakes_of_moves(machine):
-    engine, cluster = machine.engine, machine.engine.parts.get(Cluster)
+    """The tables that hold after every turn, in the form that `Watch` of replication_invariants.py takes."""
+    engine, cluster = machine.engine, machine.engine.parts.find(Cluster)
+    if cluster is None:
+        return
     yield 0, _of_node(engine, cluster, cluster.world.stored_record())
     for move in cluster.migrations.log[:2]:
         is_final = move.state.name in ("SUCCESS", "FAILED", "CANCELLED")
@@ -17,15 +26,36 @@ def mistakes_of_moves(machine):
         yield 0, _of_task(task, task.state.name, "slot_import_failing" in engine.problems._entered)
 
 
+def leftover(machine) -> str:
+    """What a node still holds of migrations.  In a healthy cluster this is empty some seconds after the last one."""
+    engine, cluster = machine.engine, machine.engine.parts.find(Cluster)
+    if cluster is None:
+        return ""
+    world, owners = cluster.world, [getattr(each, "__self__", None) for each in engine.storage.on_unlogged_change]
+    snapshots = getattr(engine.admission.rules.get(GATE_SNAPSHOT), "running", ())
+    parts = {
+        "a move": cluster.migrations.exports() + cluster.migrations.imports(),
+        "an import task": [each for each in cluster.imports.tasks if not each.is_over],
+        # Hidden keys that may be the only copy stay until the operator decides.
+        "a transfer in its record": [each for each in world.record.transfers if each.name != KEPT],
+        "copies in its record": world.record.copies,
+        "undecided slots": cluster.ownership.in_handover or world.held.slots or world.importing,
+        "its writers waiting": FOR_SLOT_MIGRATION in engine.pause._requests
+        or engine.admission.gates & (GATE_SLOT_EXPORT | GATE_HELD_KEYS),
+        "a stream": [each for each in owners if isinstance(each, SlotStream)]
+        + [each for each in engine.delivery.write_listeners if type(each).__module__ == SlotStream.__module__],
+        "a snapshot": [each for each in snapshots if isinstance(each.view, SlotView)],
+        "the rights of a move": [each for each in engine.clients.sessions.values() if each.takes_slots],
+    }
+    return next((f"{machine} keeps {name}" for name, part in parts.items() if part), "")
+
+
 def _of_node(engine, cluster, record) -> dict:
     exports, imports, world = cluster.migrations.exports(), cluster.migrations.imports(), cluster.world
-    handing = [each for each in exports if each.offer and each.is_running()] + [
-        each for each in imports if each._is_taken
-    ]
-    is_pausing, kept = (
-        any(each.state.name == "FAILOVER_PAUSED" for each in exports),
-        engine.parts.get(TargetLinks)._kept,
-    )
+    handing = [each for each in exports if each.offer and each.is_running()]
+    handing += [each for each in imports if each._is_taken]
+    is_pausing = any(each.state.name == "FAILOVER_PAUSED" for each in exports)
+    kept = getattr(engine.parts.find(TargetLinks), "_kept", {})  # links in memory have no pool
     return {
         "is wrong about its handovers": cluster.ownership.in_handover != sum(each.mask for each in handing),
         "is wrong about its imports": world.importing != {slot for each in imports for slot in each.slots},
@@ -42,7 +72,7 @@ def _of_node(engine, cluster, record) -> dict:
 def _of_export(export, stream, sender) -> dict:
     has_ended, target, sessions = not export.is_running(), export.target, getattr(sender, "_sessions", ())
     is_streaming = stream.begun or stream._writes or stream.receiver.volatile_keys or not stream.has_at_most(0)
-    is_open = target and target.transport.connected and not export.is_cancelling
+    is_open = hasattr(target, "transport") and target.transport.connected and not export.is_cancelling
     return {
         "keeps the stream of an export": (has_ended or export.offer) and is_streaming,
         "keeps the timer of an export": has_ended and sender and sender._next,
