@@ -27,7 +27,8 @@ from tools.compiler.selection import ROOT, native_modules
 FOLDER = ROOT / "build" / "sanitized"
 WHOLE = ROOT / "build" / "sanitized-whole"
 SANITIZERS = ["-fsanitize=address,undefined", "-fno-sanitize-recover=all", "-fno-omit-frame-pointer"]
-FLAGS = ["-g", *SANITIZERS, "--coverage"]
+#: Optimising would take longer than it saves: most time of these tests is spent in Python.
+FLAGS = ["-O0", "-g1", *SANITIZERS, "--coverage"]
 TESTS = ROOT / "tests"
 #: These tests count the pages of glibc's allocator, which AddressSanitizer replaces.
 ABOUT_THE_ALLOCATOR = ("without_being_copied", "large_values_is_reused", "leaves_the_process", "that_of_glibc")
