@@ -98,16 +98,15 @@ OF_VALKEY = {"TLS", "Cluster Info", "Scripting Engines"}
 OF_REDIS = {"Threads", "Hotkeys", "Keysizes"}
 
 
-@pytest.mark.parametrize("words", ["", "default", "all", "everything", "tls clients", "scriptingengines", "keysizes"])
-def test_info_shows_sections_in_the_same_cases_as_the_real_servers(start: Start, words: str) -> None:
-    redis, valkey, ours = (
-        re.findall(r"^# (.*)\r$", start(make).connect()(b"INFO", *words.encode().split()).decode(), re.MULTILINE)
-        for make in (redis8_server, valkey_server, our_server)
-    )
-    if words in ("", "default", "all", "everything"):
-        ours.remove("Problems")  # neither has it
-    assert [name for name in ours if name not in OF_VALKEY] == redis
-    assert [name for name in ours if name not in OF_REDIS] == valkey
+def test_info_shows_sections_in_the_same_cases_as_the_real_servers(start: Start) -> None:
+    clients = [start(make).connect() for make in (redis8_server, valkey_server, our_server)]
+    for words in ("", "default", "all", "everything", "tls clients", "scriptingengines", "keysizes"):
+        shown = [client(b"INFO", *words.encode().split()).decode() for client in clients]
+        redis, valkey, ours = (re.findall(r"(?m)^# (.*)\r$", each) for each in shown)
+        if words in ("", "default", "all", "everything"):
+            ours.remove("Problems")  # neither has it
+        assert [name for name in ours if name not in OF_VALKEY] == redis, words
+        assert [name for name in ours if name not in OF_REDIS] == valkey, words
 
 
 def test_info_counts_sizes_of_keys_as_redis_does(start: Start) -> None:
