@@ -7,16 +7,16 @@ clients/, which `make pins` writes.
 from __future__ import annotations
 
 import fcntl
-import os
 import shutil
 import subprocess
 import sys
 import tomllib
+import venv
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
-from docs.models import MODEL_PACKAGES
 from requirements import requirements
 
 from system.conftest import ROOT
@@ -25,18 +25,18 @@ PINS = Path(__file__).with_name("clients")
 CLIENTS = ROOT / "build" / "clients"
 
 
+def _install(*words: str | Path) -> None:
+    """Exactly these packages, with uv: pip takes half a second to read the list of files of each one."""
+    subprocess.run([sys.executable, "-m", "uv", "pip", "install", "-q", "--no-deps", *words], check=True)
+
+
 def python_environment(name: str) -> Path:
     """The bin folder of the virtual environment that clients/NAME.txt describes."""
     pins = PINS / f"{name}.txt"
-    # The constraints of our own tools do not hold here.
-    environment = {word: value for word, value in os.environ.items() if word != "PIP_CONSTRAINT"}
 
     def install(folder: Path) -> None:
-        subprocess.run([sys.executable, "-m", "venv", "--without-pip", str(folder)], check=True)
-        # The list is complete.  Python compiles what is imported; all of it would take longer than the installation.
-        command = [sys.executable, "-m", "pip", "--python", str(folder / "bin" / "python"), "install", "-qq"]
-        command += ["--disable-pip-version-check", "--no-deps", "--no-compile", "-r", str(pins)]
-        subprocess.run(command, check=True, env=environment)
+        venv.create(folder, symlinks=True)
+        _install("--python", folder, "-r", pins)
 
     return _made(name, pins.read_text(), install) / "bin"
 
@@ -44,12 +44,7 @@ def python_environment(name: str) -> Path:
 def redis_py(version: str) -> Path:
     """A folder for PYTHONPATH with this version of redis-py."""
     wanted = [f"redis=={version}", "async-timeout==5.0.1", "pyjwt==2.15.1"]  # some versions need these
-    environment = {word: value for word, value in os.environ.items() if word != "PIP_CONSTRAINT"}
-
-    def install(folder: Path) -> None:
-        command = [sys.executable, "-m", "pip", "install", "-qq", "--disable-pip-version-check", "--no-deps"]
-        subprocess.run([*command, "--no-compile", "--target", str(folder), *wanted], check=True, env=environment)
-
+    install = partial(_install, "--python", sys.executable, *wanted, "--target")
     return _made(f"redis-py-{version}", " ".join(wanted), install)
 
 
@@ -66,18 +61,19 @@ def node_environment() -> Path:
     return _made("node", files[1].read_text(), install)
 
 
-def wheels() -> Path:
-    """The folder with wheels of all that pages of the documentation install, and of what builds the package."""
+def offline_pip(*more: str) -> dict[str, str]:
+    """The variables with which pip takes wheels from a folder: those that build and run the package, and `more`."""
     with (ROOT / "pyproject.toml").open("rb") as file:
         building: list[str] = tomllib.load(file)["build-system"]["requires"]
-    wanted = [*requirements([]), *building, "pytest", "redis", "valkey", *MODEL_PACKAGES]
+    wanted = [*requirements([]), *building, *more]
     pins = ROOT / "tests" / "constraints.txt"
 
     def gather(folder: Path) -> None:
         command = [sys.executable, "-m", "pip", "wheel", "-qq", "-c", str(pins), "-w", str(folder), *wanted]
         subprocess.run(command, check=True)
 
-    return _made("wheels", "\n".join(wanted) + pins.read_text(), gather)
+    folder = _made("-".join(["wheels", *more]), "\n".join(wanted) + pins.read_text(), gather)
+    return {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(folder), "PIP_COMPILE": "0"}  # Python compiles what it imports
 
 
 def _made(name: str, wanted: str, install: Callable[[Path], None]) -> Path:

@@ -18,6 +18,7 @@ import pytest
 from oracle.servers import ServerProcess, free_port
 from oracle.wire import SocketConnection
 from system.conftest import ENVIRONMENT, ROOT, program
+from system.environments import offline_pip
 
 Start = Callable[..., ServerProcess]
 UNITS = sorted([*(ROOT / "deploy").glob("*.service"), *(ROOT / "deploy").glob("*.socket")])
@@ -69,6 +70,7 @@ def connect(port: int) -> SocketConnection:
             return SocketConnection(("127.0.0.1", port))
         except OSError:
             assert time.monotonic() < deadline
+            time.sleep(0.01)
 
 
 def test_systemd_hears_when_the_data_is_loaded(tmp_path: Path, start: Start) -> None:
@@ -128,7 +130,7 @@ def image(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     source, wheels = folder / "source", folder / "wheels"
     source.mkdir()
     subprocess.run([sys.executable, "-m", "venv", str(folder / "venv")], check=True)
-    environment = {**os.environ, "PATH": f"{folder / 'venv' / 'bin'}:{os.environ['PATH']}", "PIP_QUIET": "2"}
+    environment = {**os.environ, **offline_pip(), "PATH": f"{folder / 'venv' / 'bin'}:{os.environ['PATH']}"}
     for name, words in steps():
         if name == "COPY" and not words.startswith("--from"):
             *names, _ = words.split()
