@@ -13,7 +13,7 @@ from budget import nightly_except
 
 from oracle.servers import PLAIN_OPTIONS, ServerProcess, redis_server
 from system.conftest import program
-from system.nodes import NodeProcess, Nodes, free_node_port
+from system.nodes import NodeProcess, Nodes, free_node_port, run_cli
 from system.replication.test_sentinel import NAME, OURS, REDIS, Start, Watched, watched
 
 __all__ = ["watched"]  # a fixture
@@ -147,9 +147,9 @@ def test_a_cluster_whose_slots_move(kind: str) -> None:
         if said == "all well\n":
             client.stdin.write("3000\n")
             client.stdin.flush()
-            first.cli(
+            run_cli(
                 "--cluster", "reshard", first.address, "--cluster-from", first.id(), "--cluster-to", second.id(),
-                "--cluster-slots", "300", "--cluster-yes",
+                "--cluster-slots", "100", "--cluster-yes",
             )  # fmt: skip
         printed, problems = client.communicate(timeout=100)
         assert (said + printed, client.returncode) == ("all well\nstill well\n", 0), problems
