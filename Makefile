@@ -40,14 +40,14 @@ NIGHTLY_TOO := -m 'nightly or not nightly'
 PARALLEL := -n $(WORKERS) --dist worksteal
 TRACED := $(if $(COVERAGE),--cov --cov-config=setup.cfg --cov-report= --medium-is-quick)
 MAKEFLAGS += --no-print-directory
-# $(call pip,PYTHON,WORDS): quiet; where it fails, the end of its log.
-pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
+# $(call pip,PYTHON,WORDS): quiet; where it fails, the end of its output.  pip's own --log makes it slow.
+pip = $(1) -m pip --disable-pip-version-check $(2) >> build/pip.log 2>&1 \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
 
 # Without this, each call of make tries its built-in rules on every source file.
 .SUFFIXES:
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets counts
-.PHONY: clients serial waiting computing nightly
+.PHONY: clients serial computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs pages dist news newest lowest latest-python pins clean
 .PHONY: latest-compiled arm64 image mutants plants on-disk simulate help help-all format-c
 .PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked nightly-simulations
@@ -163,7 +163,7 @@ $(TEST_VENV)/complete: $(TEST_VENV)/installed tests/reference_servers.py tests/d
 	@touch $@
 
 $(TEST_VENV)/system: $(TEST_VENV)/complete
-	@sh tests/debian_packages.sh chromium chromium-driver systemd libseccomp2 iproute2 prometheus-redis-exporter $$(command -v npm >/dev/null || echo nodejs npm)
+	@sh tests/debian_packages.sh chromium-headless-shell chromium-driver systemd libseccomp2 iproute2 prometheus-redis-exporter $$(command -v npm >/dev/null || echo nodejs npm)
 	@touch $@
 
 ### system: real clients and real processes, and more seeds of each simulation
@@ -182,16 +182,13 @@ clients:
 # Slow tests that run compiled too are interpreted only in `make nightly`, for its coverage.
 serial:
 	@$(MAKE) extended ARGS='--without-tier compiled $(ARGS)'
-	@$(MAKE) -j 2 waiting computing
+	@$(MAKE) -j 2 clients computing
 
-waiting:
-	@$(MAKE) clients
-	@$(MAKE) types-windows
-
-# Real processes wait half of the time.  These tests use it, at a lower priority.
+# Real processes wait half of the time.  These parts use it, at a lower priority; the last one keeps two cores busy.
 computing:
-	@nice -n 5 $(MAKE) compiled
 	@nice -n 10 $(MAKE) sanitize
+	@nice -n 10 $(MAKE) types-windows
+	@nice -n 10 $(MAKE) compiled
 
 ### nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients and systems
 nightly:
@@ -219,9 +216,9 @@ simulate: $(CLIENT_METHODS) $(if $(COMPILED),build/compiled/installed)
 	@PYTHONHASHSEED=0 PYTHONPATH=$(CURDIR)/$(if $(COMPILED),build/compiled):$(CURDIR)/tests \
 	$(PY) -P -m simulation $(SEEDS) --profile $(PROFILE) --workers $(WORKERS) $(ARGS)
 
-# These only compute: at the lowest priority they use the time in which the other tests wait.
+# These only compute.  With a lower priority than that of `computing`, they would be left over at the end, on one core.
 simulations: build/dist/installed
-	@MAKEFLAGS= nice -n 19 $(call tier,simulations $(if $(NIGHTLY),$(PARALLEL)))
+	@MAKEFLAGS= nice -n 10 $(call tier,simulations $(if $(NIGHTLY),$(PARALLEL)))
 
 processes: build/dist/installed $(TEST_VENV)/system
 	@MAKEFLAGS= $(call tier,processes -n $(WORKERS) --dist loadfile)
