@@ -1,9 +1,10 @@
-"""Debian's chromium on the admin console, driven by selenium."""
+"""Debian's chromium, in its form without windows, on the admin console, driven by selenium."""
 
 from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -65,20 +66,21 @@ class Found(WebElement):
 class Browser:
     """A browser on one console."""
 
-    def __init__(self, folder: Path, web_port: int = 0) -> None:
+    def __init__(self) -> None:
         options = webdriver.ChromeOptions()
-        options.binary_location = "/usr/bin/chromium"
-        for flag in (*FLAGS, f"--user-data-dir={folder}"):
+        options.binary_location = "/usr/lib/chromium/chromium-headless-shell"
+        for flag in FLAGS:
             options.add_argument(flag)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         self.driver = webdriver.Chrome(options=options, service=webdriver.ChromeService("/usr/bin/chromedriver"))
-        self.leave()
-        self.turn_to(web_port)
+        self._loads = count()
 
-    def leave(self) -> None:
-        """Show an empty page, and forget the complaints of the last one."""
+    def leave(self) -> list[str]:
+        """Show an empty page, which cannot complain to the next test; returns the complaints of the last one."""
+        complaints = self.complaints()
         self.driver.get("about:blank")
         self.complaints()
+        return complaints
 
     def turn_to(self, web_port: int) -> None:
         """Use another console, with nothing that an earlier one on this port has stored."""
@@ -94,9 +96,8 @@ class Browser:
         self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [scheme]})
 
     def open(self, view: str = "") -> None:
-        self.driver.get(self.home + "/")
-        if view:
-            self.driver.execute_script("location.hash = arguments[0]", f"#/{view}")
+        """Load the page anew: another fragment alone would not do that."""
+        self.driver.get(f"{self.home}/?{next(self._loads)}{view and '#/'}{view}")
 
     def find(self, selector: str) -> WebElement:
         """The element once it is there and visible."""

@@ -37,6 +37,14 @@ def tools_of_redis8() -> Iterator[None]:
         yield
 
 
+@pytest.fixture(scope="session")
+def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The certificates that miniredis-gencert makes."""
+    folder = tmp_path_factory.mktemp("tls")
+    subprocess.run([program("miniredis-gencert"), str(folder)], check=True, capture_output=True)
+    return folder
+
+
 @pytest.fixture
 def start() -> Iterator[Callable[..., ServerProcess]]:
     """`start("--maxmemory", "10mb")` starts a server of ours and waits until it answers."""
@@ -55,9 +63,14 @@ def start() -> Iterator[Callable[..., ServerProcess]]:
 
 
 @pytest.fixture(scope="module")
-def server() -> Iterator[ServerProcess]:
+def server_words() -> list[str]:
+    return []
+
+
+@pytest.fixture(scope="module")
+def server(server_words: list[str]) -> Iterator[ServerProcess]:
     """One server for the tests of a module."""
-    running = ServerProcess([program("miniredis-server"), *WORDS])
+    running = ServerProcess([program("miniredis-server"), *WORDS, *server_words])
     try:
         running.wait_ready()
         yield running

@@ -15,33 +15,26 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from oracle.servers import ServerProcess, free_port
+from oracle.wire import SocketConnection
 from system.browsers import DESKTOP, PHONE, Browser
 
+pytestmark = pytest.mark.usefixtures("empty")
+
 Start = Callable[..., ServerProcess]
-Open = Callable[..., tuple[Browser, ServerProcess]]
-
-
-@pytest.fixture(scope="module")
-def chromium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
-    browser = Browser(tmp_path_factory.mktemp("profile"))
-    yield browser
-    browser.driver.quit()
 
 
 @pytest.fixture
-def open_console(start: Start, chromium: Browser) -> Iterator[Open]:
-    """`open_console("--requirepass", "secret")` starts a server and turns the browser to its console."""
+def open_console(start: Start, browser: Browser) -> Iterator[Start]:
+    """`open_console("--requirepass", "secret")` starts a server for one test and turns the browser to its console."""
 
-    def make(*words: str) -> tuple[Browser, ServerProcess]:
+    def make(*words: str) -> ServerProcess:
         web_port = free_port()
         server = start("--web-port", str(web_port), *words)
-        chromium.turn_to(web_port)
-        return chromium, server
+        browser.turn_to(web_port)
+        return server
 
     yield make
-    complaints = chromium.complaints()
-    chromium.leave()  # or the page would complain to the next test that its server has gone
-    assert complaints == []
+    assert browser.leave() == []  # before the server ends
 
 
 def test_a_click_reaches_a_button_that_was_drawn_anew(chromium: Browser) -> None:
@@ -53,8 +46,8 @@ def test_a_click_reaches_a_button_that_was_drawn_anew(chromium: Browser) -> None
     assert chromium.text("button") == "2"
 
 
-def test_a_login_and_a_logout(open_console: Open) -> None:
-    browser, server = open_console("--requirepass", "secret")
+def test_a_login_and_a_logout(browser: Browser, open_console: Start) -> None:
+    server = open_console("--requirepass", "secret")
     browser.open()
     browser.picture("login")
     browser.find("[name=password]").send_keys("wrong", Keys.ENTER)
@@ -70,8 +63,8 @@ def test_a_login_and_a_logout(open_console: Open) -> None:
     assert "secret" not in server.output
 
 
-def test_a_user_sees_what_its_rules_allow_and_is_gone_when_deleted(open_console: Open) -> None:
-    browser, server = open_console("--requirepass", "secret")
+def test_a_user_sees_what_its_rules_allow_and_is_gone_when_deleted(browser: Browser, open_console: Start) -> None:
+    server = open_console("--requirepass", "secret")
     client = server.connect()
     client(b"AUTH", b"secret")
     client(b"ACL", b"SETUSER", b"alice", b"on", b">wonder", b"~app:*", b"+@read", b"-@dangerous")
@@ -90,8 +83,8 @@ def test_a_user_sees_what_its_rules_allow_and_is_gone_when_deleted(open_console:
     assert [each for each in browser.complaints() if "WebSocket" not in each and "401" not in each] == []
 
 
-def test_users_are_made_and_deleted(open_console: Open) -> None:
-    browser, server = open_console()
+def test_users_are_made_and_deleted(browser: Browser, open_console: Start) -> None:
+    server = open_console()
     client = server.connect()
     browser.open("users")
     browser.button("New user").click()
@@ -108,8 +101,8 @@ def test_users_are_made_and_deleted(open_console: Open) -> None:
     browser.wait(lambda: "bob" not in browser.text())
 
 
-def test_charts_are_live(open_console: Open) -> None:
-    browser, server = open_console()
+def test_charts_are_live(browser: Browser, open_console: Start) -> None:
+    server = open_console()
     browser.open()
     browser.wait_for("The default user has no password", "#notice")
     client = server.connect()
@@ -129,9 +122,7 @@ PAINTED = """
 """
 
 
-def test_keys_are_found_made_changed_and_deleted(open_console: Open) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_keys_are_found_made_changed_and_deleted(browser: Browser, client: SocketConnection) -> None:
     for number in range(250):
         client(b"SET", b"user:%03d" % number, b"value-%d" % number)
     client(b"HSET", b"settings", b"colour", b"green")
@@ -159,9 +150,7 @@ def test_keys_are_found_made_changed_and_deleted(open_console: Open) -> None:
     browser.wait(lambda: client(b"EXISTS", b"settings") == b":0\r\n")
 
 
-def test_keys_are_a_tree(open_console: Open) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_keys_are_a_tree(browser: Browser, client: SocketConnection) -> None:
     for family in ("user", "session", "job", "cart"):
         for number in (10, 9):
             client(b"SET", f"{family}:{number}:name".encode(), b"x")
@@ -178,9 +167,7 @@ def test_keys_are_a_tree(open_console: Open) -> None:
     browser.wait_for("job:9:name", ".detail .keyname")
 
 
-def test_documents_and_time_series_are_shown_and_changed(open_console: Open) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_documents_and_time_series_are_shown_and_changed(browser: Browser, client: SocketConnection) -> None:
     client(b"JSON.SET", b"doc", b"$", b'{"large":12345678901234567890}')
     browser.open("keys/0/doc")
     area = browser.find(".detail textarea")
@@ -196,8 +183,7 @@ def test_documents_and_time_series_are_shown_and_changed(open_console: Open) -> 
     assert browser.driver.execute_script(PAINTED)
 
 
-def test_charts_go_on_while_another_view_is_shown(open_console: Open) -> None:
-    browser, server = open_console()
+def test_charts_go_on_while_another_view_is_shown(browser: Browser) -> None:
     browser.open()
     browser.wait_for("A primary without replicas.")
     browser.driver.execute_script("location.hash = '#/slow'")
@@ -207,8 +193,8 @@ def test_charts_go_on_while_another_view_is_shown(open_console: Open) -> None:
     browser.wait(lambda: browser.driver.execute_script(PAINTED))
 
 
-def test_the_console_keeps_itself_out_of_the_slow_log(open_console: Open) -> None:
-    browser, server = open_console("--slowlog-log-slower-than", "0")
+def test_the_console_keeps_itself_out_of_the_slow_log(browser: Browser, open_console: Start) -> None:
+    server = open_console("--slowlog-log-slower-than", "0")
     client = server.connect()
     browser.open("config")
     browser.wait_for("maxmemory-policy")
@@ -221,24 +207,22 @@ def test_the_console_keeps_itself_out_of_the_slow_log(open_console: Open) -> Non
     assert b"CONFIG" not in log
 
 
-def test_the_overview_lists_a_problem_until_it_has_passed(open_console: Open) -> None:
-    browser, server = open_console("--aof-history-seconds", "60")
+def test_the_overview_lists_a_problem_until_it_has_passed(browser: Browser, open_console: Start) -> None:
+    server = open_console("--aof-history-seconds", "60")
     browser.open("overview")
     browser.wait_for("Set appendonly yes, or aof-history-seconds 0.", ".problems")
     assert server.connect()(b"CONFIG", b"SET", b"aof-history-seconds", b"0") == b"+OK\r\n"
     browser.wait(lambda: not browser.shown(By.CSS_SELECTOR, ".problems"))
 
 
-def test_a_server_that_is_no_sentinel_says_so(open_console: Open) -> None:
-    browser, server = open_console()
+def test_a_server_that_is_no_sentinel_says_so(browser: Browser, open_console: Start) -> None:
+    server = open_console()
     browser.open("sentinel")
     browser.wait_for("This server is not a sentinel.")
     assert b"errorstat_ERR" not in server.connect()(b"INFO", b"errorstats")
 
 
-def test_fields_of_hashes_expire_when_they_are_told_to(open_console: Open) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_fields_of_hashes_expire_when_they_are_told_to(browser: Browser, client: SocketConnection) -> None:
     client(b"HSET", b"h", b"short", b"1", b"long", b"2")
     client(b"HEXPIRE", b"h", b"1000", b"FIELDS", b"1", b"short")
     browser.open("keys/0/h")
@@ -266,9 +250,7 @@ def test_fields_of_hashes_expire_when_they_are_told_to(open_console: Open) -> No
     browser.wait_for("in 1 h 23 min", ".detail")
 
 
-def test_an_entry_of_a_stream_has_as_many_fields_as_are_given(open_console: Open) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_an_entry_of_a_stream_has_as_many_fields_as_are_given(browser: Browser, client: SocketConnection) -> None:
     client(b"XADD", b"log", b"1-1", b"f", b"v")
     browser.open("keys/0/log")
     browser.button("Add an entry").click()
@@ -288,9 +270,7 @@ def test_an_entry_of_a_stream_has_as_many_fields_as_are_given(open_console: Open
 
 
 @pytest.mark.parametrize("kind", ["string", "list", "hash", "set", "zset", "stream"])
-def test_every_type_can_be_made_and_seen(open_console: Open, kind: str) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_every_type_can_be_made_and_seen(browser: Browser, client: SocketConnection, kind: str) -> None:
     browser.open("keys")
     browser.button("New key").click()
     browser.field("key").send_keys("made")
@@ -303,8 +283,7 @@ def test_every_type_can_be_made_and_seen(open_console: Open, kind: str) -> None:
     browser.wait(lambda: "<b>first</b> value" in (browser.driver.execute_script(f"return {shown}") or ""))
 
 
-def test_the_command_line_completes_explains_and_answers(open_console: Open) -> None:
-    browser, _ = open_console()
+def test_the_command_line_completes_explains_and_answers(browser: Browser) -> None:
     browser.open("line")
     line = browser.find(".ask input")
     line.send_keys("hgeta")
@@ -341,20 +320,18 @@ def test_the_command_line_completes_explains_and_answers(open_console: Open) -> 
     assert line.get_attribute("value") == "EXEC"
 
 
-def test_messages_and_the_monitor_are_seen(open_console: Open) -> None:
-    browser, server = open_console()
+def test_messages_and_the_monitor_are_seen(browser: Browser, client: SocketConnection) -> None:
     browser.open("pubsub")
     browser.find("[data-search]").send_keys("news.*", Keys.ENTER)
     browser.wait_for("news.* ✕")
-    client = server.connect()
     browser.wait(lambda: client(b"PUBLISH", b"news.sport", b"goal") == b":1\r\n")
     browser.wait_for("goal", ".messages")
     browser.button("Monitor all commands").click()
     browser.wait(lambda: client(b"SET", b"seen", b"yes") and '"SET" "seen"' in browser.text(".messages"))
 
 
-def test_configuration_is_changed_together(open_console: Open) -> None:
-    browser, server = open_console()
+def test_configuration_is_changed_together(browser: Browser, open_console: Start) -> None:
+    server = open_console()
     client = server.connect()
     browser.open("config")
     browser.find("[data-search]").send_keys("maxmemory")
@@ -367,9 +344,7 @@ def test_configuration_is_changed_together(open_console: Open) -> None:
     assert b"104857600" in client(b"CONFIG", b"GET", b"maxmemory")
 
 
-def test_clients_are_listed_and_killed(open_console: Open) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_clients_are_listed_and_killed(browser: Browser, client: SocketConnection) -> None:
     client(b"CLIENT", b"SETNAME", b"victim")
     browser.open("clients")
     browser.find("[data-search]").send_keys("victim")
@@ -380,8 +355,8 @@ def test_clients_are_listed_and_killed(open_console: Open) -> None:
     browser.wait_for("No client matches.")
 
 
-def test_slow_commands_are_listed(open_console: Open) -> None:
-    browser, server = open_console()
+def test_slow_commands_are_listed(browser: Browser, open_console: Start) -> None:
+    server = open_console()
     client = server.connect()
     client(b"CONFIG", b"SET", b"slowlog-log-slower-than", b"0")
     client(b"SET", b"slow:key", b"v")
@@ -389,9 +364,7 @@ def test_slow_commands_are_listed(open_console: Open) -> None:
     browser.wait_for("SET slow:key v")
 
 
-def test_streams_and_their_groups_are_seen(open_console: Open) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_streams_and_their_groups_are_seen(browser: Browser, client: SocketConnection) -> None:
     client(b"XADD", b"orders", b"1-1", b"total", b"5")
     client(b"XGROUP", b"CREATE", b"orders", b"billing", b"0")
     client(b"XREADGROUP", b"GROUP", b"billing", b"worker", b"STREAMS", b"orders", b">")
@@ -402,9 +375,7 @@ def test_streams_and_their_groups_are_seen(open_console: Open) -> None:
     browser.wait_for("0 pending")
 
 
-def test_streams_of_all_databases_are_listed(open_console: Open) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_streams_of_all_databases_are_listed(browser: Browser, client: SocketConnection) -> None:
     client(b"XADD", b"first", b"1-1", b"f", b"v")
     client(b"SELECT", b"3")
     client(b"XADD", b"other", b"1-1", b"f", b"v")
@@ -418,9 +389,7 @@ def test_streams_of_all_databases_are_listed(open_console: Open) -> None:
     assert browser.driver.execute_script("return location.hash") == "#/keys/3/other"
 
 
-def test_indexes_are_seen_and_queried(open_console: Open) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_indexes_are_seen_and_queried(browser: Browser, client: SocketConnection) -> None:
     client(*b"FT.CREATE books PREFIX 1 book: SCHEMA title TEXT genre TAG year NUMERIC SORTABLE".split())
     for number in range(30):
         fields = [b"title", b"<b>sea</b> %d" % number, b"genre", b"novel", b"year", b"%d" % (1900 + number)]
@@ -474,8 +443,9 @@ def downloaded(browser: Browser, folder: Path, label: str, name: str) -> str:
     return (folder / name).read_text("utf-8-sig")
 
 
-def test_a_dropped_file_is_previewed_imported_searched_and_downloaded(open_console: Open, tmp_path: Path) -> None:
-    browser, server = open_console()
+def test_a_dropped_file_is_previewed_imported_searched_and_downloaded(
+    browser: Browser, client: SocketConnection, tmp_path: Path
+) -> None:
     browser.open("keys")
     browser.find("#view h1")
     rows = "".join(f"{number};=<b>sea</b>;1234;19,90\n" for number in range(1, 31))
@@ -483,7 +453,7 @@ def test_a_dropped_file_is_previewed_imported_searched_and_downloaded(open_conso
     browser.wait_for("'19,90' becomes '19.90'")
     browser.find("[aria-label='Type of zip'] option[value=tag]").click()
     browser.wait(lambda: "TAG" in browser.driver.find_elements(By.CSS_SELECTOR, "tbody tr")[2].text.split())
-    assert server.connect()(b"DBSIZE") == b":0\r\n"
+    assert client(b"DBSIZE") == b":0\r\n"
     browser.button("Import 30 records").click()
     browser.press("//a[text()='Search the records']")
     browser.wait_for("20 of 30", ".results")
@@ -491,9 +461,9 @@ def test_a_dropped_file_is_previewed_imported_searched_and_downloaded(open_conso
     assert (len(lines), lines[:2]) == (31, ["_key,id,title,zip,price", "my_shop:1,1,'=<b>sea</b>,1234,19.90"])
 
 
-def test_many_results_with_vectors_are_counted_downloaded_and_imported(open_console: Open, tmp_path: Path) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_many_results_with_vectors_are_counted_downloaded_and_imported(
+    browser: Browser, client: SocketConnection, tmp_path: Path
+) -> None:
     schema = b"n NUMERIC SORTABLE v VECTOR FLAT 6 TYPE FLOAT32 DIM 6 DISTANCE_METRIC L2"
     client(*b"FT.CREATE films PREFIX 1 film: SCHEMA".split(), *schema.split())
     vector = struct.pack("<6f", 1, -0.1, 1 / 3, 0, 5, 6)
@@ -525,10 +495,8 @@ def test_many_results_with_vectors_are_counted_downloaded_and_imported(open_cons
 
 
 def test_documents_are_columns_below_the_query_however_many_fields_they_have(
-    open_console: Open, tmp_path: Path
+    browser: Browser, client: SocketConnection, tmp_path: Path
 ) -> None:
-    browser, server = open_console()
-    client = server.connect()
     schema = [word for number in range(60) for word in (b"$.f%d" % number, b"AS", b"field_number_%d" % number, b"TAG")]
     client(*b"FT.CREATE wide ON JSON SCHEMA".split(), *schema)
     document = b'"big":9007199254740993,"2":{"a":"x \\" 5"},"tags":["s",1.5],"none":null'
@@ -544,9 +512,8 @@ def test_documents_are_columns_below_the_query_however_many_fields_they_have(
     )
 
 
-def test_the_page_queues_more_requests_than_the_server_would(open_console: Open) -> None:
-    browser, server = open_console()
-    server.connect()(b"SET", b"long", b"x" * 200_000)
+def test_the_page_queues_more_requests_than_the_server_would(browser: Browser, client: SocketConnection) -> None:
+    client(b"SET", b"long", b"x" * 200_000)
     browser.open("line")
     ask_many = """
         const { command } = await import("/static/wire.js");
@@ -557,9 +524,7 @@ def test_the_page_queues_more_requests_than_the_server_would(open_console: Open)
     assert browser.driver.execute_script(f"return (async () => {{{ask_many}}})()") == 1200
 
 
-def test_groups_are_seen_on_a_phone(open_console: Open) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_groups_are_seen_on_a_phone(browser: Browser, client: SocketConnection) -> None:
     client(*b"FT.CREATE books SCHEMA genre TAG SORTABLE".split())
     for number in range(3):
         client(b"HSET", b"%d" % number, b"genre", b"a-long-name-" * 12)
@@ -576,15 +541,13 @@ def test_groups_are_seen_on_a_phone(open_console: Open) -> None:
     assert client(b"EXISTS", b"0", b"1", b"2") == b":3\r\n"
 
 
-def test_modes_that_are_off_say_so(open_console: Open) -> None:
-    browser, _ = open_console()
+def test_modes_that_are_off_say_so(browser: Browser) -> None:
     for view in ("cluster", "sentinel"):
         browser.open(view)
         browser.wait_for("Not enabled.")
 
 
-def test_the_keyboard_leads_everywhere(open_console: Open) -> None:
-    browser, _ = open_console()
+def test_the_keyboard_leads_everywhere(browser: Browser) -> None:
     browser.open()
     browser.wait_for("Overview")
     browser.keys("gk")
@@ -600,9 +563,10 @@ def test_the_keyboard_leads_everywhere(open_console: Open) -> None:
 
 
 @pytest.mark.parametrize(("size", "dark"), [(DESKTOP, False), (DESKTOP, True), (PHONE, False)])
-def test_nothing_is_wider_than_the_window(open_console: Open, size: tuple[int, int], dark: bool) -> None:
-    browser, server = open_console()
-    client = server.connect()
+def test_nothing_is_wider_than_the_window(
+    browser: Browser, open_console: Start, size: tuple[int, int], dark: bool
+) -> None:
+    client = open_console().connect()
     client(b"SET", b"a-key-" + b"with-a-long-name-" * 10, b"v" * 3000)
     browser.look(size, dark)
     for view in (
@@ -627,8 +591,8 @@ def test_nothing_is_wider_than_the_window(open_console: Open, size: tuple[int, i
     assert background == ("rgb(17, 19, 18)" if dark else "rgb(246, 246, 244)")
 
 
-def test_the_page_comes_back_after_a_restart(open_console: Open) -> None:
-    browser, server = open_console()
+def test_the_page_comes_back_after_a_restart(browser: Browser, open_console: Start) -> None:
+    server = open_console()
     browser.open()
     browser.wait_for("live", "#state")
     server.stop()

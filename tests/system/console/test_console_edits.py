@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from oracle.grammar import parse
-from oracle.servers import ServerProcess, free_port
+from oracle.wire import SocketConnection
 from system.browsers import Browser
-from system.conftest import WORDS, program
 
 Run = Callable[..., object]
 REFUSED = "Nothing was changed"
@@ -20,37 +19,15 @@ EDIT_VALUE = "//button[@class='editable' and not(contains(@title, 'expires'))]"
 SUBMIT = "//dialog//button[not(@type)]"
 
 
-@pytest.fixture(scope="module")
-def console(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Browser, ServerProcess]]:
-    web_port = free_port()
-    server = ServerProcess([program("miniredis-server"), *WORDS, "--web-port", str(web_port)])
-    try:
-        server.wait_ready()
-        browser = Browser(tmp_path_factory.mktemp("profile"), web_port)
-        yield browser, server
-        browser.driver.quit()
-    finally:
-        server.remove()
-
-
 @pytest.fixture
-def browser(console: tuple[Browser, ServerProcess]) -> Iterator[Browser]:
-    yield console[0]
-    assert console[0].complaints() == []
-
-
-@pytest.fixture
-def run(console: tuple[Browser, ServerProcess]) -> Iterator[Run]:
+def run(client: SocketConnection) -> Run:
     """Another client of an empty server: `run("SET k", b"value")`; texts are split into words."""
-    client = console[1].connect()
 
     def call(*parts: str | bytes) -> object:
         words = [word for part in parts for word in ([part] if isinstance(part, bytes) else part.encode().split())]
         return parse(client(*words))
 
-    call("FLUSHALL")
-    yield call
-    client.close()
+    return call
 
 
 def type_into(browser: Browser, **fields: str) -> None:

@@ -8,17 +8,16 @@ import signal
 import struct
 import subprocess
 import zlib
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from oracle.servers import ServerProcess, die_with_parent, free_port
+from oracle.servers import die_with_parent
 from oracle.wire import SocketConnection
 from system.browsers import Browser
-from system.conftest import WORDS, program
+from system.conftest import program
 from system.nodes import free_node_ports
 
 #: Makes the page hold back its requests for surveys until `release()`.
@@ -31,33 +30,6 @@ HOLD_SURVEYS = """
     };
     window.release = () => { WebSocket.prototype.send = send; held.forEach((each) => each()); };
 """
-
-
-@pytest.fixture(scope="module")
-def console(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Browser, ServerProcess]]:
-    web_port = free_port()
-    server = ServerProcess([program("miniredis-server"), *WORDS, "--web-port", str(web_port)])
-    try:
-        server.wait_ready()
-        browser = Browser(tmp_path_factory.mktemp("profile"), web_port)
-        yield browser, server
-        browser.driver.quit()
-    finally:
-        server.remove()
-
-
-@pytest.fixture
-def browser(console: tuple[Browser, ServerProcess]) -> Iterator[Browser]:
-    yield console[0]
-    assert console[0].complaints() == []
-
-
-@pytest.fixture
-def client(console: tuple[Browser, ServerProcess]) -> Iterator[SocketConnection]:
-    connection = console[1].connect()
-    connection(b"FLUSHALL")
-    yield connection
-    connection.close()
 
 
 def texts(browser: Browser, selector: str) -> list[str]:
