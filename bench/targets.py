@@ -25,7 +25,8 @@ from commands import growth
 from oracle.servers import ServerProcess
 from system.conftest import program, start, tools_of_redis8  # noqa: F401
 from system.crowds import processor_seconds
-from system.replication_load import ask, follow, info, until, until_same
+from system.nodes import until
+from system.replication_load import ask, follow, info, until_same
 
 Start = Callable[..., ServerProcess]
 ROUNDS = 15

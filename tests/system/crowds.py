@@ -16,6 +16,8 @@ from bench_rows import Row
 from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
 
+#: Set by `make soak`.
+SOAK_SECONDS = float(os.environ.get("MINIREDIS_SOAK_SECONDS", "0"))
 #: Upkeep runs so often that a stall is seen whole but for 2 ms.
 WATCHED = ("--hz", "500")
 #: The longest time for which the loop may serve nobody.
@@ -124,13 +126,6 @@ def resident_bytes(server: ServerProcess) -> int:
 def processor_seconds(server: ServerProcess) -> float:
     fields = Path(f"/proc/{server.process.pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-def until(condition: Callable[[], bool], what: str, seconds: float = 30) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, what
-        time.sleep(0.02)
 
 
 def field(client: SocketConnection, section: bytes, name: bytes) -> bytes:

@@ -55,12 +55,12 @@ def free_node_port() -> int:
     return free_node_ports(1)
 
 
-def until(condition: Callable[[], bool], what: str, seconds: float = READY_S) -> None:
-    """Wait for other processes; never for a fixed time."""
+def until(condition: Callable[[], object], what: str = "not reached", seconds: float = READY_S) -> None:
+    """Wait for other processes; never for a fixed time.  A costly condition is asked less often."""
     deadline = time.monotonic() + seconds
-    while not condition():
+    while (asked := time.monotonic()) and not condition():
         assert time.monotonic() < deadline, what
-        time.sleep(0.02)
+        time.sleep(min(0.02 + 3 * (time.monotonic() - asked), 0.1))
 
 
 class NodeProcess(ServerProcess):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import socket
 import threading
-import time
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from random import Random
@@ -13,6 +12,7 @@ import hiredis
 
 from oracle.servers import ServerProcess
 from oracle.wire import encode
+from system.nodes import until
 
 KEYS = 40
 #: The digest of a million keys takes 15 s of CPU time at 2 GHz, 7 s in Redis, and other tests share the processor.
@@ -149,12 +149,6 @@ class Load:
             assert data, "the server closed the connection"
             self.reader.feed(data)
 
-    def run_for(self, seconds: float) -> None:
-        end = time.monotonic() + seconds
-        while time.monotonic() < end:
-            self.run(50)
-        self._send([[b"SET", b"last", b"1"]])  # the time may have run out right after a FLUSHALL
-
     def close(self) -> None:
         self.socket.close()
 
@@ -236,14 +230,6 @@ def info(server: ServerProcess, field: str, section: str = "replication") -> str
         if name == field:
             return value
     return ""
-
-
-def until(condition: Callable[[], bool], what: str, seconds: float = 20) -> None:
-    """Ask until it holds."""
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, what
-        time.sleep(0.02)
 
 
 def follow(replica: ServerProcess, port: int) -> None:

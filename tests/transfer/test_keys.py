@@ -15,7 +15,7 @@ from miniredis.transfer import exporting, sorting
 from miniredis.transfer.database import ErrorReply, Node, url_of
 from miniredis.transfer.report import TransferError
 
-from system.crowds import until
+from system.nodes import until
 
 
 def names(desk):

@@ -9,9 +9,7 @@ from redis.cluster import RedisCluster
 
 from system.conftest import program
 from system.nodes import NodeProcess, Nodes, free_node_port, until
-from system.server.test_tls import TlsProcess, files
-
-__all__ = ["files"]  # a fixture
+from system.server.test_tls import TlsProcess
 
 PASSWORD = "a secret of all nodes"
 

@@ -19,13 +19,6 @@ SENTINEL = ROOT / "deploy" / "miniredis-sentinel.service"
 Run = Callable[..., TlsProcess]
 
 
-@pytest.fixture(scope="module")
-def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("tls")
-    subprocess.run([program("miniredis-gencert"), str(folder)], check=True, capture_output=True)
-    return folder
-
-
 @pytest.fixture
 def run(files: Path) -> Iterator[Run]:
     """`run(unit, ["program", "word"], "--option", "value")` starts a program of ours as its unit would."""

@@ -8,6 +8,8 @@ import subprocess
 
 import pytest
 
+from budget import nightly_except
+
 from oracle.servers import ServerProcess
 
 pytestmark = pytest.mark.usefixtures("empty")
@@ -52,8 +54,9 @@ def test_the_default_run(server: ServerProcess) -> None:
     assert benchmark(server, "-n", "20000") == DEFAULT_TESTS
 
 
-def test_pipelined_with_random_keys(server: ServerProcess) -> None:
-    assert benchmark(server, "-n", "20000", "-P", "16", "-r", "1000", "-q") == DEFAULT_TESTS
+@pytest.mark.parametrize("requests", nightly_except(["2000", "20000"], "2000"))
+def test_pipelined_with_random_keys(server: ServerProcess, requests: str) -> None:
+    assert benchmark(server, "-n", requests, "-P", "16", "-r", "1000", "-q") == DEFAULT_TESTS
 
 
 def test_resp3(server: ServerProcess) -> None:

@@ -10,7 +10,8 @@ import pytest
 
 from oracle.servers import ServerProcess, redis8_server, redis_server, valkey_server
 from oracle.wire import encode
-from system.replication_load import BreakingLink, Load, ask, digest, follow, info, until, until_same
+from system.nodes import until
+from system.replication_load import BreakingLink, Load, ask, digest, follow, info, until_same
 
 Start = Callable[..., ServerProcess]
 AT_ONCE = ("--repl-diskless-sync-delay", "0")
@@ -19,6 +20,7 @@ PAIRS = [("ours", "ours"), ("redis", "ours"), ("ours", "redis"), ("valkey", "our
 PAIRS += [("redis 7.0", "ours"), ("ours", "redis 7.0")]
 #: For the tests that take seconds with each pair.
 MAIN_PAIRS = [*PAIRS[:3], *(pytest.param(*pair, marks=pytest.mark.nightly) for pair in PAIRS[3:])]
+OK = b"+OK\r\n"
 SERVERS = {"redis": redis8_server, "redis 7.0": redis_server, "valkey": valkey_server}
 
 
@@ -39,60 +41,68 @@ def serve(start: Start) -> Iterator[Start]:
         server.remove()
 
 
-@pytest.mark.parametrize("diskless", ["yes", "no"])
-@pytest.mark.parametrize(("primary", "replica"), PAIRS)
-def test_a_replica_holds_what_its_primary_holds(primary: str, replica: str, diskless: str, serve: Start) -> None:
-    source = serve(primary, "--repl-diskless-sync", diskless)
-    target = serve(replica)
-    load = Load(source.port, 7)
-    load.run(2000)
-    during = threading.Thread(target=load.run, args=(3000,))
-    during.start()
-    follow(target, source.port)
-    during.join()
-    load.run(2000)
+def run_load(server, seed, count):
+    load = Load(server.port, seed)
+    load.run(count)
     load.close()
-    until_same(source, target)
-    assert ask(source, "WAIT", 1, 5000) == b":1\r\n"
 
 
-@pytest.mark.parametrize("mode", ["disabled", "on-empty-db", "swapdb", "flush-before-load"])
+@pytest.mark.parametrize(("primary", "replica"), PAIRS)
+def test_a_replica_holds_what_its_primary_holds(primary: str, replica: str, serve: Start) -> None:
+    source, target = serve(primary), serve(replica)
+    load = Load(source.port, 7)
+    for diskless in ("yes", "no"):
+        assert ask(source, "CONFIG", "SET", "repl-diskless-sync", diskless) == OK
+        assert ask(target, "REPLICAOF", "NO", "ONE") == OK
+        load.run(2000)
+        during = threading.Thread(target=load.run, args=(3000,))
+        during.start()
+        follow(target, source.port)
+        during.join()
+        load.run(2000)
+        until_same(source, target)
+        assert ask(source, "WAIT", 1, 5000) == b":1\r\n"
+    load.close()
+    assert info(source, "sync_full", "stats") == "2"
+
+
 @pytest.mark.parametrize("source", ["ours", "redis"])
-def test_a_replica_replaces_what_it_had(source: str, mode: str, serve: Start) -> None:
-    primary = serve(source)
-    replica = serve("ours", "--repl-diskless-load", mode)
-    for server, seed in ((primary, 1), (replica, 2)):
-        load = Load(server.port, seed)
-        load.run(1500)
-        load.close()
-    follow(replica, primary.port)
-    until_same(primary, replica)
+def test_a_replica_replaces_what_it_had(source: str, serve: Start) -> None:
+    primary, replica = serve(source), serve("ours")
+    for mode in ("disabled", "on-empty-db", "swapdb", "flush-before-load"):
+        assert ask(replica, "CONFIG", "SET", "repl-diskless-load", mode) == OK
+        assert ask(replica, "REPLICAOF", "NO", "ONE") == OK
+        for server, seed in ((primary, 1), (replica, 2)):
+            run_load(server, seed, 1500)
+        follow(replica, primary.port)
+        until_same(primary, replica)
+    assert info(primary, "sync_full", "stats") == "4"
 
 
 @pytest.mark.parametrize(("primary", "replica"), MAIN_PAIRS)
-def test_a_link_that_breaks_every_second_costs_no_full_sync(primary: str, replica: str, serve: Start) -> None:
+def test_a_link_that_breaks_again_and_again_costs_no_full_sync(primary: str, replica: str, serve: Start) -> None:
     source = serve(primary, "--repl-backlog-size", "64mb")
     target = serve(replica)
     link = BreakingLink(source.port)
     follow(target, link.port)
     # A replica of Redis 8 that loses its link while it frees a database for FLUSHDB forgets its offset.
     load = Load(source.port, 11, without=[[b"FLUSHDB"]])
-    for _ in range(6):
-        load.run_for(1)
+    for cuts in range(1, 4):
+        load.run(1000)
         link.cut()
-    load.run_for(0.5)
+        until(lambda cuts=cuts: load.run(200) or int(info(source, "sync_partial_ok", "stats")) >= cuts, "no sync")
     load.close()
+    assert ask(source, "SET", "last", 1) == OK  # the load may have ended with a FLUSHALL
     until_same(source, target)
     assert info(source, "sync_full", "stats") == "1"
-    assert int(info(source, "sync_partial_ok", "stats")) >= 3
     link.close()
 
 
 def test_a_link_that_breaks_within_a_full_sync_is_tried_again(serve: Start) -> None:
     source, target = serve("ours"), serve("ours")
-    assert ask(source, "DEBUG", "POPULATE", 50000, "key", 200) == b"+OK\r\n"
+    assert ask(source, "DEBUG", "POPULATE", 50000, "key", 200) == OK
     link = BreakingLink(source.port, cut_after=[10_000, 100_000, 500_000])
-    assert ask(target, "REPLICAOF", "127.0.0.1", link.port) == b"+OK\r\n"
+    assert ask(target, "REPLICAOF", "127.0.0.1", link.port) == OK
     until(lambda: link.cuts == 3, "no sync", 60)
     until(lambda: info(target, "master_link_status") == "up", target.output[-2000:])
     until_same(source, target)
@@ -104,9 +114,7 @@ def test_offsets_are_the_same_all_down_a_chain(serve: Start) -> None:
     servers = [serve("redis"), serve("ours"), serve("ours"), serve("valkey")]
     for above, below in zip(servers, servers[1:], strict=False):
         follow(below, above.port)
-    load = Load(servers[0].port, 3)
-    load.run(4000)
-    load.close()
+    run_load(servers[0], 3, 4000)
     until_same(*servers)
     until(lambda: len({info(server, "master_repl_offset") for server in servers}) == 1, "different offsets")
     assert len({info(server, "master_replid") for server in servers}) == 1
@@ -114,8 +122,8 @@ def test_offsets_are_the_same_all_down_a_chain(serve: Start) -> None:
 
 def end_stream(primary, *replicas):
     """Wait until the replicas have the whole stream, and let neither a PING nor the DEL of an expired key follow."""
-    assert ask(primary, "CONFIG", "SET", "repl-ping-replica-period", 3600) == b"+OK\r\n"
-    assert ask(primary, "DEBUG", "SET-ACTIVE-EXPIRE", 0) == b"+OK\r\n"
+    assert ask(primary, "CONFIG", "SET", "repl-ping-replica-period", 3600) == OK
+    assert ask(primary, "DEBUG", "SET-ACTIVE-EXPIRE", 0) == OK
     until(lambda: len({info(each, "master_repl_offset") for each in (primary, *replicas)}) == 1, "different offsets")
 
 
@@ -123,19 +131,15 @@ def test_replicas_go_on_with_the_one_that_was_promoted(serve: Start) -> None:
     old, new, other = serve("redis"), serve("ours"), serve("redis")
     follow(new, old.port)
     follow(other, old.port)
-    load = Load(old.port, 5)
-    load.run(2000)
-    load.close()
+    run_load(old, 5, 2000)
     until_same(old, new, other)
     end_stream(old, new, other)
     old_id = info(old, "master_replid")
-    assert ask(new, "REPLICAOF", "NO", "ONE") == b"+OK\r\n"
+    assert ask(new, "REPLICAOF", "NO", "ONE") == OK
     assert info(new, "master_replid2") == old_id
     for server in (other, old):
         follow(server, new.port)
-    load = Load(new.port, 6)
-    load.run(1000)
-    load.close()
+    run_load(new, 6, 1000)
     until_same(new, other, old)
     assert info(new, "sync_full", "stats") == "0"
     assert info(new, "sync_partial_ok", "stats") == "2"
@@ -149,7 +153,7 @@ def test_a_replica_that_restarts_from_its_file_asks_for_the_rest_only(source: st
     load = Load(primary.port, 8)
     load.run(1000)
     until_same(primary, replica)
-    assert ask(replica, "SAVE") == b"+OK\r\n"
+    assert ask(replica, "SAVE") == OK
     load.run(1000)
     again = start(*AT_ONCE, "--replicaof", "127.0.0.1", str(primary.port), "--dir", str(replica.folder))
     load.close()
@@ -161,12 +165,10 @@ def test_a_replica_that_restarts_from_its_file_asks_for_the_rest_only(source: st
 def test_the_replicas_of_a_primary_that_restarts_from_its_file_go_on(serve: Start, start: Start) -> None:
     primary, replica = serve("ours"), serve("redis")
     follow(replica, primary.port)
-    load = Load(primary.port, 9)
-    load.run(1000)
-    load.close()
+    run_load(primary, 9, 1000)
     until_same(primary, replica)
     end_stream(primary, replica)
-    assert ask(primary, "SAVE") == b"+OK\r\n"
+    assert ask(primary, "SAVE") == OK
     primary.process.kill()
     primary.process.wait()
     again = start(*AT_ONCE, "--dir", str(primary.folder))
@@ -180,19 +182,15 @@ def test_the_replicas_of_a_primary_that_restarts_from_its_file_go_on(serve: Star
 def test_failover_hands_the_role_over(primary: str, replica: str, serve: Start) -> None:
     first, second = serve(primary), serve(replica)
     follow(second, first.port)
-    load = Load(first.port, 4)
-    load.run(1000)
-    load.close()
+    run_load(first, 4, 1000)
     until(lambda: "state=online" in info(first, "slave0"), "the replica is not online")
-    assert ask(first, "FAILOVER", "TO", "127.0.0.1", second.port, "TIMEOUT", 10000) == b"+OK\r\n"
+    assert ask(first, "FAILOVER", "TO", "127.0.0.1", second.port, "TIMEOUT", 10000) == OK
     until(lambda: info(second, "role") == "master", first.output[-2000:])
     until(lambda: info(first, "master_link_status") == "up", first.output[-2000:])
     assert info(first, "master_failover_state") == "no-failover"
     until_same(first, second)
     assert info(second, "sync_full", "stats") == "0"
-    load = Load(second.port, 5)
-    load.run(1000)
-    load.close()
+    run_load(second, 5, 1000)
     until_same(first, second)
 
 
@@ -224,7 +222,7 @@ def test_moving_from_redis_to_miniredis_and_back_loses_no_write(serve: Start) ->
 
     def move(old: ServerProcess, new: ServerProcess) -> None:
         until(lambda: "state=online" in info(old, "slave0"), "the replica is not online")
-        assert ask(old, "FAILOVER", "TO", "127.0.0.1", new.port, "TIMEOUT", 10000) == b"+OK\r\n"
+        assert ask(old, "FAILOVER", "TO", "127.0.0.1", new.port, "TIMEOUT", 10000) == OK
         until(lambda: info(new, "role") == "master", old.output[-2000:])
         until(lambda: info(old, "master_link_status") == "up", old.output[-2000:])
 
@@ -251,9 +249,9 @@ def test_fields_that_expire_fail_the_sync_with_an_old_replica_and_nothing_else(s
     ask(source, "HSET", "h", "f", "v")
     ask(source, "HPEXPIRE", "h", 100000, "FIELDS", 1, "f")
     follow(new, source.port)
-    assert ask(old, "REPLICAOF", "127.0.0.1", source.port) == b"+OK\r\n"
+    assert ask(old, "REPLICAOF", "127.0.0.1", source.port) == OK
     until(lambda: "servers before Redis 7.4 and Valkey 9 cannot load it" in source.output, source.output)
-    assert ask(source, "SET", "k", "v") == b"+OK\r\n"
+    assert ask(source, "SET", "k", "v") == OK
     # The digest of an expiring field is that of Redis 8; Valkey has another one.
     until(lambda: ask(new, "GET", "k") == b"$1\r\nv\r\n", new.output[-2000:])
     for command in (("HGETALL", "h"), ("HPEXPIRETIME", "h", "FIELDS", 1, "f")):
@@ -301,7 +299,7 @@ def test_functions_come_along_and_what_they_do(primary: str, replica: str, serve
 def test_the_log_of_a_replica_holds_what_came_by_full_sync(serve: Start, start: Start) -> None:
     primary = serve("redis")
     replica = serve("ours", "--appendonly", "yes")
-    assert ask(replica, "SET", "old", "data") == b"+OK\r\n"
+    assert ask(replica, "SET", "old", "data") == OK
     load = Load(primary.port, 14)
     load.run(1000)
     follow(replica, primary.port)
@@ -320,9 +318,7 @@ def test_redis_cli_takes_a_snapshot_and_follows(serve: Start, tmp_path: object) 
     import subprocess
 
     source = serve("ours")
-    load = Load(source.port, 2)
-    load.run(1000)
-    load.close()
+    run_load(source, 2, 1000)
     path = f"{tmp_path}/copy.rdb"
     done = subprocess.run(["redis-cli", "-p", str(source.port), "--rdb", path], capture_output=True, timeout=30)
     assert done.returncode == 0, done
@@ -357,7 +353,7 @@ def test_the_stream_waits_for_a_script_that_keeps_the_replica_busy(serve: Start)
     for number in range(1000):
         ask(source, "SET", f"key{number}", number)
     ask(source, "SET", "seen", "after")
-    until(lambda: other(b"SCRIPT", b"KILL") == b"+OK\r\n", "the script cannot be killed")
+    until(lambda: other(b"SCRIPT", b"KILL") == OK, "the script cannot be killed")
     assert b"Script killed by user" in scripter.frames(1)[0]
     until_same(source, target)
     assert info(source, "sync_full", "stats") == "1"

@@ -16,7 +16,8 @@ from budget import nightly_except
 
 from oracle.servers import ServerProcess
 from oracle.wire import encode
-from system.replication_load import ask, digest, follow, info, until, until_same
+from system.nodes import until
+from system.replication_load import ask, digest, follow, info, until_same
 
 Start = Callable[..., ServerProcess]
 MEGABYTE = 1 << 20
@@ -67,17 +68,20 @@ def pour(server: ServerProcess, size: int, count: int, keys: int = 1000) -> None
 
 
 @pytest.mark.parametrize("diskless", nightly_except(["yes", "no"], "yes"))
+@pytest.mark.parametrize("keys", nightly_except([200_000, 1_000_000], 200_000))
 @pytest.mark.timeout(300)
-def test_a_replica_gets_a_million_keys_while_both_serve_clients(diskless: str, start: Start, bench_row: Row) -> None:
+def test_a_replica_gets_many_keys_while_both_serve_clients(
+    keys: int, diskless: str, start: Start, bench_row: Row
+) -> None:
     primary = start(*AT_ONCE, "--repl-diskless-sync", diskless)
-    assert ask(primary, "DEBUG", "POPULATE", 1_000_000, "key", 100) == b"+OK\r\n"
+    assert ask(primary, "DEBUG", "POPULATE", keys, "key", 100) == b"+OK\r\n"
     replica = start(*AT_ONCE)
     probes = [Probe(primary.port), Probe(replica.port)]
     assert ask(replica, "REPLICAOF", "127.0.0.1", primary.port) == b"+OK\r\n"
     until(lambda: info(replica, "master_link_status") == "up", replica.output[-2000:], 120)
     longest = max(probe.end() for probe in probes)
     assert digest(replica) == digest(primary)
-    bench_row(f"longest wait in ms during a full sync of a million keys, diskless {diskless}", longest * 1000, 50)
+    bench_row(f"longest wait in ms during a full sync of {keys:,} keys, diskless {diskless}", longest * 1000, 50)
     assert longest < 1
 
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import itertools
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
@@ -21,18 +21,10 @@ from budget import nightly_except
 from oracle.servers import ServerProcess, redis8_server
 from system.conftest import ROOT, program
 from system.environments import node_environment
+from system.nodes import until
 
 Start = Callable[..., ServerProcess]
 NAME = "mymaster"
-
-
-def until(reached: Callable[[], object], seconds: float = 30) -> float:
-    """Wait for something that takes a while in other processes; how long it took."""
-    began = time.monotonic()
-    while not reached():
-        assert time.monotonic() - began < seconds, f"not reached in {seconds} s"
-        time.sleep(0.02)
-    return time.monotonic() - began
 
 
 class SentinelProcess(ServerProcess):
@@ -139,16 +131,22 @@ REDIS = ("redis", "redis", "redis")
 def test_a_killed_primary_is_replaced(
     servers: tuple[str, str, str], sentinels: tuple[str, ...], watched: Watched, count: Callable[[str, int], None]
 ) -> None:
+    """Writes that WAIT 1 acknowledged are there after the primary is killed in the middle of them."""
     primary = watched.serve_three(servers)
-    redis.Redis(port=primary.port).set("before", "1")
-    redis.Redis(port=primary.port).wait(2, 5000)
     watched.watch(primary, sentinels)
-    primary.process.kill()
+    client = redis.Redis(port=primary.port, socket_timeout=20, retry=None)
+    numbers, acknowledged = itertools.count(), 0
+    with pytest.raises(redis.ConnectionError):
+        while True:
+            length = client.rpush("log", next(numbers))
+            acknowledged = length if client.wait(1, 500) else acknowledged
+            if acknowledged >= 300:
+                primary.process.kill()
     count("kills", 1)
     until(lambda: watched.agreed(primary.port))
     client = watched.client().master_for(NAME)
     until(lambda: attempt(lambda: client.set("after", "2")))
-    assert client.get("before") == b"1"
+    assert client.lrange("log", 0, acknowledged - 1) == [b"%d" % number for number in range(acknowledged)]
     # The other replica follows the new primary.
     new = watched.address(watched.sentinels[0])
     until(lambda: redis.Redis(port=new).info("replication")["connected_slaves"] == 1)
@@ -176,8 +174,7 @@ def test_the_old_primary_comes_back_as_a_replica(watched: Watched) -> None:
     new = watched.address(watched.sentinels[0])
     primary.process.send_signal(signal.SIGCONT)
     old = redis.Redis(port=primary.port)
-    took = until(lambda: old.info("replication")["role"] == "slave", 10)
-    assert took < 5
+    until(lambda: old.info("replication")["role"] == "slave", "it is still a primary", 5)
     assert old.info("replication")["master_port"] == new
 
 
@@ -225,36 +222,6 @@ def test_a_coordinated_failover_loses_no_acknowledged_write(servers: tuple[str, 
     for number, values in enumerate(acknowledged):
         kept = set(map(int, new.lrange(f"written{number}", 0, -1)))
         assert kept >= set(values)
-
-
-def test_what_was_acknowledged_by_a_replica_survives(watched: Watched) -> None:
-    """Writes that WAIT 1 acknowledged are there after the primary is killed in the middle of them."""
-    primary = watched.serve_three(OURS)
-    watched.watch(primary, OURS)
-    client = redis.Redis(port=primary.port, socket_timeout=2)
-    acknowledged = []
-    killed = False
-    for number in range(100_000):
-        try:
-            client.rpush("log", number)
-            if client.wait(1, 500) >= 1:
-                acknowledged.append(number)
-        except redis.RedisError:
-            break
-        if len(acknowledged) >= 300 and not killed:
-            primary.process.kill()
-            killed = True
-    until(lambda: watched.agreed(primary.port))
-    new = watched.client().master_for(NAME)
-    kept: set[int] = set()
-
-    def read() -> bool:
-        kept.update(int(each) for each in new.lrange("log", 0, -1))
-        return True
-
-    until(lambda: attempt(read))
-    assert len(acknowledged) >= 300
-    assert set(acknowledged) <= kept
 
 
 def test_the_file_goes_from_redis_to_us_and_back(watched: Watched) -> None:

@@ -19,9 +19,7 @@ from budget import nightly_except
 
 from system.conftest import program
 from system.nodes import free_node_port, until
-from system.server.test_tls import TlsProcess, files
-
-__all__ = ["files"]  # a fixture
+from system.server.test_tls import TlsProcess
 
 NODE_TIMEOUT_MS = 2000
 NAME = "mymaster"
@@ -128,7 +126,7 @@ def test_nodes_of_redis_and_valkey_are_met_by_tls(run: Run, files: Path, theirs:
 
 
 def seen(sentinel: TlsProcess) -> dict[str, Any]:
-    found: dict[str, Any] = sentinel.client().sentinel_master(NAME)
+    found: dict[str, Any] = sentinel.kept_client.sentinel_master(NAME)
     return found
 
 

@@ -12,9 +12,7 @@ import redis
 from oracle.servers import ServerProcess
 from system.conftest import WORDS, program
 from system.nodes import until
-from system.server.test_tls import TlsProcess, files
-
-__all__ = ["files"]  # a fixture
+from system.server.test_tls import TlsProcess
 
 #: As on a system without epoll, and so without the hub.
 WITHOUT_EPOLL = "import select; del select.epoll; from miniredis.app.main import server; server()"

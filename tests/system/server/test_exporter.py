@@ -9,7 +9,8 @@ from contextlib import suppress
 import pytest
 
 from oracle.servers import ServerProcess, free_port
-from system.crowds import figure, until
+from system.crowds import figure
+from system.nodes import until
 
 Scrape = Callable[[ServerProcess], dict[str, float]]
 

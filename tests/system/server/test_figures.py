@@ -19,7 +19,7 @@ from oracle.gaps import CONSTANT_FIGURES
 from oracle.grammar import parse
 from oracle.wire import encode
 from system.conftest import ROOT
-from system.crowds import until
+from system.nodes import until
 
 #: Numbers that describe the program, the machine, a setting or a certificate.
 FACTS = """redis_git_sha1 redis_git_dirty redis_build_id arch_bits process_id tcp_port total_system_memory engines_count

@@ -19,10 +19,12 @@ from statistics import median
 import pytest
 
 from bench_rows import Row
+from budget import nightly_except
 
 from oracle.servers import ServerProcess, redis_server
 from oracle.wire import SocketConnection, encode
 from system.crowds import (
+    SOAK_SECONDS,
     STALL_MS,
     WATCHED,
     ActiveClients,
@@ -38,14 +40,14 @@ from system.crowds import (
     percentile,
     processor_seconds,
     resident_bytes,
-    until,
 )
+from system.nodes import until
 
 IDLE = int(os.environ.get("MINIREDIS_LOAD_IDLE", "10000"))
 ACTIVE = 50
 #: redis-server needs 1.4 kB, for structures of C; a socket, a session and a connection of ours are Python's objects.
 IDLE_CLIENT_BYTES = 2500
-CHURN_S = min(300.0, float(os.environ.get("MINIREDIS_SOAK_SECONDS", "10")))
+CHURN_S = min(300.0, SOAK_SECONDS)
 LIMIT = 64 << 20
 MESSAGE = b"x" * 16384
 
@@ -144,9 +146,10 @@ def come_and_go(number: int, port: int) -> None:
     client.close()
 
 
-@pytest.mark.timeout(CHURN_S + 120)
+@pytest.mark.timeout(CHURN_S + 130)
+@pytest.mark.parametrize("seconds", [CHURN_S] if CHURN_S else nightly_except([3, 10], 3))
 def test_clients_that_come_and_go_leave_nothing(
-    serve: Serve, count: Callable[[str, int], None], bench_row: Row
+    seconds: float, serve: Serve, count: Callable[[str, int], None], bench_row: Row
 ) -> None:
     served = serve()
     before = p99(served.get)
@@ -154,7 +157,7 @@ def test_clients_that_come_and_go_leave_nothing(
     times: list[float] = []
     sizes: list[int] = []
     done = 0
-    while time.monotonic() - began < CHURN_S:
+    while time.monotonic() - began < seconds or done < 2000:
         for _ in range(10):
             come_and_go(done, served.server.port)
             done += 1

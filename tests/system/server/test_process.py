@@ -15,7 +15,8 @@ import pytest
 from oracle.servers import ServerProcess, free_port
 from oracle.wire import Connection
 from system.conftest import program
-from system.crowds import resident_bytes, until
+from system.crowds import resident_bytes
+from system.nodes import until
 
 Start = Callable[..., ServerProcess]
 SERVER = "miniredis-server"

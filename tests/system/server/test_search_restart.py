@@ -7,7 +7,8 @@ from collections.abc import Callable
 import pytest
 
 from oracle.servers import ServerProcess
-from system.replication_load import ask, follow, until
+from system.nodes import until
+from system.replication_load import ask, follow
 
 Start = Callable[..., ServerProcess]
 STEPS = """

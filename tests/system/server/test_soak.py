@@ -9,9 +9,7 @@ starts from the log.
 
 from __future__ import annotations
 
-import os
 import ssl
-import subprocess
 import threading
 import time
 from collections.abc import Callable
@@ -21,12 +19,14 @@ from statistics import median
 
 import pytest
 
+from budget import nightly_except
+
 from oracle.grammar import Words
 from oracle.mixed import called, sequence
 from oracle.servers import ServerProcess, free_port
 from oracle.wire import SocketConnection, encode
-from system.conftest import program
 from system.crowds import (
+    SOAK_SECONDS,
     STALL_MS,
     WATCHED,
     assert_no_defects,
@@ -35,12 +35,11 @@ from system.crowds import (
     longest_stall_ms,
     open_files,
     resident_bytes,
-    until,
 )
+from system.nodes import until
 
 pytestmark = pytest.mark.alone
 
-SECONDS = float(os.environ.get("MINIREDIS_SOAK_SECONDS", "30"))
 CLIENTS = 3
 LENGTH = 40
 #: All stays in one database; digests and lists of all keys take as long as there are keys.
@@ -149,16 +148,10 @@ class Chores:
         assert reply.startswith(b"+") or b"in progress" in reply, reply
 
 
-@pytest.fixture(scope="module")
-def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("tls")
-    subprocess.run([program("miniredis-gencert"), str(folder)], check=True, capture_output=True)
-    return folder
-
-
-@pytest.mark.timeout(SECONDS + 300)
+@pytest.mark.timeout(SOAK_SECONDS + 330)
+@pytest.mark.parametrize("seconds", [SOAK_SECONDS] if SOAK_SECONDS else nightly_except([15, 30], 15))
 def test_memory_is_flat_and_nothing_goes_unhandled(
-    start: Callable[..., ServerProcess], files: Path, count: Callable[[str, int], None]
+    seconds: float, start: Callable[..., ServerProcess], files: Path, count: Callable[[str, int], None]
 ) -> None:
     tls_port = free_port()
     server = start(
@@ -180,7 +173,7 @@ def test_memory_is_flat_and_nothing_goes_unhandled(
             return TlsConnection(tls_port, files / "ca.crt")
         return SocketConnection(("127.0.0.1", server.port))
 
-    deadline = time.monotonic() + SECONDS
+    deadline = time.monotonic() + seconds
     workers = [Worker(number, connect, deadline) for number in range(CLIENTS)]
     for worker in workers:
         worker.start()
@@ -189,11 +182,11 @@ def test_memory_is_flat_and_nothing_goes_unhandled(
     next_chore = time.monotonic() + 1
     while any(worker.is_alive() for worker in workers):
         client(b"PUBLISH", b"news", b"x" * 100)
-        time.sleep(min(0.5, SECONDS / 300))
+        time.sleep(min(0.5, seconds / 300))
         sizes.append(resident_bytes(server))
         if time.monotonic() >= next_chore:
             chores.next()
-            next_chore = time.monotonic() + max(1.0, SECONDS / 200)
+            next_chore = time.monotonic() + max(1.0, seconds / 200)
     for worker in workers:
         worker.join()
         assert not worker.failure, worker.failure
@@ -209,6 +202,7 @@ def test_memory_is_flat_and_nothing_goes_unhandled(
     assert_no_defects(server)
     assert_no_defects(replica)
 
+    print([size >> 10 for size in sizes[::10]])
     third = len(sizes) // 3
     middle, last = median(sizes[third : 2 * third]), median(sizes[2 * third :])
     assert last <= middle * 1.05, [size >> 20 for size in sizes[:: max(1, len(sizes) // 60)]]

@@ -9,6 +9,7 @@ import ssl
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +21,7 @@ from bench_rows import Row
 from oracle.servers import ServerProcess, free_port
 from system.conftest import program
 from system.crowds import compare_p99, open_files, p99
-from system.nodes import free_node_port, until
+from system.nodes import until
 
 
 class TlsProcess(ServerProcess):
@@ -59,8 +60,16 @@ class TlsProcess(ServerProcess):
         return done.stdout.decode()
 
     def wait_ready(self) -> None:
-        until(lambda: self.process.poll() is not None or "PONG" in self.cli("PING", check=False), "no answer")
-        assert self.process.poll() is None, f"the server has ended:\n{self.output[-2000:]}"
+        def answers() -> bool:
+            assert self.process.poll() is None, f"the server has ended:\n{self.output[-2000:]}"
+            return self.output != "" and "PONG" in self.cli("PING", check=False)
+
+        until(answers, "no answer")
+
+    @cached_property
+    def kept_client(self) -> Any:
+        """For questions that are repeated: each new client reads all certificates of the system."""
+        return self.client()
 
     def client(self, **words: Any) -> Any:
         given = {"ssl_certfile": str(self.files / "client.crt"), "ssl_keyfile": str(self.files / "client.key")}
@@ -75,14 +84,6 @@ class TlsProcess(ServerProcess):
 
 def options(files: Path) -> list[str]:
     return ["--tls", "--cacert", f"{files}/ca.crt", "--cert", f"{files}/client.crt", "--key", f"{files}/client.key"]
-
-
-@pytest.fixture(scope="module")
-def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """What miniredis-gencert makes."""
-    folder = tmp_path_factory.mktemp("tls")
-    subprocess.run([program("miniredis-gencert"), str(folder)], check=True, capture_output=True)
-    return folder
 
 
 @pytest.fixture
@@ -178,9 +179,9 @@ def test_the_host_of_a_primary_is_checked(serve: Serve, files: Path, tmp_path: P
     source = serve("ours", *words)
     target = serve("ours", "--tls-replication", "yes", "--replicaof", "127.0.0.1", str(source.tls_port))
     until(lambda: "not for 127.0.0.1" in target.output, target.output[-2000:])
-    assert target.client().info("replication")["master_link_status"] == "down"
+    assert target.kept_client.info("replication")["master_link_status"] == "down"
     target.cli("CONFIG", "SET", "tls-check-hostname", "no")
-    until(lambda: target.client().info("replication")["master_link_status"] == "up", target.output[-2000:])
+    until(lambda: target.kept_client.info("replication")["master_link_status"] == "up", target.output[-2000:])
 
 
 def serial_number(port: int, files: Path) -> bytes:
@@ -227,45 +228,6 @@ def test_a_server_without_what_it_needs_does_not_start(files: Path) -> None:
     done = subprocess.run([*words, f"{files}/nothing"], capture_output=True, text=True, timeout=60)
     assert done.returncode == 1
     assert "Failed to configure TLS: No tls-key-file configured!" in done.stdout
-
-
-def test_a_cluster_by_tls(serve: Serve, files: Path) -> None:
-    words = ["--cluster-enabled", "yes", "--tls-cluster", "yes", "--tls-replication", "yes"]
-    nodes = [serve("ours", *words, "--cluster-node-timeout", "5000", port=free_node_port()) for _ in range(3)]
-    addresses = [f"127.0.0.1:{node.tls_port}" for node in nodes]
-    made = nodes[0].cli("--cluster", "create", *addresses, "--cluster-yes")
-    assert "All 16384 slots covered" in made, made
-    until(lambda: all("cluster_state:ok" in node.cli("CLUSTER", "INFO") for node in nodes), nodes[0].output[-2000:])
-    for number in range(30):
-        assert nodes[0].cli("-c", "SET", f"k{number}", "v") == "OK\n"
-    assert sum(int(node.cli("DBSIZE")) for node in nodes) == 30
-
-
-def test_a_sentinel_by_tls(serve: Serve, files: Path, tmp_path: Path) -> None:
-    source = serve("ours", "--tls-replication", "yes")
-    config = tmp_path / "sentinel.conf"
-    config.write_text(f"sentinel monitor mine 127.0.0.1 {source.tls_port} 1\n")
-    command = [program("miniredis-sentinel"), str(config)]
-    sentinel = TlsProcess(files, command, "--tls-replication", "yes")
-    try:
-        sentinel.wait_ready()
-        watched = sentinel.client()
-        until(lambda: b"flags" in _primary(watched) and _primary(watched)[b"flags"] == b"master", sentinel.output)
-        until(lambda: int(_primary(watched)[b"last-ok-ping-reply"]) < 2000 and b"run" in b" ".join(_primary(watched))
-              and _primary(watched)[b"runid"] != b"", sentinel.output[-2000:])  # fmt: skip
-    finally:
-        sentinel.remove()
-
-
-def _primary(client: Any) -> dict[bytes, bytes]:
-    flat = client.execute_command("SENTINEL", "MASTER", "mine")
-    if isinstance(flat, dict):
-        return {_bytes(key): _bytes(value) for key, value in flat.items()}
-    return {_bytes(key): _bytes(value) for key, value in zip(flat[::2], flat[1::2], strict=True)}
-
-
-def _bytes(value: object) -> bytes:
-    return value if isinstance(value, bytes) else str(value).encode()
 
 
 def test_a_thousand_unfinished_handshakes_delay_nobody_and_are_given_up(serve: Serve, bench_row: Row) -> None:
