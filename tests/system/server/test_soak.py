@@ -19,8 +19,6 @@ from statistics import median
 
 import pytest
 
-from budget import nightly_except
-
 from oracle.grammar import Words
 from oracle.mixed import called, sequence
 from oracle.servers import ServerProcess, free_port
@@ -40,6 +38,7 @@ from system.nodes import until
 
 pytestmark = pytest.mark.alone
 
+SECONDS = SOAK_SECONDS or 30
 CLIENTS = 3
 LENGTH = 40
 #: All stays in one database; digests and lists of all keys take as long as there are keys.
@@ -148,10 +147,9 @@ class Chores:
         assert reply.startswith(b"+") or b"in progress" in reply, reply
 
 
-@pytest.mark.timeout(SOAK_SECONDS + 330)
-@pytest.mark.parametrize("seconds", [SOAK_SECONDS] if SOAK_SECONDS else nightly_except([15, 30], 15))
+@pytest.mark.timeout(SECONDS + 300)
 def test_memory_is_flat_and_nothing_goes_unhandled(
-    seconds: float, start: Callable[..., ServerProcess], files: Path, count: Callable[[str, int], None]
+    start: Callable[..., ServerProcess], files: Path, count: Callable[[str, int], None]
 ) -> None:
     tls_port = free_port()
     server = start(
@@ -173,7 +171,7 @@ def test_memory_is_flat_and_nothing_goes_unhandled(
             return TlsConnection(tls_port, files / "ca.crt")
         return SocketConnection(("127.0.0.1", server.port))
 
-    deadline = time.monotonic() + seconds
+    deadline = time.monotonic() + SECONDS
     workers = [Worker(number, connect, deadline) for number in range(CLIENTS)]
     for worker in workers:
         worker.start()
@@ -182,11 +180,11 @@ def test_memory_is_flat_and_nothing_goes_unhandled(
     next_chore = time.monotonic() + 1
     while any(worker.is_alive() for worker in workers):
         client(b"PUBLISH", b"news", b"x" * 100)
-        time.sleep(min(0.5, seconds / 300))
+        time.sleep(min(0.5, SECONDS / 300))
         sizes.append(resident_bytes(server))
         if time.monotonic() >= next_chore:
             chores.next()
-            next_chore = time.monotonic() + max(1.0, seconds / 200)
+            next_chore = time.monotonic() + max(1.0, SECONDS / 200)
     for worker in workers:
         worker.join()
         assert not worker.failure, worker.failure
@@ -202,7 +200,6 @@ def test_memory_is_flat_and_nothing_goes_unhandled(
     assert_no_defects(server)
     assert_no_defects(replica)
 
-    print([size >> 10 for size in sizes[::10]])
     third = len(sizes) // 3
     middle, last = median(sizes[third : 2 * third]), median(sizes[2 * third :])
     assert last <= middle * 1.05, [size >> 20 for size in sizes[:: max(1, len(sizes) // 60)]]
