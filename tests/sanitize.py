@@ -32,6 +32,8 @@ FLAGS = ["-O0", "-g1", *SANITIZERS, "--coverage"]
 TESTS = ROOT / "tests"
 #: These tests count the pages of glibc's allocator, which AddressSanitizer replaces.
 ABOUT_THE_ALLOCATOR = ("without_being_copied", "large_values_is_reused", "leaves_the_process", "that_of_glibc")
+#: These cases load no module in C.
+WITHOUT_C = "every_probe_is_contained and False"
 
 
 def build_module(module: str, source: str) -> None:
@@ -79,7 +81,8 @@ def tests_of_c() -> list[str]:
         for path in sorted(TESTS.rglob("test_*.py"))
         if re.search("import .*build_native|lua_bridge:", path.read_text())
     ]
-    return [*map(str, files), "--tier=extended", "--medium-is-quick", "-k", f"not ({' or '.join(ABOUT_THE_ALLOCATOR)})"]
+    left_out = " or ".join([*ABOUT_THE_ALLOCATOR, WITHOUT_C])
+    return [*map(str, files), "--tier=extended", "--medium-is-quick", "-k", f"not ({left_out})"]
 
 
 def run_tests(package: Path, words: list[str], *, finds_leaks: bool = False) -> int:
