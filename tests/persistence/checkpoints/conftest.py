@@ -2,6 +2,7 @@ import shutil
 
 import pytest
 
+from persistence.checkpoints.metered import CONSTANTS, Folder
 from persistence.harness import DiskServer
 
 
@@ -27,3 +28,13 @@ def begin(tmp_path, monkeypatch):
     yield start
     for server in servers:
         server.persistence.checkpoints.segments.close()
+
+
+@pytest.fixture
+def folder(tmp_path, monkeypatch):
+    """Starts servers with small segments and pages."""
+    for path, value in CONSTANTS.items():
+        monkeypatch.setattr(f"miniredis.{path}", value)
+    (tmp_path / "data").mkdir()
+    yield (folder := Folder(tmp_path / "data"))
+    folder.kill()

@@ -96,6 +96,15 @@ def test_a_renamed_series_has_the_samples_that_its_release_gave_it(begin, releas
     ]
 
 
+def test_a_log_with_renamed_series_from_an_unknown_release_gets_one_warning(begin):
+    client = (server := begin()).client()
+    for line in RENAMING.split(";"):
+        client.run(line)
+    assert server.persistence.stop(save=False)
+    set_record(server.folder, None)
+    assert [begin().said("does not say which release wrote it") for _ in range(2)] == [True, False]
+
+
 def taken_by_a_server(folder):
     config = Config()
     config.assign("dir", bytes(folder))

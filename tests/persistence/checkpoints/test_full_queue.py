@@ -622,3 +622,26 @@ def test_a_saved_sorted_set_of_short_members_is_not_refused_for_its_size_in_memo
             server.checkpoint()
     server.checkpoint()
     assert reply.startswith(b"-OOM") and figure(server, "disk_data_bytes") > 0.95 * 300 * 1024
+
+
+def test_the_results_of_workers_do_not_fill_the_disk_and_the_reserve_returns(begin, tmp_path):
+    server = begin(disk=(disk := SmallDisk(tmp_path)), **PLAIN)
+    disk.room, reserve = 3 * MB, server.folder / "appendonlydir/appendonly.aof.reserve"
+    name_workers(server)
+    producer, worker, result = server.client(), worker_of(server), [b"SET", b"result", VALUE]
+    server.poll(2)
+    while b"OOM" not in (reply := send(server, producer, [[b"RPUSH", b"jobs", VALUE]])):
+        server.poll(0.01)
+    assert b"reserve for consumers" in reply and 250_000 <= reserve.stat().st_size <= 900_000
+    for _ in range(100):  # more than is free, so checkpoints must shorten the log
+        assert send(server, worker, [result]) == OK
+        server.poll(0.01)
+    assert figure(server, "disk_full") == 0 and not server.said("No space left")
+    disk.room = disk.used()  # another program has taken the rest
+    assert send(server, worker, [result]) == OK
+    server.poll(70)
+    assert figure(server, "disk_full") == 1 and not reserve.exists()
+    disk.room = 0
+    for _ in range(5):
+        server.poll(1)
+    assert figure(server, "disk_full") == 0 and reserve.exists()

@@ -83,7 +83,8 @@ def test_replies_equal_those_of_a_server_without_pages(begin, monkeypatch, seed)
         cold_steps += group_of(server).cold is not None
         if last % 15 == 0:
             server.checkpoint()
-            group_of(server)._check()
+            (group := group_of(server))._check()
+            assert all(each.stub.stored.count < 4 * each.count for each in (group.cold.ranges if group.cold else ()))
         if last % 210 == 0:
             server.persistence.stop(save=False)
             server = begin(**LIMIT)
