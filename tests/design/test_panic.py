@@ -4,7 +4,7 @@ import pytest
 import pytest_twisted
 import txredisapi
 
-from miniredis.dispatch.sinks import LogSink
+from miniredis.dispatch.sinks import EventSink, LogSink, WriteListener
 
 
 def failing(*arguments):
@@ -22,6 +22,20 @@ def break_turn(service):
     break_sink(service, "send_collected")
 
 
+def break_listener(service):
+    listener = WriteListener()
+    listener.on_write = failing
+    service.engine.delivery.write_listeners.insert(0, listener)
+    service.engine.delivery.refresh_listening()
+
+
+def break_events(service):
+    sink = EventSink()
+    sink.on_effects = failing
+    service.engine.delivery.event_sinks.insert(0, sink)
+    service.engine.delivery.refresh_listening()
+
+
 def break_timer(service):
     service.engine.timer.on_call.append(failing)
 
@@ -35,7 +49,7 @@ def break_write(service):
 @pytest.mark.interpreted
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("fast_endpoint", ["yes", "no"])
-@pytest.mark.parametrize("damage", [break_sink, break_turn, break_timer, break_write])
+@pytest.mark.parametrize("damage", [break_sink, break_turn, break_listener, break_events, break_timer, break_write])
 @pytest_twisted.ensureDeferred
 async def test_the_service_stops_without_a_reply_or_a_snapshot(servers, damage, fast_endpoint):
     service = await servers.start(servers.new(appendonly="yes", save="3600 1", fast_endpoint=fast_endpoint))

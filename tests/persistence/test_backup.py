@@ -197,3 +197,39 @@ def test_stopping_the_server_removes_an_unfinished_backup(start: Start, tmp_path
     server.client().run("BACKUP START")
     assert server.persistence.stop(False)
     assert os.listdir(tmp_path / "backupdir") == []
+
+
+@pytest.mark.parametrize("failing", ["write", "sync", "rename"])
+def test_a_backup_whose_seal_meets_a_disk_error_has_failed(start, tmp_path, failing):
+    client = (server := start(disk := FaultyDisk(), forkless_policy="prefer-forkless")).client()
+    client.run("BACKUP START")
+    server.wait_for_child()
+    assert client.run("BACKUP CLEANUP").startswith(b"-ERR")
+    disk.fails = lambda number, name: name == failing
+    client.run("SET a 1")
+    assert client.run("BACKUP SEAL").startswith(b"-ERR")
+    disk.fails = lambda number, name: False
+    assert b"failed" in client.run("BACKUP STATUS") and client.run("BACKUP CLEANUP") == OK
+    assert failing == "rename" or os.listdir(tmp_path / "backupdir") == []
+
+
+@pytest.mark.parametrize("failing", ["open", "sync", "fork"])
+def test_a_backup_without_a_base_fails_and_leaves_no_file(start, tmp_path, monkeypatch, failing):
+    monkeypatch.setattr("miniredis.persistence.writers.may_fork", lambda resident: False)
+    server = start(disk := FaultyDisk(), forkless_policy="require-fork" if failing == "fork" else "prefer-forkless")
+    disk.fails = lambda number, name: name == failing
+    reply = (client := server.client()).run("BACKUP START")
+    server.wait_for_child()
+    assert reply.startswith(b"-ERR") or b"failed" in client.run("BACKUP STATUS")
+    assert not [*tmp_path.glob("backupdir/*")]
+
+
+def test_a_backup_is_sealed_within_a_transaction(start):
+    client = (server := start(forkless_policy="prefer-forkless")).client()
+    client.run("BACKUP START")
+    server.wait_for_child()
+    for line in ("INCR n", "MULTI", "BACKUP SEAL", "BACKUP STATUS"):
+        client.run(line)
+    assert b"sealed" in client.run("EXEC")
+    assert client.run("BACKUP ABORT").startswith(b"-ERR")
+    assert start(appendonly="yes", appenddirname="backupdir").client().run("GET n") == b"$1\r\n1\r\n"
