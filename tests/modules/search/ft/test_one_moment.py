@@ -1,5 +1,6 @@
 """A query that runs in slices answers as if it ran alone."""
 
+import re
 import struct
 from random import Random
 from types import SimpleNamespace
@@ -432,3 +433,34 @@ def test_a_defect_in_a_later_slice_fails_the_read_and_frees_its_writers(shop, su
     shop.server.end_turn()
     assert b"internal error" in reader.received()
     assert any("a search failed" in text for _, text in shop.server.logged)
+
+
+def test_after_one_undeclared_change_scripts_wait_for_a_read_too(shop, suggest):
+    reader = shop.start(suggest)
+    assert replies(shop.start([*UNDECLARED, b"FT.SUGDEL", b"k", b"e99"])) == [1]
+    step(shop.server)
+    writer = shop.start([*UNDECLARED, b"FT.SUGDEL", b"k", b"e98"])
+    assert replies(writer) == []
+    assert (shop.finish(reader), shop.finish(writer)) == ([b"e98"], 1)
+
+
+def test_a_read_that_begins_again_on_another_type_counts_as_failed(shop, suggest):
+    reader = shop.start(suggest)
+    shop.start([*UNDECLARED, b"SET", b"k", b"text"])
+    assert shop.finish(reader).code() == b"WRONGTYPE"
+    assert re.search(rb"cmdstat_ft.sugget:.*failed_calls=1", ask(shop.client, "INFO commandstats"), re.IGNORECASE)
+
+
+def test_a_write_to_two_keys_waits_for_the_reads_of_both(shop, suggest):
+    ask(shop.client, "COPY k l")
+    readers = [shop.start(suggest), shop.start(suggest.replace(" k ", " l "))]
+    assert shop.finish(shop.start("DEL k l")) == 2
+    assert [shop.finish(reader) for reader in readers] == [[b"e99"]] * 2
+
+
+def test_a_reader_that_is_killed_holds_up_no_writer(shop, suggest):
+    reader, writer = shop.start(suggest), shop.start("DEL k")
+    shop.start(f"CLIENT KILL ID {reader.session.id}")
+    for _ in range(5):
+        step(shop.server)
+    assert replies(writer) == [1]
