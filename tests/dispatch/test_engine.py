@@ -222,6 +222,8 @@ def test_rename_command_renames_and_removes_commands() -> None:
     assert client.call(b"FETCH", b"k") == b"$-1\r\n"
     assert client.call(b"GET", b"k").startswith(b"-ERR unknown command")
     assert client.call(b"FLUSHALL").startswith(b"-ERR unknown command")
+    assert client.call(b"EVAL", b"return redis.call('FETCH', 'k')", b"0") == b"$-1\r\n"
+    assert client.call(b"EVAL", b"return redis.call('GET', 'k')", b"0").startswith(b"-ERR")
 
 
 def test_rename_command_refuses_an_unknown_command() -> None:

@@ -67,3 +67,13 @@ def test_hello_in_a_transaction_changes_the_protocol_of_later_replies_only() -> 
         client.call(*line.split())
     pair = b"$1\r\na\r\n$1\r\nb\r\n"
     assert client.call(b"EXEC") == b"*7\r\n$-1\r\n*2\r\n%b%b_\r\n%%1\r\n%b%b$-1\r\n" % (pair, hello_3, pair, hello_2)
+
+
+@pytest.mark.parametrize(
+    ("login", "is_limited"), [(b"AUTH wrong", True), (b"AUTH secret\r\nRESET", True), (b"AUTH secret", False)]
+)
+def test_requests_are_limited_while_a_client_is_not_logged_in(login: bytes, is_limited: bool) -> None:
+    client = guarded().connect()
+    client.send(login + b"\r\n")
+    client.received()
+    assert client.call(b"EXISTS", *[b"k"] * 20).startswith(b"-ERR Protocol error" if is_limited else b":0")

@@ -393,3 +393,25 @@ def test_client_no_touch_keeps_the_idle_time_of_keys() -> None:
     server.advance(5)
     other.call(b"GET", b"k")
     assert other.call(b"OBJECT", b"IDLETIME", b"k") == b":0\r\n"
+
+
+@pytest.mark.parametrize(("words", "killed"), [(b"IDLE 2", [True, False, False]), (b"MAXAGE 2", [True, True, False])])
+def test_client_kill_by_time_spares_the_active_or_young(words: bytes, killed: list[bool]) -> None:
+    server = MemoryServer()
+    idle, active = server.connect(), server.connect()
+    server.advance(2.1)
+    active.call(b"PING")
+    young = server.connect()
+    server.connect().call(b"CLIENT", b"KILL", *words.split())
+    assert [client.is_closed for client in (idle, active, young)] == killed
+
+
+def test_client_list_counts_traffic_and_queued_commands() -> None:
+    server = MemoryServer()
+    client, other = server.connect(), server.connect()
+    other.call(b"PING")
+    line = client.call(b"CLIENT", b"LIST", b"ID", b"2")
+    assert b" multi=-1 " in line and b" tot-net-in=14 " in line and b" tot-cmds=1" in line
+    other.send(b"MULTI\r\nGET k\r\n")
+    line = client.call(b"CLIENT", b"LIST", b"ID", b"2")
+    assert b" multi=1 " in line and b" multi-mem=4 " in line

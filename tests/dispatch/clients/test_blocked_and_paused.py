@@ -155,3 +155,31 @@ def test_a_server_that_imports_refuses_writes_instead_of_evicting(server):
     assert client.run("CONFIG SET import-mode yes maxmemory-policy allkeys-lru maxmemory 1") == b"+OK\r\n"
     assert client.run("SET other v").startswith(b"-OOM")
     assert client.run("EXISTS k") == b":1\r\n"
+
+
+def test_the_job_of_a_client_that_has_lost_its_permission_goes_to_the_next(server):
+    first, second, admin = server.client(), server.client(), server.client()
+    admin.run("ACL SETUSER ann on nopass ~* +@all")
+    first.run("AUTH ann any")
+    assert first.run("BLPOP jobs 0") == second.run("BLPOP jobs 0") == b""
+    admin.run("ACL SETUSER ann resetkeys")
+    admin.run("RPUSH jobs 1 2")
+    assert first.drain()[0].startswith(b"-NOPERM") and second.drain() == [b"*2\r\n$4\r\njobs\r\n$1\r\n1\r\n"]
+
+
+def test_a_pause_of_writes_also_delays_publish(server):
+    publisher, admin = server.client(), server.client()
+    admin.run("CLIENT PAUSE 3000 WRITE")
+    assert publisher.run("PUBLISH news text") == b""
+    server.advance(3.1)
+    assert publisher.drain() == [b":0\r\n"]
+
+
+def test_timeout_spares_a_blocked_client(server):
+    waiting, idle = server.client(), server.client()
+    idle.run("CONFIG SET timeout 2")
+    waiting.run("BLPOP k 0")
+    server.advance(3)
+    server.engine.client_limits.check_clients()
+    server.run_woken()
+    assert (waiting.session.closed, idle.session.closed) == (False, True)

@@ -204,3 +204,11 @@ def test_the_newest_entry_stays_even_if_it_alone_is_too_large(server, client):
     expire_actively(server, client)
     assert server.engine.keyspace.databases[0].table.get(b"__events__").memory() > 1000 // 10
     assert entries(client) == ["expired b 2"]
+
+
+def test_dropped_events_are_a_problem_until_the_stream_can_be_written(client):
+    client.run("CONFIG SET stream-keyspace-events $")
+    client.run("MSET __events__ text k 1")
+    assert b"keyspace_events_dropped" in client.run("INFO problems")
+    assert client.run("DEL __events__") + client.run("SET k 2") == b":1\r\n+OK\r\n"
+    assert entries(client) == ["set k"] and b"keyspace_events_dropped" not in client.run("INFO problems")

@@ -310,3 +310,19 @@ def test_repeated_reads_of_a_key_are_tracked_once_for_each_client() -> None:
         client.call(b"GET", b"k")
     assert server.engine.tracking.items == 2
     server.engine.tracking._check()
+
+
+def test_further_prefixes_add_to_the_earlier_ones() -> None:
+    server = MemoryServer()
+    client = caching_client(server, b"BCAST", b"PREFIX", b"a")
+    client.call(b"CLIENT", b"TRACKING", b"ON", b"BCAST", b"PREFIX", b"b")
+    server.connect().send(b"MSET a 1 b 1 c 1\r\n")
+    assert client.received() == invalidation(b"a") + invalidation(b"b")
+
+
+def test_a_script_tracks_the_keys_that_it_reads_and_not_those_that_it_declares() -> None:
+    server = MemoryServer()
+    client = caching_client(server)
+    client.call(b"EVAL_RO", b"redis.call('GET', 'read')", b"1", b"declared")
+    server.connect().send(b"MSET read 1 declared 1\r\n")
+    assert client.received() == invalidation(b"read")
