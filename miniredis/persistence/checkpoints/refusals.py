@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.commands.declaration import DENYOOM, SCRIPT_RUNNER, Command
+from miniredis.commands.declaration import DENYOOM, SCRIPT_RUNNER, WRITE, Command
 from miniredis.dispatch.calls import Call, calls_of, has_key_flags, script_id
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
@@ -123,6 +123,8 @@ class SegmentRefusals(Refusals):
         return self.disk_error() or (SHORT_DISK if is_short else b"")
 
     def lets_pass(self, command: Command) -> bool:
+        if command.flags & (DENYOOM | WRITE) == DENYOOM:  # SUBSCRIBE takes memory, but nothing of the disk
+            return self._room.memory_excess() <= 0
         return is_move(command) and self._has_reserve()
 
     def refusal(self, error: bytes) -> ReplyError:

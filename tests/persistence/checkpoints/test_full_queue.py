@@ -171,6 +171,18 @@ def test_at_a_limit_each_command_that_adds_data_is_refused_in_every_way(begin, t
     assert listed(server) == ["data_limit"]
 
 
+@pytest.mark.parametrize("line", ["SUBSCRIBE news", "SET k v"])
+@pytest.mark.parametrize("limit", ["maxmemory", "maxdisk", "disk"])
+def test_only_a_lack_of_memory_refuses_a_subscription(begin, limit, line):
+    store(server := begin(**PLAIN), range(60))
+    server.poll(2)
+    if limit == "disk":
+        server.persistence.checkpoints.room.on_write_error(OSError(errno.ENOSPC, "No space left on device"))
+    else:
+        assert run(server, f"CONFIG SET {limit} {1 if limit == 'maxmemory' else '100kb'}") == OK
+    assert server.client().run(line).startswith(b"-OOM" if limit == "maxmemory" or "SET" in line else b"*3")
+
+
 def test_a_script_that_adds_after_another_write_passes_the_limit_once(begin):
     client = (server := begin(maxdisk="100kb", **PLAIN)).client()
     client.call(b"MSET", *[word for number in range(6) for word in (b"%d" % number, VALUE)])
