@@ -46,6 +46,7 @@ def test_the_figures_of_a_primary_and_its_replica_are_true(start: Callable[..., 
     primary = start("--maxmemory", "100mb", "--repl-diskless-sync-delay", "0")
     replica = start("--replicaof", "127.0.0.1", str(primary.port))
     client = primary.connect()
+    until(lambda: b"state=online" in client(b"INFO", b"replication"), "no sync")  # the writes must be in its stream
     script = """CLIENT SETNAME shop; MSET a 1 b 2 c 3; SET d 4 EX 1000; HSET h f v; HEXPIRE h 1000 FIELDS 1 f
         GET a; GET a; GET missing; INCR h; SELECT 3; SET e 5"""
     for line in re.split(r"[;\n]", script):
