@@ -1,12 +1,9 @@
 """Each remedy is tested by following it: a test makes the mistake, does what the text says, and sees the problem end.
 
-For a new kind of problem, add a dialogue to a text file of this folder (mistakes.py), or name its test in `ELSEWHERE`.
+For a new kind of problem, add a test to this folder (mistakes.py has its steps), or name its test in `ELSEWHERE`.
 """
 
-import os
 import re
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -16,7 +13,6 @@ from miniredis.dispatch.problems import without_user_data
 from miniredis.formats.rdb_file import shown_key
 
 FOLDER = Path(__file__).parent
-DIALOGUES = sorted(FOLDER.glob("*.txt"))
 #: For each file of tests: the problems whose remedies it follows.
 ELSEWHERE = {
     "app/test_config_file.py": "password_overridden",
@@ -33,21 +29,8 @@ ELSEWHERE = {
 }
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("name", [path.stem for path in DIALOGUES])
-def test_each_problem_ends_when_its_remedy_is_followed(name):
-    places = os.pathsep.join([str(FOLDER.parent), str(FOLDER.parents[1])])
-    done = subprocess.run(
-        [sys.executable, "-m", "health.mistakes", name],
-        env=os.environ | {"PYTHONPATH": places, "PYTHONHASHSEED": "0"},
-        capture_output=True,
-        text=True,
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-
-
 def test_each_problem_has_a_test_that_follows_its_remedy():
-    tested = {name for path in DIALOGUES for name in re.findall(r"\blists (\w+) [\"\w]", path.read_text())}
+    tested = {name for path in FOLDER.glob("*.py") for name in re.findall(r'await lists\(.*?, "(\w+)"', path.read_text())}
     for place, names in ELSEWHERE.items():
         text = (FOLDER.parent / place).read_text(encoding="utf-8")
         tested |= {name for name in names.split() if re.search(rf'"{name}\b', text)}

@@ -152,6 +152,9 @@ class Transport:
     def getPeer(self) -> IPv4Address:
         return self.other.address
 
+    def getHandle(self) -> None:
+        """TLS asks for the socket."""
+
     def setTcpNoDelay(self, enabled: bool) -> None:
         """Packets are never joined."""
 

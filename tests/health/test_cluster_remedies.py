@@ -1,0 +1,259 @@
+import shutil
+
+from health.mistakes import (
+    PASSWORDS,
+    PRIVATE,
+    certify,
+    closed_port,
+    ends_healthy,
+    everywhere,
+    lists,
+    mended,
+    stays_healthy,
+)
+from miniredis.cluster.cluster import Cluster
+from miniredis.cluster.host import RECORD_NOTE
+from miniredis.cluster.protocol import messages
+from simulation.wire import Error
+
+NODE = {"cluster_enabled": "yes", "databases": 1}
+CREATE_INDEX = "FT.CREATE i SCHEMA t TEXT"
+
+
+@ends_healthy
+async def test_a_healthy_cluster_lists_nothing_also_during_a_planned_failover(site):
+    *_, replica = await site.start_cluster(1, 0, 0, **PASSWORDS)
+    await site.sleep(8)
+    await replica.run("CLUSTER FAILOVER")
+    await stays_healthy(site, 13)
+    assert replica.is_primary
+
+
+@ends_healthy
+async def test_a_primary_without_a_replica_is_gone_for_good(site):
+    node, gone = await site.start_cluster(0, 0)
+    forget = f"CLUSTER FORGET {gone.node_id()}"
+    gone.kill()
+    await lists(node, "cluster_link_failing", "CLUSTER FORGET", "ADDSLOTSRANGE")
+    await lists(node, "cluster_slots_unserved", "does not answer", "8192-16383")
+    await node.run(forget)
+    await lists(node, "cluster_slots_unserved", "8192 slots have no owner", "8192-16383", "ADDSLOTSRANGE")
+    await node.run("CLUSTER ADDSLOTSRANGE 8192 16383")
+    await mended(site)
+    await node.repeat("SET a 1")
+
+
+@ends_healthy
+async def test_too_few_primaries_for_a_failover(site):
+    first, _, replica = await site.start_cluster(1, 0)
+    await lists(replica, "cluster_cannot_fail_over", "needs 2 votes", "three primaries")
+    third = await site.start(**NODE)
+    await third.run(f"CLUSTER MEET {first.host} 6379")
+    await site.sleep(1)
+    await first.run(f"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE {third.node_id()}")
+
+
+@ends_healthy
+async def test_the_majority_is_lost(site):
+    gone, _, replica = await site.start_cluster(1, 0)
+    forget = f"CLUSTER FORGET {gone.node_id()}"
+    gone.kill()
+    await lists(replica, "cluster_failover_stuck", "no majority", "CLUSTER FAILOVER TAKEOVER")
+    await replica.run("CLUSTER FAILOVER TAKEOVER")
+    await site.sleep(0.5)
+    await everywhere(site, forget)
+    await mended(site)
+    await replica.repeat("SET b 1")
+
+
+@ends_healthy
+async def test_no_replica_may_fail_over(site):
+    *_, replica = await site.start_cluster(1, 0, 0, cluster_replica_no_failover="yes")
+    await lists(replica, "cluster_cannot_fail_over", "cluster-replica-no-failover no")
+    await replica.run("CONFIG SET cluster-replica-no-failover no")
+
+
+@ends_healthy
+async def test_a_replica_that_has_never_had_the_data_is_promoted_only_by_force(site):
+    gone, *_ = await site.start_cluster(0, 0, 0, requirepass=PRIVATE)
+    gone_id, replica = gone.node_id(), await site.start(**NODE)
+    await gone.run("SET b 1")
+    await replica.run(f"CLUSTER MEET {gone.host} 6379")
+    await replica.repeat(f"CLUSTER REPLICATE {gone_id}")
+    await site.sleep(2)
+    await replica.run("CLUSTER FAILOVER")
+    await site.sleep(2)
+    assert not replica.is_primary
+    gone.kill()
+    await lists(replica, "cluster_failover_stuck", "never had the data", "CLUSTER FAILOVER FORCE")
+    assert not replica.is_primary
+    await replica.run("CLUSTER FAILOVER FORCE")
+    await replica.shows(role="master")
+    await site.sleep(1)
+    await everywhere(site, f"CLUSTER FORGET {gone_id}")
+    await everywhere(site, "CONFIG SET requirepass private masterauth private")
+
+
+@ends_healthy
+async def test_a_primary_could_not_log_in_at_its_replica_nor_at_another_shard(site):
+    first, second, _, replica = await site.start_cluster(1, 0, 0, **PASSWORDS)
+    await first.run("CONFIG SET masterauth wrong")
+    await lists(first, "peer_login_failing", replica.host, "After a failover", "WRONGPASS", "masterauth")
+    await lists(first, "node_requests_failing", second.host, "WRONGPASS")
+    await first.run("CONFIG SET masterauth private")
+
+
+@ends_healthy
+async def test_a_closed_bus_port_and_wrong_announced_addresses(site):
+    node, other = await site.start_cluster(0, 0)
+    with closed_port(other, 16379):
+        await lists(node, "cluster_link_failing", "refused", "open the way to its bus port")
+    await mended(site)
+    await other.run("CONFIG SET cluster-announce-ip 10.0.0.9")
+    await lists(node, "cluster_link_failing", "10.0.0.9", "cluster-announce-ip")
+    await other.run("CONFIG SET cluster-announce-ip ''")
+    await mended(site)
+    await other.repeat("CLUSTER NODES", f"^(?!.*10.0.0.9).*{other.host}")
+    await other.run("CONFIG SET cluster-announce-port 7000")
+    await lists(node, "node_requests_failing", "refused", "cluster-announce-port")
+    await other.run("CONFIG SET cluster-announce-port 0")
+
+
+@ends_healthy
+async def test_a_typo_in_cluster_meet_and_another_secret(site):
+    [node], other = await site.start_cluster(0), await site.start(**NODE, cluster_secret=PRIVATE)
+    await lists(other, "cluster_slots_unserved", "Join this node")
+    await node.run("CLUSTER MEET 10.0.0.7 6379", f"CLUSTER MEET {other.host} 6379")
+    await lists(node, "cluster_meet_failed", "10.0.0.7", "repeat CLUSTER MEET")
+    await lists(node, "cluster_peer_refused", "same cluster-secret")
+    other.kill()
+    await other.boot(cluster_secret=None)
+    await node.run(f"CLUSTER MEET {other.host} 6379")
+
+
+@ends_healthy
+async def test_tls_is_turned_on_for_the_bus_of_one_node_after_the_other(site):
+    first, second = await site.start_cluster(0, 0)
+    for node in (first, second):
+        await node.stop()
+        await certify(node).boot()
+    await first.run("CONFIG SET tls-cluster yes")
+    await lists(second, "cluster_link_failing", "tls-cluster")
+    await second.run("CONFIG SET tls-cluster yes")
+    await mended(site)
+    await stays_healthy(site, 14)
+
+
+@ends_healthy
+async def test_a_move_was_begun_and_forgotten(site):
+    source, target = await site.start_cluster(0, 0)
+    await target.run(f"CLUSTER SETSLOT 5 IMPORTING {source.node_id()}")
+    await source.run(f"CLUSTER SETSLOT 5 MIGRATING {target.node_id()}")
+    await lists(source, "cluster_slot_open", "migrating", ": 5", "STABLE")
+    await lists(target, "cluster_slot_open", "importing")
+    await everywhere(site, "CLUSTER SETSLOT 5 STABLE")
+
+
+@ends_healthy
+async def test_a_primary_has_lost_its_nodes_conf(site):
+    primary, replica = await site.start_cluster(1)
+    forget = f"CLUSTER FORGET {primary.node_id()}"
+    primary.kill()
+    (primary.folder / "nodes.conf").unlink()
+    await primary.boot()
+    await lists(replica, "cluster_link_failing", "another ID", "TAKEOVER", "FORGET")
+    await lists(replica, "primary_address", "CLUSTER FAILOVER TAKEOVER")
+    await replica.run("CLUSTER FAILOVER TAKEOVER", forget, f"CLUSTER MEET {primary.host} 6379")
+
+
+@ends_healthy
+async def test_a_node_is_started_on_a_copy_of_the_folder_of_another(site):
+    node, original = await site.start_cluster(0, 0)
+    copy = site.add(**NODE)
+    shutil.copy(original.folder / "nodes.conf", copy.folder)
+    await copy.boot()
+    await lists(node, "cluster_node_copied", "Stop the copy")
+    copy.kill()
+
+
+@ends_healthy
+async def test_a_node_cannot_save_its_state(site):
+    other, node = await site.start_cluster(0, 0, cluster_config_save_behavior="best-effort")
+    node.disk.failing = {"write": 1}
+    assert isinstance(await node.reply("CLUSTER SAVECONFIG"), Error)
+    await lists(node, "cluster_state_not_saved", "make room")
+    await lists(other, "cluster_vote_missing", "INFO problems on that node")
+    node.disk.heal()
+
+
+@ends_healthy
+async def test_messages_are_too_many_and_too_long(site):
+    node, _ = await site.start_cluster(0, 0, cluster_link_sendbuf_limit="1mb")
+    await node.run(["PUBLISH", "c", "x" * 2_000_000])
+    await lists(node, "cluster_link_overflow", "raise cluster-link-sendbuf-limit")
+    await site.sleep(0.6)
+    messages.MAX_PUBLISHED = 10  # the test has a process of its own
+    await node.run("CONFIG SET cluster-link-sendbuf-limit 9mb", ["PUBLISH", "c", "x" * 11])
+    await lists(node, "cluster_message_dropped", "shorter")
+    await node.run("PUBLISH c x")
+    node.stall(60)
+    await site.sleep(60.11)
+
+
+@ends_healthy
+async def test_the_record_of_the_slots_is_damaged(site):
+    node, other = await site.start_cluster(0, 0)
+    node.engine.parts.find(Cluster).world.notes.texts[RECORD_NOTE] = b"of a later release"
+    await lists(node, "slot_record_unreadable", "moving a slot")
+    await node.run(f"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE {other.node_id()}")
+
+
+@ends_healthy
+async def test_the_port_for_clients_of_a_node_is_closed(site):
+    node, other = await site.start_cluster(0, 0)
+    await node.repeat(CREATE_INDEX)
+    await other.run("CLUSTER DELSLOTS 16383")
+    with closed_port(other, 6379):
+        await lists(node, "cluster_census_failing", "reach the port for clients")
+        await lists(node, "node_requests_failing", "Open the way")
+    await other.run("CLUSTER ADDSLOTS 16383")
+    await mended(site, 20)
+
+
+@ends_healthy
+async def test_a_shard_is_missing_from_a_search(site):
+    node, other = await site.start_cluster(0, 0, cluster_require_full_coverage="no", cluster_node_timeout=4000)
+    await node.repeat(CREATE_INDEX)
+    other.kill()
+    (await node.connect()).send("FT.SEARCH i word")
+    await lists(node, "shard_not_answering", "Start a node of that shard")
+    await other.boot()
+
+
+@ends_healthy
+async def test_slots_are_moved_without_masterauth(site):
+    _, target = await site.start_cluster(0, 0, requirepass=PRIVATE)
+    await target.run("CLUSTER MIGRATION IMPORT 0 5")
+    await lists(target, "slot_import_failing", "CLUSTER MIGRATION CANCEL ALL")
+    await target.run("CLUSTER MIGRATION CANCEL ALL")
+    await everywhere(site, "CONFIG SET masterauth private")
+    await mended(site, 20)
+
+
+@ends_healthy
+async def test_a_slot_changes_its_owner_while_the_port_for_clients_is_closed(site):
+    owner, other = await site.start_cluster(0, 0)
+    await owner.run("SET b 1")
+    await other.run(f"CLUSTER SETSLOT 3300 NODE {other.node_id()}", "CLUSTER BUMPEPOCH")
+    with closed_port(other, 6379):
+        await lists(owner, "cluster_inquiry_failing", "Open the way")
+    await mended(site, 20)
+
+
+@ends_healthy
+async def test_a_new_node_may_not_be_told_the_indexes(site):
+    [node], new = await site.start_cluster(0), await site.start(**NODE)
+    await node.repeat(CREATE_INDEX)
+    await new.run("ACL SETUSER default -@search -replconf", f"CLUSTER MEET {node.host} 6379")
+    await lists(node, "index_definitions_refused", "+@search")
+    await new.run("ACL SETUSER default +@search +replconf")
