@@ -3,21 +3,18 @@
 #: For each subject: patterns of its files, and the aims of the seeds that look for a bug in them.
 SUBJECTS = {
     "dispatch": ("dispatch/**/*.py", "clients,anything,eviction,clients,promotions,full-queues,indexes"),
-    "persistence": ("persistence/**/*.py", "segment-trials,disks,patches,disks,page-trials,full-queues,anything"),
-    "segments": (
-        "keyspace/segments/**/*.py",
-        "patches,segment-trials,page-trials,pages,segment-trials,full-queues,cold-replicas,anything",
-    ),
+    "persistence": ("persistence/**/*.py", "disks,patches,disks,pages,full-queues,boundaries,anything"),
+    "segments": ("keyspace/segments/**/*.py", "patches,pages,boundaries,full-queues,cold-replicas,anything"),
     "paging": (
         "datatypes/paging/*.py **/paged_list.py **/page_*.py **/sealing.py **/cold_pending.py **/pending_pages.py",
-        "pages,page-trials,pages,page-trials,segment-trials",
+        "pages,pages,full-queues",
     ),
-    "replication": ("replication/**/*.py", "annex,annex,promotions,annex,deposed,annex,cold-replicas,annex,anything"),
+    "replication": ("replication/**/*.py", "promotions,deposed,cold-replicas,boundaries,anything"),
     "migration": (
         "cluster/migration/*.py cluster/ownership/*.py **/slot_form.py **/slot_view.py",
-        "slot-trials,slot-trials,moves,slot-trials,slot-trials,slot-trials,shards",
+        "moves,moves,moving-keys,shards",
     ),
-    "indexing": ("modules/search/ft/indexing/*.py", "indexes,index-trials,indexes,index-trials,shards"),
+    "indexing": ("modules/search/ft/indexing/*.py", "indexes,indexes,shards"),
 }
 #: The profiles of one protocol that look for its bugs too.
 PROFILES = {"replication": ["takeovers", "histories"], "migration": ["handovers"]}

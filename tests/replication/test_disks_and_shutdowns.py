@@ -6,16 +6,13 @@ import pytest
 
 from simulation.machine import PORT
 from simulation.process import End
-from simulation.replication_invariants import Watch, mistakes_of_replication
 from simulation.wire import LOST
 
 GROUP = {"min_sync_replicas": 1, "appendonly": "yes", "sync_replication_timeout": 1000}
 
 
 async def start(site, primary=None, **settings):
-    server = await (site.start_replica(primary, **settings) if primary else site.start(**settings))
-    server.on_turn.append(Watch(server, mistakes_of_replication))
-    return server
+    return await (site.start_replica(primary, **settings) if primary else site.start(**settings))
 
 
 async def start_group(site, size, **settings):

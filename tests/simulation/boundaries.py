@@ -15,7 +15,7 @@ from simulation.contents import NEVER
 #: Each state of a key, as it ends the name of a mark.
 STATES = "has an expiry", "has expired", "has fields with an expiry", "has expired fields", "is cold", "is being moved"
 EXPIRING, EXPIRED, EXPIRING_FIELDS, EXPIRED_FIELDS, COLD, MOVING = STATES
-#: Other workloads than `boundaries` try only so many calls at a time.
+#: Workloads that do not name these operations try only so many calls at a time.
 SAMPLE = 12
 #: The calls of one pipeline, and how often a command that has missed its state is tried.
 BATCH, TRIES = 12, 8
@@ -47,12 +47,13 @@ class Prober(Client):
         self.calls.number += 10_000 * STATES.index(state)
         self.met: set[bytes] = set()
         self.is_of_fields = state in (EXPIRING_FIELDS, EXPIRED_FIELDS)
-        self.wanted = {name for name, group in keyed_writes(site.commands).items() if group == "hash" or not self.is_of_fields}
-        self.wanted -= {b"restore"} if "renamed" in site.plan.features else set()
-        if site.plan.aim_name != "boundaries":
+        writes = keyed_writes(site.commands)
+        self.wanted = {name for name in writes if writes[name] == "hash" or not self.is_of_fields}
+        self.wanted -= {name.lower() for name in self.calls.refused()}
+        if "meet_" not in site.plan.aim.acts:
             self.wanted = {*self.chance.sample(sorted(self.wanted), SAMPLE)}
 
-    def _keys_of(self, argv: list[bytes]) -> list[bytes]:
+    def keys_of(self, argv: list[bytes]) -> list[bytes]:
         return [argv[at] for at in self.site.commands.find(argv).key_positions(argv)]
 
     def _draw(self) -> list[list[bytes]]:
@@ -70,7 +71,8 @@ class Prober(Client):
         kind = key[3:].partition(b":")[0].decode()
         if kind in ("hash", "doc"):
             return [["HSET", key, "stays", 0, *[word for field in FIELDS for word in (field, 1)]]]
-        calls = [call for call in templates.calls_in(templates.FREQUENT.get(kind, "SET <string> 1")) if "<many>" not in call]
+        calls = templates.calls_in(templates.FREQUENT.get(kind, "SET <string> 1"))
+        calls = [call for call in calls if "<many>" not in call]
         calls = [self.calls.fill(call.replace(f"<{kind}>", key.decode())) for call in calls[:4]]
         return [each for each in calls if self.site.commands.find(each).flags & (WRITE | BLOCKING) == WRITE]
 
@@ -86,7 +88,7 @@ class Prober(Client):
         return any((end < now_ms) == (self.state in (EXPIRED, EXPIRED_FIELDS)) for end in ends)
 
     async def prepare(self, calls: list) -> None:
-        keys = [key for argv in calls for key in self._keys_of(argv)]
+        keys = [key for argv in calls for key in self.keys_of(argv)]
         await self.follow(self.primary(), [command for key in keys for command in self._filling(key)])
         ms = 1 if self.state in (EXPIRED, EXPIRED_FIELDS) else 9_000_000
         if self.is_of_fields:
@@ -97,7 +99,7 @@ class Prober(Client):
 
     async def send(self, calls: list) -> None:
         machine = self.primary()
-        keys = [self._keys_of(argv) for argv in calls]
+        keys = [self.keys_of(argv) for argv in calls]
         were_in_state = [machine.is_ready and any(self.is_in_state(machine, key) for key in each) for each in keys]
         await self.follow(machine, calls)
         have_run = [each.argv for each in self.connections[machine].requests[-len(calls) :] if each.has_run]
@@ -138,10 +140,17 @@ async def meet_expired_keys(site, chance) -> None:
 
 async def meet_cold_keys(site, chance) -> None:
     async def meet(calls: list) -> None:
-        await (machine := prober.primary()).call("BGREWRITEAOF")
-        await site.world.until(lambda: machine.is_ready and machine.is_saving(), 3)
-        await site.world.sleep(0.2)
+        machine, usual = prober.primary(), site.settings["hot-memory"]
+        keys = [key for argv in calls for key in prober.keys_of(argv)]
+        await site.configure({"hot-memory": "1000"})
+        await machine.call("BGREWRITEAOF")
+        await site.world.until(lambda: machine.is_ready and (machine.is_saving() or any(map(is_warm, keys))), 1)
+        await site.configure({"hot-memory": usual})
         await prober.send_all(calls)
+
+    def is_warm(key: bytes) -> bool:
+        machine = prober.primary()
+        return machine.engine.keyspace.databases[0].table.contains(key) and not prober.is_in_state(machine, key)
 
     await (prober := Prober(site, COLD)).probe(meet)
 

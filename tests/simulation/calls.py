@@ -95,8 +95,11 @@ class Calls:
         if luck < (0.75 if self._kind == "doc" else 0.4):
             return self.fill(chance.choice(templates.calls_in(templates.FREQUENT[self._kind])))
         words = self.words(self._kind, chance.choice(repertoire("generic" if luck > 0.9 else self._kind)))
-        is_refused = {b"RESTORE": "renamed" in self.plan.features, b"MOVE": self.plan.databases == 1}.get(words[0])
-        return self.draw() if is_refused else words
+        return self.draw() if words[0] in self.refused() else words
+
+    def refused(self) -> list[bytes]:
+        """The commands that this installation cannot run."""
+        return [b"RESTORE"] * ("renamed" in self.plan.features) + [b"MOVE"] * (self.plan.databases == 1)
 
     def words(self, kind: str, call) -> list[bytes]:
         """For a call of `repertoire`, on keys of this kind."""

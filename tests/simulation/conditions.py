@@ -24,6 +24,8 @@ class Condition(NamedTuple):
     log_number: int = 0
     #: Each name or alias of an index, with a number that no other index of this machine has had.
     indexes: tuple = ()
+    #: Whether its checkpoints fail, or its disk is full.
+    has_disk_error: bool = False
 
 
 class Conditions:
@@ -49,6 +51,7 @@ class Conditions:
                 engine.config.text("requirepass"),
                 self._number_of(engine.replying.log_buffer),
                 self._indexes_of(engine.parts.find(Catalog)),
+                bool(engine.memory_limit.refusals and engine.memory_limit.refusals.disk_error()),
             )
         if now != self._seen[-1][1]:
             self._seen.append((machine.world.now, Condition(*now)))

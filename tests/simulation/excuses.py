@@ -298,7 +298,9 @@ def _room_was_short(case: Case) -> bool:
 
 def lacked_disk(machine, since_s: float) -> bool:
     """Whether its disk has failed since that time, or an earlier failure still made it refuse writes."""
-    was_refusing = any(each.gates & GATE_WRITES_REFUSED for each in machine.conditions.since(since_s))
+    was_refusing = any(
+        each.gates & GATE_WRITES_REFUSED or each.has_disk_error for each in machine.conditions.since(since_s)
+    )
     return machine.had([Cause.DISK], since_s) and (was_refusing or machine.disk.refused_s >= since_s)
 
 

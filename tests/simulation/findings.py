@@ -33,8 +33,11 @@ FINDINGS = {
     "replayed-under-other-settings": ("--aims=patches", "loading failed|cannot read|lost data on disk|differs"),
     "failing-searches": ("--aims=shards", "Nothing explains b'NODEFINITIONS"),
     "forgotten-scripts": ("--aims=full-queues", "NOSCRIPT"),
-    "unchecked-producers": ("--aims=full-queues", "lets a producer|above maxmemory|keep_reserve"),
+    "unchecked-producers": ("--aims=full-queues", "lets a producer|above maxmemory"),
     "uncounted-fields": ("--aims=patches", "counts"),
     "unrefused-writes": ("--aims=disks", "although"),
     "unlimited-scripts": ("--aims=full-queues", "above maxmemory"),
+    "unreplayed-field-expiry": ("--aims=boundaries", "differs|never was"),
+    "revived-keys": ("--aims=boundaries", "Wrong reply|differs"),
+    "skipped-transactions": ("--aims=cold-replicas --acts=cut_streams", "differs|never was|unexpected error"),
 }

@@ -117,25 +117,3 @@ def _needless_descriptors(machine) -> bool:
     claimed = [claim._descriptor for claim in machine.service.claims]  # the configuration and the ACL file
     inodes = [os.fstat(each).st_ino for each in machine.process.open_files() if each not in claimed]
     return len({*inodes} & {os.stat(path).st_ino for path in paths if os.path.exists(path)}) < len(inodes)
-
-
-def is_durable(disk, path: Path) -> bool:
-    """Whether any power cut leaves this file with all its bytes."""
-    status, listings = path.stat(), disk._listings[path.parent.stat().st_ino]
-    is_named = all(names.get(path.name) == status.st_ino for _, names in listings)
-    return is_named and disk._synced.get(status.st_ino, 0) == status.st_size
-
-
-def unsafe_file(disk) -> str:
-    """A manifest, a file that it lists, or a snapshot that some power cut at this moment would leave incomplete."""
-    for listings in disk._listings.values():
-        for name, inode in sorted({pair for _, names in listings for pair in names.items()}):
-            if name.startswith("temp-") or not name.endswith((".manifest", ".rdb", ".base.aof")):
-                continue
-            if disk._synced.get(inode, 0) < (size := os.fstat(disk._held[inode]).st_size):
-                return name
-            lines = os.pread(disk._held[inode], size, 0).decode().splitlines() if name.endswith(".manifest") else []
-            for words in map(str.split, lines):
-                if words[0] == "file" and words[5] != "h" and any(words[1] not in names for _, names in listings):
-                    return words[1]
-    return ""

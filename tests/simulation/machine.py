@@ -15,6 +15,7 @@ from miniredis.engine_commands.info import render_info
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.resp.encoder import encode_reply
 from simulation.books import wrong_total
+from simulation.cluster_invariants import mistakes_of_moves
 from simulation.conditions import Conditions
 from simulation.connection import OPERATOR, Connection
 from simulation.contents import places_of, states_of
@@ -22,6 +23,7 @@ from simulation.disk import SMALL_BYTES, Disk
 from simulation.invariants import broken_rule
 from simulation.ledger import Loss
 from simulation.process import End, Process
+from simulation.replication_invariants import Watch, mistakes_of_replication
 from simulation.story import shown
 from simulation.wire import Error, words_of
 from simulation.witness import Witness
@@ -80,7 +82,7 @@ class Machine:
         #: The warnings in the log of its last process.
         self.warnings: list[str] = []
         #: Called after each turn.
-        self.on_turn: list = []
+        self.on_turn: list = [Watch(self, mistakes_of_replication), Watch(self, mistakes_of_moves)]
         self.is_ready = False
         self._pids = count(1000)
         self._turns = 0

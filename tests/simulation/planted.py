@@ -176,9 +176,14 @@ CHANGES = {
     "unrefused-writes": [
         Change("live_log.py", "refuse_writes(self.engine.admission, LOG, reason, also_ping=True)", "pass")
     ],
-    "unlimited-scripts": [
-        Change("largest.py", "self._backing, self.key = backing, key", "pass"),
+    "unlimited-scripts": [Change("largest.py", "self._backing, self.key = backing, key", "pass")],
+    "unreplayed-field-expiry": [
+        Change("hashes/hashes.py", "if at_ms == NO_EXPIRY:\n        ctx.replay_as", "if True:\n        ctx.replay_as")
     ],
+    "revived-keys": [
+        Change("keys/expiry.py", "if not ctx.db.exists_for_write(key):", "if not ctx.db.table.contains(key):")
+    ],
+    "skipped-transactions": [Change("stream.py", "if self._block is None and not self.is_stopped", "if not self.is_stopped")],
 }
 
 

@@ -20,6 +20,7 @@ from simulation.aimed_clients import clients_of
 from simulation.audit import audit
 from simulation.calls import KINDS, repertoire
 from simulation.installations import PATIENCE_S, ClusterSite, Site
+from simulation.invariants import unrest
 from simulation.mishaps import LONG_WORK, machine_at, mishaps_of
 from simulation.operations import operations_of
 from simulation.plan import Plan
@@ -110,7 +111,10 @@ async def _story(site, acts) -> None:
         on_disk = await audit(site)
         if not site.is_synchronous and (site.old_folders is None or chance.random() < 0.3):
             site.old_folders = OldFolders(site, on_disk)
+    for connection in list(site.connections.values()):
+        connection.close()
     for machine in site.machines:
+        await site.demand(lambda each=machine: "" if site.sentinels else unrest(each), 10)  # sentinels subscribe
         machine.count_figures()
     world.counts["seconds"] = int(world.now)
 

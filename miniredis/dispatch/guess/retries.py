@@ -71,7 +71,6 @@ class Retries:
             if retries < takes <= MAX_TAKES and attempts.get(name, 0) <= MAX_ATTEMPTS:
                 counts[name], is_retry = (takes, retries + 1), True
         if is_retry:
-            # rare: a job is recognised as a retry
             return Origin.WORKER
         origin = Origin.UNKNOWN
         for name in names:
