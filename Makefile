@@ -214,7 +214,7 @@ nightly-marked: nightly-tools
 nightly-simulations: nightly-tools
 	@$(MAKE) simulations NIGHTLY=1
 
-## simulate: the whole server under load, operations and mishaps that each of SEEDS chooses; ARGS=--help
+## simulate: the whole server under load, operations and faults that each of SEEDS chooses; ARGS=--help
 simulate: $(CLIENT_METHODS) $(if $(COMPILED),build/compiled/installed)
 	@PYTHONHASHSEED=0 PYTHONPATH=$(CURDIR)/$(if $(COMPILED),build/compiled):$(CURDIR)/tests \
 	$(PY) -P -m simulation $(SEEDS) --profile $(PROFILE) --workers $(WORKERS) $(ARGS)

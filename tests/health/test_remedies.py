@@ -30,7 +30,9 @@ ELSEWHERE = {
 
 
 def test_each_problem_has_a_test_that_follows_its_remedy():
-    tested = {name for path in FOLDER.glob("*.py") for name in re.findall(r'await lists\(.*?, "(\w+)"', path.read_text())}
+    tested = {
+        name for path in FOLDER.glob("*.py") for name in re.findall(r'await lists\(.*?, "(\w+)"', path.read_text())
+    }
     for place, names in ELSEWHERE.items():
         text = (FOLDER.parent / place).read_text(encoding="utf-8")
         tested |= {name for name in names.split() if re.search(rf'"{name}\b', text)}

@@ -15,13 +15,13 @@ from twisted.internet.defer import Deferred
 from twisted.internet.protocol import Protocol
 
 from simulation import directives, installations
-from simulation.books import check_values, wrong_total
 from simulation.connection import OPERATOR, ClientHost
 from simulation.invariants import broken_rule
 from simulation.machine import PORT, Machine
 from simulation.network import Connector
 from simulation.plan import USERS, Plan
 from simulation.process import End
+from simulation.totals import check_values, wrong_total
 from simulation.wire import LOST, Error, encode, parse, words_of
 from simulation.world import Cause
 

@@ -113,7 +113,10 @@ class Measurement:
         plants = islice((each for each in plants_of(seed) if name_of(each[1]) not in harmless), count)
         found = sum(
             self.finds(
-                name_of(change), [f"--aims={SUBJECTS[subject][1]}"], ["--change", *change], PROFILES.get(subject, ())
+                name_of(change),
+                [f"--workloads={SUBJECTS[subject][1]}"],
+                ["--change", *change],
+                PROFILES.get(subject, ()),
             )
             for subject, change in plants
         )

@@ -1,6 +1,6 @@
 """Where `make plants` plants bugs, and which of its plants are no bugs that a simulation could find."""
 
-#: For each subject: patterns of its files, and the aims of the seeds that look for a bug in them.
+#: For each subject: patterns of its files, and the workloads of the seeds that look for a bug in them.
 SUBJECTS = {
     "dispatch": ("dispatch/**/*.py", "clients,anything,eviction,clients,promotions,full-queues,indexes"),
     "persistence": ("persistence/**/*.py", "disks,patches,disks,pages,full-queues,boundaries,anything"),

@@ -1,19 +1,19 @@
 """`python -m simulation`.  Marks and plants change the server's source, so they come before its first import.
 
-A run has two or three rounds.  In each, operations and mishaps happen under load.  Most of them first wait briefly for
+A run has two or three rounds.  In each, operations and faults happen under load.  Most of them first wait briefly for
 a long read, a fetch from the disk or a checkpoint.  Then the installation must recover while the load goes on.  At last
 the clients pause for an *audit*.
 
 Replies
     Each server has a *plain engine* beside it, without files, limits or slices.  That engine repeats every command in
-    the order in which the server ran it, and the client must get the same bytes (witness.py).  A read that takes
+    the order in which the server ran it, and the client must get the same bytes (checker.py).  A read that takes
     several slices must equal one of the states while it ran.  Random choices, expiry and eviction are checked for being
     allowed, and then passed on.  Each search and aggregation is also compared with a plain scan of the documents
     (scan.py).  In a cluster, a key counts with any state that it had while the query ran (cover.py).
 
 Errors
     Any other error needs a proof (excuses.py; refusals.py for the operator).  The server must have been in the state
-    that the error names while the request was on its way.  If only a fault leads to that state, a mishap must have
+    that the error names while the request was on its way.  If only a fault leads to that state, one must have
     struck its own machine or shard.  So must one for each change of a role, lost slot and failed move.
 
 Data
@@ -27,24 +27,30 @@ Data
 Limits
     Limits hold, and a server neither evicts nor refuses while it has room (room.py).  Only users with the rule
     use-reserve pass a limit.  The memory that a server counts must fit the sizes of its values (weights.py), and its
-    account must add up (books.py).  The bytes written stay in proportion to the changes.
+    account must add up (totals.py).  The bytes written stay in proportion to the changes.
 
 Progress
-    After the mishaps every client is answered, every slot is served, and every job and standing problem ends.  The
+    After the faults every client is answered, every slot is served, and every job and standing problem ends.  The
     operator only starts servers, finishes an interrupted move by keys, and directs replicas where no sentinel does.
 
-Rehearsals
-    A run ends with rare events on a spare server, which has a copy of its files and no other clients: damaged files,
-    failed saves, the reserve for consumers, long work of an index.  Each reply is predicted exactly (rehearsals).
-    Dialogues (stage.py) and sweeps, which fail one call of the disk after the other, begin with empty servers.  So do
-    the trials of pages, segments and indexes, whose seeds have no rounds.
-
 Invariants
-    Between turns, running totals must equal their parts (books.py), and the fields of a state must fit each other
-    (invariants.py, and rules.py of the annex and the slot trials).
+    Between turns, running totals must equal their parts (totals.py), and the fields of a state must fit each other
+    (invariants.py, replication_invariants.py, cluster_invariants.py).  In the end a server must be at rest.
 
-Two aims have servers or slots of their own for the same reason: `annex` for replication, and `slot-trials` for moves.
-They stop or rewrite single messages, and so also stand in for Redis, Valkey and older releases.
+All of a run is generated.  A scripted example is an ordinary test, on these machines if it needs them (tests/machines).
+
+    workloads.py   a workload couples what a rare path needs: full queues, promotions, moves of slots and others
+    plan.py        the installation, some of the features, and some of the kinds of data
+    directives.py  values of directives, with tiny limits, slices and segments
+    calls.py       commands, from their declared syntax or from templates.py
+    boundaries.py  every write meets a key or a field that has an expiry, has expired, is cold, or is being moved
+    clients.py     pipelines, transactions, scripts, blocking reads, reads on replicas, subscribers, a caching client,
+                   and a user with few rights
+    sessions.py    rights, subscriptions, WATCH, blocking and tracking, each against a small model
+    operations.py  CONFIG SET, also of what changes replies; new passwords, pauses, restarts, backups and restores;
+                   failovers and takeovers at bad moments; replaced nodes; moves of ranges of slots
+    faults.py      kills and power cuts, also in the middle of a turn; streams and files that end between two commands;
+                   partitions, stalls, wrong clocks; a slow, full or failing disk, also during a start; no descriptors
 
 Five profiles run one protocol without the services around it.  That makes them fast enough to check their invariants
 after every event.  They share the runner and clock.py with the other profiles.  Their networks are their own, since
@@ -56,24 +62,6 @@ seeds.
     histories  chains of replicas: the data of each server matches its replication ID and offset
     takeovers  a synchronous group is linearizable, also while its members change
     handovers  a slot moves with a fault at each step
-
-    aims.py        an *aim*, which couples what a rare path needs: disks, pages, patches, eviction, full queues,
-                   indexes, promotions, cold replicas, deposed primaries, moves, shards, the annex, trials; or anything
-    plan.py        the installation, some of the features, and some of the kinds of data
-    directives.py  values of directives, with tiny limits, slices and segments
-    calls.py       commands, from their declared syntax or from templates.py
-    clients.py     pipelines, transactions, scripts, blocking reads, reads on replicas, subscribers, a caching client,
-                   and a user with few rights
-    operations.py  CONFIG SET, also of what changes replies; new passwords, pauses, restarts, backups and restores;
-                   failovers and takeovers at bad moments; replaced nodes; moves of ranges of slots
-    mishaps.py     kills and power cuts, also in the middle of a turn; partitions, stalls, wrong clocks; a slow, full or
-                   failing disk, also during a start; no descriptors; failovers to late replicas
-
-Some events lose data on purpose, or are too rare under load.  They get a server or a slot without other clients, where
-each reply can be predicted: *rehearsals* on a copy of a run's files, ordeals of replication in the aim `annex`, and
-moves of slots in the aim `slot-trials`.  The aims `page-trials`, `segment-trials` and `index-trials` make
-larger data of their own, and put bounds on what no reply shows: reads, writes, waits and memory.  The easiest check to
-add is a *dialogue*, a few lines of commands and replies in `rehearsals/dialogues`.
 """
 
 import argparse

@@ -6,10 +6,10 @@ from pathlib import Path
 
 from simulation import templates
 from simulation.backups import loaded_by
-from simulation.books import check_values, leftover, wrong_total
 from simulation.contents import NEVER, places_of, states_of
 from simulation.ledger import Loss
 from simulation.mirror import stored_in
+from simulation.totals import check_values, leftover, wrong_total
 from simulation.weights import miscount
 from simulation.wire import Error
 
@@ -54,7 +54,7 @@ async def audit(site) -> dict:
         await _compare_log(site, site.chance.choice(site.machines))
     for query in [query for kind in sorted({*site.plan.kinds} & {*QUERIES}) for query in QUERIES[kind]]:
         for machine in site.machines:
-            await machine.call(*query.split())  # the witness checks it
+            await machine.call(*query.split())  # the checker checks it
     if site.is_cluster and b"docs" in site.indexes:
         await _check_pages(site, site.chance.choice(site.machines), data)
     return data if is_stored else {}
@@ -79,9 +79,9 @@ def unfinished_work(site) -> str:
             return f"{machine} keeps expired keys"
         if left := leftover(machine):
             return left
-        if excess := machine.witness.room.excess():
+        if excess := machine.checker.room.excess():
             return excess
-    is_full = any(each.witness.room.short_s > site.world.now - RETRY_S for each in site.primaries())
+    is_full = any(each.checker.room.short_s > site.world.now - RETRY_S for each in site.primaries())
     if site.has_new_index() or (site.is_cluster and not is_full and site.definitions_differ()):
         return "the indexes are not complete, or differ between the nodes"
     return next(filter(None, (client.audit() for client in site.clients)), "")
@@ -99,9 +99,9 @@ def _compare_data(site) -> dict:
     for machine in site.machines:
         if primary := site.followed_by(machine):
             site.ledger.require_equal(stored[machine], stored[primary], f"The replica {machine} differs from {primary}")
-        for area in machine.witness.promises.trails:
+        for area in machine.checker.promises.trails:
             states = {place: state for place, state in stored[machine].items() if site.area_of(place) == area}
-            plain = machine.witness.mirror.states[area]
+            plain = machine.checker.mirror.states[area]
             site.ledger.require_equal(states, plain, f"{machine} differs from the plain engine")
             served |= plain
     return served
@@ -112,9 +112,11 @@ async def _compare_log(site, machine) -> None:
     shutil.copytree(machine.disk.folder, spare.disk.folder, dirs_exist_ok=True)
     with machine.process.inspected():
         stored = {area: stored_in(machine, area) for area in site.areas}
-    for area, states in (await loaded_by(spare, converts=site.chance.random() < site.plan.aim.conversions)).items():
+    for area, states in (
+        await loaded_by(spare, converts=site.chance.random() < site.plan.workload.conversions)
+    ).items():
         if _saves_each_second(site):  # as in Redis, an eviction is no change for a save point
-            evicted = {place for moment in machine.witness.promises.trails.get(area, ()) for place in moment.evicted}
+            evicted = {place for moment in machine.checker.promises.trails.get(area, ()) for place in moment.evicted}
             for place in evicted - stored[area].keys():
                 states.pop(place, None)
         site.ledger.require_equal(states, stored[area], f"The log of {machine} differs from its data")

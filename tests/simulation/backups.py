@@ -31,21 +31,21 @@ async def back_up(site, chance) -> None:
     machine, world = site.primary_of(chance.choice(site.areas)), site.world
     if not machine.is_primary:
         return
-    spare, witness, number = site.new_spare(), machine.witness, site.ledger.number
+    spare, checker, number = site.new_spare(), machine.checker, site.ledger.number
     way = chance.choice([_snapshot, _sealed, *[_log_files] * (site.settings["appendonly"] == "yes")])
     world.tell("operator", f"copies {machine} to {spare}:{way.__name__.replace('_', ' ')}")
     if way is _log_files:
-        number = witness.promises.written
+        number = checker.promises.written
     try:
         is_taken = await way(machine, spare)
     except FileNotFoundError as problem:
         is_taken = False
         world.require(
-            machine.had([Cause.RESTART]) or machine.witness is not witness or not machine.is_primary,
+            machine.had([Cause.RESTART]) or machine.checker is not checker or not machine.is_primary,
             f"A file vanishes during a backup: {problem}",
         )
-    if is_taken and machine.is_primary and machine.witness is witness:
-        wanted, stored = witness.promises.since(number), await loaded_by(spare)
+    if is_taken and machine.is_primary and machine.checker is checker:
+        wanted, stored = checker.promises.since(number), await loaded_by(spare)
         for area, moments in wanted.items():
             site.ledger.require_moment(stored[area], moments, f"The backup of {machine} is not whole")
         world.counts["checked backups"] += 1

@@ -50,7 +50,7 @@ class Prober(Client):
         writes = keyed_writes(site.commands)
         self.wanted = {name for name in writes if writes[name] == "hash" or not self.is_of_fields}
         self.wanted -= {name.lower() for name in self.calls.refused()}
-        if "meet_" not in site.plan.aim.acts:
+        if "meet_" not in site.plan.workload.actions:
             self.wanted = {*self.chance.sample(sorted(self.wanted), SAMPLE)}
 
     def keys_of(self, argv: list[bytes]) -> list[bytes]:
@@ -80,10 +80,10 @@ class Prober(Client):
         database, now_ms = machine.engine.keyspace.databases[0], machine.process.wall_us // 1000
         if self.state == MOVING:
             exports = machine.engine.parts.get(Cluster).migrations.exports()
-            return bool(exports) or machine.witness.mirror.slot_state(SLOT) == LEAVING
+            return bool(exports) or machine.checker.mirror.slot_state(SLOT) == LEAVING
         if self.state == COLD:
             return database.table.address(key) is not None
-        facts = machine.witness.mirror.state((0, key))
+        facts = machine.checker.mirror.state((0, key))
         ends = [end for end, expiry, _ in facts if end != NEVER and (expiry < 0) == self.is_of_fields]
         return any((end < now_ms) == (self.state in (EXPIRED, EXPIRED_FIELDS)) for end in ends)
 

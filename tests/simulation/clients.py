@@ -14,7 +14,7 @@ from simulation.wire import Error
 
 #: After these errors a client looks for the primary again.
 MISDIRECTED = {"LOST", "READONLY", "MOVED", "MASTERDOWN", "NOREPLICAS", "UNCONFIRMED", "CLUSTERDOWN"}
-HOARDED = 16
+BULK_KEYS = 16
 
 
 def _end_pause(pause: Deferred) -> None:
@@ -180,7 +180,7 @@ class Flood(Client):
             )
 
 
-class Librarian(Client):
+class Searcher(Client):
     """Changes and searches so many documents that a search takes several slices."""
 
     async def step(self) -> None:
@@ -198,18 +198,18 @@ class Librarian(Client):
         await self.ask(self.primary(), [self.calls.fill(call) for call in calls])
 
 
-class Hoarder(Client):
+class BulkWriter(Client):
     """Stores more than the limits of memory allow, and now and then needs all of it at once."""
 
     def pause_s(self) -> float:
-        return super().pause_s() * (1 if self.steps > HOARDED else 0.1)
+        return super().pause_s() * (1 if self.steps > BULK_KEYS else 0.1)
 
     async def step(self) -> None:
-        keys, self.calls.tag = [f"{{b}}hoard:{number}" for number in range(HOARDED)], "b"
+        keys, self.calls.tag = [f"{{b}}bulk:{number}" for number in range(BULK_KEYS)], "b"
         size, luck = min(self.plan.largest_bytes // 4, 20_000), self.chance.random()
-        if self.steps < HOARDED or luck < 0.1:
+        if self.steps < BULK_KEYS or luck < 0.1:
             text = self.chance.randbytes(size // 40).hex() * 20
-            await self.ask(self.primary(), [["JSON.SET", keys[self.steps % HOARDED], "$", f'{{"n":1,"s":"{text}"}}']])
+            await self.ask(self.primary(), [["JSON.SET", keys[self.steps % BULK_KEYS], "$", f'{{"n":1,"s":"{text}"}}']])
         elif luck < 0.2:
             await self.ask(self.primary(), [["JSON.MGET", *keys, "$.n"], "PING"])
 

@@ -1,4 +1,4 @@
-"""A client's connection.  It compares each reply with what the witness of the server has told it to expect."""
+"""A client's connection.  It compares each reply with what the checker of the server has told it to expect."""
 
 from dataclasses import dataclass, field
 
@@ -65,11 +65,11 @@ class Connection(Protocol):
         self.requests: list[Request] = []
         self.is_lost, self.lost_s = False, float("inf")
         self.on_push = None
-        #: For a visit: its ID on the server, and the messages that it has got.
+        #: For a session: its ID on the server, and the messages that it has got.
         self.id, self.pushes = 0, []
         #: The messages that the server has published to it, and that have not arrived.
         self.due_messages: list[bytes] = []
-        self.witness = None
+        self.checker = None
         self._answered = 0
         self._done: Deferred | None = None
         self._buffer = b""
@@ -84,7 +84,7 @@ class Connection(Protocol):
     def connectionMade(self) -> None:
         address = self.transport.getHost()
         self.site.connections[b"%b:%d" % (address.host.encode(), address.port)] = self
-        self.witness, self.process, self.made_s = self.machine.witness, self.transport.other.owner, self.world.now
+        self.checker, self.process, self.made_s = self.machine.checker, self.transport.other.owner, self.world.now
         self._send(self.requests)
 
     def _send(self, requests: list[Request]) -> None:
@@ -117,7 +117,7 @@ class Connection(Protocol):
         return is_drawn or any(b"SUBSCRIBE" in verb or verb == b"CLIENT TRACKING" for verb in verbs)
 
     def was_broken_early(self) -> bool:
-        """Whether a mishap has reset it before its client knew that it was made."""
+        """Whether a fault has reset it before its client knew that it was made."""
         return self._connector.transport is not None and self._connector.transport.was_broken
 
     def stop_reading(self) -> None:
@@ -180,7 +180,7 @@ class Connection(Protocol):
         if isinstance(reply, Error) and reply.startswith(request.foreseen):
             return
         if expected is None:
-            is_right = not isinstance(reply, Error) and (request.has_run or reply == b"QUEUED" or not self.witness)
+            is_right = not isinstance(reply, Error) and (request.has_run or reply == b"QUEUED" or not self.checker)
         elif request.normal is not None and raw not in expected:
             is_right = request.normal(reply) in [request.normal(parse(each)[0]) for each in expected]
         else:

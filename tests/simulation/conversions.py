@@ -9,9 +9,9 @@ import os
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.keyspace.segments.key_list import offset_at, size_at
 from miniredis.keyspace.segments.segment import LOCATION, slot_of
-from simulation.books import check_values, wrong_total
 from simulation.contents import ABSENT, agree, state_at
 from simulation.process import End
+from simulation.totals import check_values, wrong_total
 from simulation.wire import Error
 from simulation.world import Cause
 

@@ -61,7 +61,7 @@ class Cover:
         has_warning = (
             self.request.argv[0].startswith(b"TS.") or isinstance(reply[0], int) or fields_of(reply)[b"warning"]
         )
-        is_reported = has_warning and self.connection.witness.lacked_shard_s >= self._began_s
+        is_reported = has_warning and self.connection.checker.lacked_shard_s >= self._began_s
         machines = [self.machine, *[mate for holder in site.holders[area] for mate in site.mates_of(holder)]]
         return bool(is_reported) and any(each.had(OUTAGES, self._began_s) for each in machines)
 
@@ -95,12 +95,12 @@ class Cover:
         if repeated := [key for key in found if found.count(key) > 1]:
             self._fail("counts a key twice", repeated[0])
         for primary in site.primaries():
-            witness = primary.witness
+            checker = primary.checker
             with primary.process.inspected():
-                reply = value_of(witness.plain.ask(_listing_of(self.request.argv), self.database), 2)
+                reply = value_of(checker.plain.ask(_listing_of(self.request.argv), self.database), 2)
             matches = set(_series_in(reply))
-            for area in witness.promises.trails if isinstance(reply, list) else ():
-                for place, state in witness.mirror.states[area].items() if not self._is_unknown(area) else ():
+            for area in checker.promises.trails if isinstance(reply, list) else ():
+                for place, state in checker.mirror.states[area].items() if not self._is_unknown(area) else ():
                     key = place[1]
                     if place[0] != self.database or (key in found) == (key in matches):
                         continue

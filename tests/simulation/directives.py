@@ -43,7 +43,7 @@ cluster-slot-migration-log-max-len=2|1000; slowlog-log-slower-than=0|10000; slow
 commandlog-request-larger-than=64|1048576; commandlog-reply-larger-than=64|1048576; latency-tracking=yes|no
 latency-monitor-threshold=0|1; search-timeout=0|500; search-on-timeout=return|fail; timeout=0|600
 """)
-#: Only the visits pass these, on purpose.  The operator leaves them as they are.
+#: Only the sessions pass these, on purpose.  The operator leaves them as they are.
 CLIENT_LIMITS = [
     {
         "timeout": "2",
@@ -75,10 +75,6 @@ masterauth masteruser min-sync-replicas min-replicas-to-write save appendonly ap
 hot-memory maxdisk maxmemory-policy stream-keyspace-events stream-keyspace-events-maxlen preload-file
 rename-command rdb-format client-output-buffer-limit client-query-buffer-limit""".split()
 
-#: Only rehearsals and the annex set these, on servers of their own.
-PLANNED += """aclfile enable-module-command replica-read-only replica-ignore-command-errors aof-load-truncated
-aof-load-corrupt-tail-max-size backup-sealed-ttl""".split()
-
 #: For each reason, patterns of names.
 EXCUSED = {
     "The network has only plain TCP, between fixed addresses.": """tls-* unixsocket* listen-endpoint fast-endpoint tcp-*
@@ -94,7 +90,11 @@ EXCUSED = {
         commandlog-large-* latency-tracking-info-percentiles search-_*""",
     "They disconnect any client or peer, which would excuse every lost connection.": """maxclients
         cluster-link-sendbuf-limit""",
-    "They let a replica differ from its primary, or keep expired keys.": "replica-ignore-maxmemory import-mode",
+    "They let a replica differ from its primary, or keep expired keys.": """replica-ignore-* replica-read-only
+        import-mode""",
+    "They change which acknowledged data or backup is dropped; plain tests have each value.": """aof-load-truncated
+        aof-load-corrupt-tail-max-size backup-sealed-ttl""",
+    "The plain engine has fixed users and commands.": "aclfile enable-module-command",
     "They are for the files of other servers, or for unattended ones.": """rdb-version-check aof-disable-auto-gc
         aof-history-dir""",
     "They choose or time a failover; the profiles of the protocols have many more of those.": """replica-priority

@@ -1,7 +1,7 @@
 """Proofs of the errors that the plain engine does not give.  An error without a proof fails the run.
 
 A proof shows that the server was in the state that the error names while the request was on its way (conditions.py).
-Where only a fault leads to that state, it also shows a mishap or an operation on the machines that it depends on.
+Where only a fault leads to that state, it also shows that fault or an operation on the machines that it depends on.
 No error is excused by the name of its command.  refusals.py has the proofs for the commands of the operator.
 
 The checks of all files tolerate these outcomes:
@@ -10,12 +10,10 @@ The checks of all files tolerate these outcomes:
   After a start from older files its data is only checked for being some earlier state, also in queries on all shards.
 - A search may lack documents while a new index reads the existing keys: as in Redis, it does not wait for them.
 - A command on a stream may stop at a page that cannot be read.  Logs and replicas must get the part that it has done.
-- A mishap counts until the installation is healthy again, since a recovery has no fixed length.  One on any shard
+- A fault counts until the installation is healthy again, since a recovery has no fixed length.  One on any shard
   explains `CLUSTERDOWN`, which is a state of the whole cluster.
 - A script that uses all keys may stop while slots are handed over, since it cannot wait.
 - Files that the manifest does not list may stay, if the start has logged that it keeps them.
-- After a power cut with `appendfsync everysec`, `SYNCGROUP FORCE` may drop the writes that follow the last position
-  in a log, since it ranks the members by these positions.
 - A node without room may lack definitions of indexes at the end.
 - A change of the settings that affect replies rewrites the log first, so no tail is replayed under other settings.
   `tests/commands/test_write_records.py` tests that instead.
@@ -50,9 +48,9 @@ class Case:
 
     def __init__(self, error: Error, request, connection, machine) -> None:
         self.error, self.request, self.connection = error, request, connection
-        self.site, self.machine, self.witness = connection.site, machine, machine.witness
+        self.site, self.machine, self.checker = connection.site, machine, machine.checker
         if machine is connection.machine:
-            self.witness = connection.witness
+            self.checker = connection.checker
         self.since_s = request.sent_s
         self.conditions = self.machine.conditions.since(self.since_s)
         queued = connection.transaction_of(request) if request.argv[0] == b"EXEC" else []
@@ -123,7 +121,7 @@ def _connection_was_ended(case: Case) -> bool:
         return case.in_shard(*OUTAGES)
     if machine.is_sentinel:
         return False
-    if case.witness.killed_clients_s >= connection.requests[0].sent_s:  # the server has it before the client knows
+    if case.checker.killed_clients_s >= connection.requests[0].sent_s:  # the server has it before the client knows
         return True
     if _was_idle(case):
         return True
@@ -168,7 +166,7 @@ def _series_was_forbidden(case: Case) -> bool:
 @proves(rb"^NOPERM|ACL failure")
 def _user_lacks_right(case: Case) -> bool:
     queued = case.connection.transaction_of(case.request) if case.request.argv[0] == b"EXEC" else []
-    return any(case.witness.forbids(case.connection, each) for each in [case.request, *queued])
+    return any(case.checker.forbids(case.connection, each) for each in [case.request, *queued])
 
 
 @proves(rb"^EXECABORT")
@@ -244,7 +242,7 @@ def _slot_was_open(case: Case) -> bool:
 @proves(rb"^TRYAGAIN The index was created anew|^NODEFINITIONS|^SEARCH_|^Alias|^Unknown (Index|alias)")
 def _definitions_differed(case: Case) -> bool:
     if case.error.code == "SEARCH_TIMEOUT":
-        return _shard_did_not_answer(case) and case.witness.lacked_shard_s >= case.since_s
+        return _shard_did_not_answer(case) and case.checker.lacked_shard_s >= case.since_s
     if case.error.code == "SEARCH_INDEX_NOT_FOUND" and case.request.is_spread and _index_was_dropped(case):
         return True
     return case.asks_shards() and case.site.disagreed_since(case.since_s)
@@ -290,8 +288,8 @@ def _owner_was_undecided(case: Case) -> bool:
 
 @proves(rb"^OOM")
 def _room_was_short(case: Case) -> bool:
-    machines = [each for each in case.site.machines if each.witness] if case.asks_shards() else []
-    rooms = [case.witness.room, *[each.witness.room for each in machines]]
+    machines = [each for each in case.site.machines if each.checker] if case.asks_shards() else []
+    rooms = [case.checker.room, *[each.checker.room for each in machines]]
     is_worker = b"worker" in case.connection.requests[0].argv
     return any(room.may_refuse(case.error, case.words, case.since_s, is_worker) for room in rooms)
 

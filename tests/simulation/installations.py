@@ -9,6 +9,7 @@ from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.keyspace.slots import LEAVING, OURS, SLOTS, key_slot
 from miniredis.persistence.checkpoints import checkpoints
 from simulation import directives, resharding, templates
+from simulation.checker import InjectedError
 from simulation.contents import DEFINITIONS, state_at
 from simulation.disk import ROOMY_BYTES
 from simulation.excuses import is_of_disk
@@ -16,12 +17,11 @@ from simulation.ledger import Ledger, Loss
 from simulation.machine import PORT, Machine
 from simulation.network import Network
 from simulation.wire import Error
-from simulation.witness import InjectedError
 from simulation.world import STILL, Cause
 
 #: All clients together send about one pipeline in this time after an event, and ever fewer while nothing happens.
 BUSY_PAUSE_S = 0.005
-#: How long anything may take that no mishap hinders.
+#: How long anything may take that no fault hinders.
 PATIENCE_S = 50
 #: In the name of the temporary key to which MIGRATE sends a long queue.
 STAGING = b":migrating:"
@@ -62,7 +62,7 @@ class Site:
         self.audited_s = self.flushed_s = self.configured_s = self.defined_s = self.differed_s = -1.0
         #: The bytes that changes justify on each disk, and the number of times that all data may be written.
         self.changed_bytes = self.full_copies = self.peak_bytes = 0
-        self.has_mishaps = self.is_moving = False
+        self.has_faults = self.is_moving = False
         #: The slot that has moved last, and its tag while all clients crowd on it.
         self.moved_slot, self.busy_tag = self._areas[b"{a}"], ""
         #: The source and the target of the last move.
@@ -71,7 +71,7 @@ class Site:
         self.last_source: tuple = ()
         #: Copies of the folders of all machines, or None.
         self.old_folders = None
-        #: The machine that the last act has found in the middle of long work, if any.
+        #: The machine that the last action has found in the middle of long work, if any.
         self.at_work: list[Machine] = []
         self.commands = self._victim = None
         self._machine_count = 0
@@ -103,7 +103,7 @@ class Site:
     def pause_s(self) -> float:
         if self.busy_tag:
             return max(self.network.delay_s, 0.0005) * len(self.clients) / 2
-        busy_s = BUSY_PAUSE_S * self.plan.aim.slowness * len(self.clients)
+        busy_s = BUSY_PAUSE_S * self.plan.workload.slowness * len(self.clients)
         return min(busy_s * (1 + 60 * (self.world.now - self.last_event) ** 2), 0.6)
 
     async def keep_busy(self, seconds: float) -> None:
@@ -116,8 +116,8 @@ class Site:
     def is_read(self, argv: list[bytes]) -> bool:
         return bool(self.commands.find(argv).flags & READONLY)
 
-    def begin_round(self, has_mishaps: bool) -> None:
-        self.is_quiet, self.has_mishaps, self.last_event = False, has_mishaps, self.world.now
+    def begin_round(self, has_faults: bool) -> None:
+        self.is_quiet, self.has_faults, self.last_event = False, has_faults, self.world.now
         self._victim = self.chance.choice(self.machines)
 
     def survives_any_crash(self) -> bool:
@@ -163,7 +163,7 @@ class Site:
 
     def has_new_index(self) -> bool:
         """Whether a server is still indexing the keys that were there before one of the usual indexes."""
-        return any({b"docs", b"trees"} & {*each.witness.new_indexes()} for each in self.machines if each.is_ready)
+        return any({b"docs", b"trees"} & {*each.checker.new_indexes()} for each in self.machines if each.is_ready)
 
     def definitions_differ(self) -> bool:
         found = [state_at(each.engine, DEFINITIONS) for each in self.machines if each.is_ready]
@@ -173,7 +173,7 @@ class Site:
         """Whether the nodes had different indexes then, or may have got them by a change or a flush."""
         return max(self.differed_s, self.defined_s, self.flushed_s) >= since_s or self.definitions_differ()
 
-    # -- what witnesses report
+    # -- what checkers report
 
     def allow_loss(self, loss: Loss, *machines: Machine) -> None:
         """For the areas that the shards of these machines have served since the last audit."""
@@ -231,7 +231,7 @@ class Site:
         for machine in machines:
             machine.start()
         await self.demand(lambda: "" if all(each.is_ready for each in machines) else "a server does not start")
-        self.commands = machines[0].witness.plain.engine.commands
+        self.commands = machines[0].checker.plain.engine.commands
 
     async def define(self) -> None:
         """Before each round, since a flush or a loss of data may have taken the library and the indexes."""
@@ -249,8 +249,8 @@ class Site:
         self.world.require(not text, f"No progress in {seconds} s: {text}")
 
     async def calms_down(self) -> bool:
-        """Wait for the end of the mishaps, and briefly for health; whether the installation has it."""
-        await self.demand(lambda: "the mishaps do not end" * self.has_mishaps)
+        """Wait for the end of the faults, and briefly for health; whether the installation has it."""
+        await self.demand(lambda: "the faults do not end" * self.has_faults)
         return not await self.world.until(self.problem, 3)
 
     async def insist(self, machine: Machine, *words):
@@ -276,7 +276,7 @@ class Site:
         return [machine for machine in self.machines if machine.is_primary]
 
     def owners_of(self, slot: int) -> list[Machine]:
-        return [each for each in self.primaries() if each.witness.mirror.slot_state(slot) in (OURS, LEAVING)]
+        return [each for each in self.primaries() if each.checker.mirror.slot_state(slot) in (OURS, LEAVING)]
 
     def primary_of(self, slot: int = 0) -> Machine:
         return self.chance.choice(self.owners_of(slot) or self.machines)
@@ -365,7 +365,7 @@ class ClusterSite(Site):
     async def set_up(self) -> None:
         self.settings |= {"cluster-enabled": "yes", "cluster-databases": str(self.plan.databases)}
         shapes = [(2, 2), (1, 1, 2)] if self.is_synchronous else [(0, 0), (1, 1), (1, 0, 0), (1, 1, 1)]
-        shape = self.chance.choice([(0, 0, 0), (1, 0, 0)] if "drain" in self.plan.aim.acts else shapes)
+        shape = self.chance.choice([(0, 0, 0), (1, 0, 0)] if "drain" in self.plan.workload.actions else shapes)
         self.machines = [self.new_machine() for _ in range(len(shape) + sum(shape))]
         await self.start_all(self.machines)
         self.world.spawn(self.follow_replicas())

@@ -7,7 +7,7 @@ from miniredis.dispatch import gates
 from miniredis.dispatch.clients.session import REPLY_ON
 from miniredis.dispatch.forkless import ForklessSnapshots
 from miniredis.dispatch.postponing.read_locks import Phase
-from simulation.books import leftover, wrong_total
+from simulation.totals import leftover, wrong_total
 
 
 def broken_rule(machine) -> str:

@@ -14,7 +14,7 @@ from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.engine_commands.info import render_info
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.resp.encoder import encode_reply
-from simulation.books import wrong_total
+from simulation.checker import Checker
 from simulation.cluster_invariants import mistakes_of_moves
 from simulation.conditions import Conditions
 from simulation.connection import OPERATOR, Connection
@@ -25,8 +25,8 @@ from simulation.ledger import Loss
 from simulation.process import End, Process
 from simulation.replication_invariants import Watch, mistakes_of_replication
 from simulation.story import shown
+from simulation.totals import wrong_total
 from simulation.wire import Error, words_of
-from simulation.witness import Witness
 from simulation.world import STILL, Cause
 
 PORT = 6379
@@ -35,7 +35,7 @@ CALL_TIMEOUT_S = 20
 COUNTED = """evicted_keys expired_keys expired_subkeys sync_full sync_partial_ok aof_rewrites rdb_saves aof_checkpoints
 aof_merges cold_hits cold_errors disk_delayed_reads disk_delayed_writes""".split()
 SAVING = "aof_rewrite_in_progress", "aof_rewrite_scheduled", "rdb_bgsave_in_progress", "aof_checkpoint_in_progress"
-#: The invariants of persistence are checked after one in so many turns, and the totals of books.py.
+#: The invariants of persistence are checked after one in so many turns, and the totals of totals.py.
 CHECKED_TURNS, RECOUNTED_TURNS = 16, 128
 
 
@@ -63,8 +63,8 @@ class Machine:
         self.boots = 0
         #: When the operator has last begun a backup on it.
         self.backed_up_s = 0.0
-        self.process = self.server = self.service = self.engine = self.witness = None
-        #: The witness of the last process with data, which knows what the next one must load.
+        self.process = self.server = self.service = self.engine = self.checker = None
+        #: The checker of the last process with data, which knows what the next one must load.
         self.promises = None
         #: Whether it may lack what the installation had at the last audit.
         self.is_behind = False
@@ -117,7 +117,7 @@ class Machine:
         self.network.dark.discard(self.host)
         if not self.is_sentinel:
             self._write_configuration()
-        self.service = self.engine = self.witness = None
+        self.service = self.engine = self.checker = None
         self.process, self.warnings = Process(self), []
         self.process.post(self._boot)
 
@@ -130,9 +130,7 @@ class Machine:
         )
         settings = self.site.settings | self.settings
         lines = [f"{name} {value or repr('')}" for name, value in settings.items()]
-        self.write_configuration(
-            [*lines, *self.site.plan.lines(), *re.findall("(?m)^replicaof .*", old)]
-        )
+        self.write_configuration([*lines, *self.site.plan.lines(), *re.findall("(?m)^replicaof .*", old)])
 
     def write_configuration(self, lines: list[str]) -> None:
         self.config_file.write_text("".join(f"{line}\n" for line in lines))
@@ -149,7 +147,7 @@ class Machine:
             self.service.checklist.configuration = None  # `start` writes a new file, so this one foretells nothing
             self.service.on_ready = [self._loaded]
             self.engine.log.write, self.engine.log.write_event = self._log, self._log
-            self.witness = None if self.is_sentinel or self.is_spare else Witness(self)
+            self.checker = None if self.is_sentinel or self.is_spare else Checker(self)
             self.service.startService()
         except (ListenFailed, SystemExit):
             self.process.exit(1)
@@ -163,9 +161,9 @@ class Machine:
         self.is_ready = True
         while self._on_loaded:
             self.world.at(self.world.now, self._on_loaded.pop().callback, None)
-        if self.witness is not None:
+        if self.checker is not None:
             with self.world.observing():
-                self.witness.begin(self.promises)
+                self.checker.begin(self.promises)
 
     def _log(self, level: str, text: str, client_id: int = 0, defect: BaseException | None = None) -> None:
         if self.is_up and level != "debug":
@@ -186,12 +184,12 @@ class Machine:
             observe()
         if not self.is_ready or self.is_sentinel:
             return
-        if self.witness is not None:
-            self.witness.after_turn() if self.is_up else self.witness.after_last_turn()
+        if self.checker is not None:
+            self.checker.after_turn() if self.is_up else self.checker.after_last_turn()
         self._turns += 1
         if self.is_up and self._turns % CHECKED_TURNS == 0:
             self.service.persistence.persistence.check_invariants()
-            if self.witness is not None and (rule := broken_rule(self)):
+            if self.checker is not None and (rule := broken_rule(self)):
                 self.world.fail(rule)
         if self.is_up and self._turns % RECOUNTED_TURNS == 0 and (wrong := wrong_total(self)):
             self.world.fail(wrong)
@@ -204,9 +202,9 @@ class Machine:
         world.require(how is not End.EXIT or self.had([Cause.DISK]), f"{self} exits without a fault of its disk")
         self.site.strike(Cause.RESTART, self)
         self.conditions.look()
-        if self.is_ready and self.witness is not None:
+        if self.is_ready and self.checker is not None:
             self.count_figures()
-            self.promises = self.witness.promises
+            self.promises = self.checker.promises
             self.is_behind |= self.engine.role.is_replica
         if self.promises is not None and not self.promises.survive(how):
             self.is_behind = True

@@ -124,7 +124,7 @@ class Transport:
         self.connected = True
         self.disconnecting = False
         self.closed_s = float("inf")
-        #: Whether a mishap has reset this connection.
+        #: Whether a fault has reset this connection.
         self.was_broken = False
         #: Its packets stay in the network until `release`.
         self.is_held = False

@@ -7,8 +7,8 @@ from miniredis.dispatch.gates import GATE_STREAM_WAITS
 from simulation import backups, directives
 from simulation.audit import unfinished_work
 from simulation.excuses import lacked_disk
+from simulation.faults import cut_off, machine_at
 from simulation.machine import PORT
-from simulation.mishaps import cut_off, machine_at
 from simulation.process import End
 from simulation.refusals import FIRST_BASE
 from simulation.resharding import drain, reshard
@@ -67,9 +67,9 @@ async def change_replies(site, chance) -> None:
     for machine in site.machines if site.settings["appendonly"] == "yes" else ():
         await site.insist(machine, "BGREWRITEAOF")
     await site.demand(lambda: unfinished_work(site), 30)
-    config, site.old_folders = site.machines[0].witness.plain.engine.config, None
+    config, site.old_folders = site.machines[0].checker.plain.engine.config, None
     config.complete()
-    names = chance.sample(directives.CHANGING_REPLIES, 3) + list(directives.table(site.plan.aim.shared))
+    names = chance.sample(directives.CHANGING_REPLIES, 3) + list(directives.table(site.plan.workload.shared))
     settings = {}
     for name in names:
         values = {b" ".join(config.find(name).default_words).decode(), *directives.SHARED[name]}

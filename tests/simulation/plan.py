@@ -5,10 +5,10 @@ from importlib import import_module
 
 from miniredis.dispatch.stats.memory_usage import EMPTY_BYTES
 from simulation import directives
-from simulation.aims import AIMS, ORDER
 from simulation.calls import KINDS
+from simulation.workloads import ORDER, WORKLOADS
 
-INSTALLATIONS = tuple(dict.fromkeys(AIMS["anything"].installations.split()))
+INSTALLATIONS = tuple(dict.fromkeys(WORKLOADS["anything"].installations.split()))
 #: The share of the runs that have each feature.  Leaving some out lets the others reach deeper states.
 FEATURES = {
     "log": 0.8,
@@ -31,7 +31,7 @@ FEATURES = {
     "statistics": 0.3,
     "flood": 0.2,
     "mounts": 0.2,
-    "visits": 0.4,
+    "sessions": 0.4,
     "defects": 0.3,
     "small-disk": 0,
     "client-limits": 0,
@@ -46,39 +46,43 @@ USERS = [
 
 
 class Plan:
-    def __init__(self, world, installation: str | None = None, aims=()) -> None:
-        """`aims`: the names of those that take the place of `ORDER`."""
+    def __init__(self, world, installation: str | None = None, workloads=()) -> None:
+        """`workloads`: the names of those that take the place of `ORDER`."""
         chance = world.chance("plan")
-        order = aims or [name for name in ORDER if installation in (None, *AIMS[name].installations.split())]
+        order = workloads or [name for name in ORDER if installation in (None, *WORKLOADS[name].installations.split())]
         turn, at = divmod(world.seed, len(order))
-        self.aim_name, self.aim = order[at], AIMS[order[at]]
-        #: The number of earlier seeds with this aim.
-        self.turn = turn = turn * order.count(self.aim_name) + order[:at].count(self.aim_name)
-        aim, installations = self.aim, self.aim.installations.split()
+        self.workload_name, self.workload = order[at], WORKLOADS[order[at]]
+        #: The number of earlier seeds with this workload.
+        self.turn = turn = turn * order.count(self.workload_name) + order[:at].count(self.workload_name)
+        workload, installations = self.workload, self.workload.installations.split()
         self.installation = installation or installations[turn % len(installations)]
         self.features = {name for name, share in FEATURES.items() if chance.random() < share}
         if self.features & {"hot-memory", "maxdisk", "maxmemory"} and chance.random() < 0.4:
-            self.features.add("hoard")
-        self.features = (self.features - {*aim.without.split()}) | {*aim.features.split()}
+            self.features.add("bulk")
+        self.features = (self.features - {*workload.without.split()}) | {*workload.features.split()}
         if "log" not in self.features:
             self.features -= {"checkpoints", "hot-memory", "maxdisk"}
-        self.kinds = chance.sample(KINDS, chance.choice([1, 2] if aim.kinds else [2, 4, 8, len(KINDS)]))
-        self.kinds += aim.kinds.split() or [each for each in ("doc", "doc", "stream", "queue") if chance.random() < 0.3]
+        self.kinds = chance.sample(KINDS, chance.choice([1, 2] if workload.kinds else [2, 4, 8, len(KINDS)]))
+        self.kinds += workload.kinds.split() or [
+            each for each in ("doc", "doc", "stream", "queue") if chance.random() < 0.3
+        ]
         self.databases = chance.choice([1, 1, 2])
         #: The size of a large string or item, and that which a value may reach.
-        self.large_bytes = chance.choice([100, 3000] if aim.settings else [100, 3000, 3000, 3000, 60_000])
+        self.large_bytes = chance.choice([100, 3000] if workload.settings else [100, 3000, 3000, 3000, 60_000])
         self.largest_bytes = 20 * self.large_bytes + 20_000
-        self.shared = _some(chance, directives.SHARED, 0.3) | _some(chance, directives.table(aim.shared), 1)
+        self.shared = _some(chance, directives.SHARED, 0.3) | _some(chance, directives.table(workload.shared), 1)
         self.settings = _some(chance, directives.FIXED, 0.2) | _some(chance, directives.CHANGING, 0.5)
         self.settings |= self._of_features(chance)
-        aimed = _some(chance, directives.table(aim.settings), 1)
-        self.settings |= {name: value for name, value in aimed.items() if name in self.features or name not in FEATURES}
+        wanted = _some(chance, directives.table(workload.settings), 1)
+        self.settings |= {
+            name: value for name, value in wanted.items() if name in self.features or name not in FEATURES
+        }
         self.constants = {}
         if "tiny" in self.features:
-            aimed = _some(chance, directives.table(aim.constants), 1)
+            wanted = _some(chance, directives.table(workload.constants), 1)
             self.constants = _some(chance, directives.CONSTANTS, 0.8)
             self.constants |= {
-                path: aimed[name] for path in directives.CONSTANTS if (name := path.split(".")[-1]) in aimed
+                path: wanted[name] for path in directives.CONSTANTS if (name := path.split(".")[-1]) in wanted
             }
 
     def shared_lines(self) -> list[str]:
@@ -128,7 +132,7 @@ class Plan:
     def __str__(self) -> str:
         settings = [f"{name} {value}" for name, value in (self.settings | self.shared).items()]
         sizes = [f"{self.large_bytes} bytes", f"{self.databases} databases"]
-        parts = [[self.aim_name, self.installation], sorted(self.features), self.kinds, sizes, settings]
+        parts = [[self.workload_name, self.installation], sorted(self.features), self.kinds, sizes, settings]
         return "; ".join(map(", ".join, parts))
 
 

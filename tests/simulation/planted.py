@@ -183,7 +183,9 @@ CHANGES = {
     "revived-keys": [
         Change("keys/expiry.py", "if not ctx.db.exists_for_write(key):", "if not ctx.db.table.contains(key):")
     ],
-    "skipped-transactions": [Change("stream.py", "if self._block is None and not self.is_stopped", "if not self.is_stopped")],
+    "skipped-transactions": [
+        Change("stream.py", "if self._block is None and not self.is_stopped", "if not self.is_stopped")
+    ],
 }
 
 

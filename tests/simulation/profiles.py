@@ -18,12 +18,12 @@ PROTOCOLS = {
 NAMES = ["whole", *INSTALLATIONS, *PROTOCOLS]
 
 
-def profile(name: str, acts=(), aims=()):
+def profile(name: str, actions=(), workloads=()):
     if name in PROTOCOLS:
         module, function = PROTOCOLS[name]
         return partial(_run_protocol, getattr(import_module(module), function))
     whole.import_all()
-    return partial(whole.simulate, installation=None if name == "whole" else name, acts=acts, aims=aims)
+    return partial(whole.simulate, installation=None if name == "whole" else name, actions=actions, workloads=workloads)
 
 
 def _run_protocol(run_seed, world) -> None:

@@ -81,7 +81,7 @@ def _sentinels_were_failing_over(case: Case) -> bool:
     rb"^NOGOODSLAVE|Master is down or failed|my master is unknown|FAILOVER (requires|target)|only a part of a trans"
 )
 def _replica_was_apart(case: Case) -> bool:
-    """The act that sends the command has struck the shard with FAILOVER itself, so that alone is no proof."""
+    """The action that sends the command has struck the shard with FAILOVER itself, so that alone is no proof."""
     return case.in_shard(*{*OUTAGES} - {Cause.FAILOVER}) or case.site.changed_roles(case.machine, case.since_s)
 
 
@@ -124,7 +124,7 @@ def _target_did_not_answer(case: Case) -> bool:
 def _target_has_refused(case: Case) -> bool:
     """The error of the target needs its own proof there."""
     error = Error(case.error.split(b": ", 1)[1])
-    evictions = _target_of(case).witness.room.evicted_s
+    evictions = _target_of(case).checker.room.evicted_s
     removed_s = max(case.site.flushed_s, *[evictions.get(word, -1) for word in case.words])
     if error == b"ERR no such key" and removed_s >= case.since_s:
         return True  # the key has gone there before its mark of BLESS came, so the source keeps it

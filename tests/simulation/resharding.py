@@ -50,7 +50,7 @@ async def _move(site, chance, source, slots: set[int], way) -> None:
     targets = [each for each in site.primaries() if each.shard != source.shard]
     if not source.is_primary or not targets or any(_open_ends(site, area) for area in slots & {*site.areas}):
         return
-    slots = sorted(slot for slot in slots if source.witness.mirror.slot_state(slot) == OURS)
+    slots = sorted(slot for slot in slots if source.checker.mirror.slot_state(slot) == OURS)
     target, areas = chance.choice(targets), [area for area in site.areas if area in slots]
     if not areas:
         return
@@ -93,7 +93,7 @@ def _unreported(site, way, source, target) -> str:
 
 async def _see_through(site, areas: list[int], source, target, began_s: float) -> None:
     """A move may only fail by an outage of one of its shards, by a flush, or because the target has refused a key."""
-    world, room = site.world, target.witness and target.witness.room
+    world, room = site.world, target.checker and target.checker.room
 
     def is_hindered() -> bool:
         causes = {*OUTAGES} - {Cause.FAILOVER} if source.shard == target.shard else OUTAGES
@@ -157,7 +157,7 @@ async def _move_keys(site, slot: int, source, target) -> bool:
 
 
 def _open_ends(site, slot: int) -> list:
-    return [each for each in site.primaries() if each.witness.mirror.slot_state(slot) in (COMING, LEAVING)]
+    return [each for each in site.primaries() if each.checker.mirror.slot_state(slot) in (COMING, LEAVING)]
 
 
 async def close_open_slots(site) -> None:

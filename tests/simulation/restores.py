@@ -56,7 +56,7 @@ async def restore_all(site, chance) -> None:
     world, folders = site.world, site.old_folders
     if folders is None:
         return
-    await site.demand(lambda: "the mishaps do not end" * site.has_mishaps)
+    await site.demand(lambda: "the faults do not end" * site.has_faults)
     await site.pause_clients()
     folders.restore(site.machines, keeps_configuration=chance.random() < 0.8)
     began_s = world.now

@@ -1,10 +1,10 @@
-"""A visit (visitor.py) that gives a user random rules, and predicts what it may do by a plain reading of them."""
+"""A session that gives a user random rules, and predicts what it may do by a plain reading of them."""
 
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from hashlib import sha256
 
-from simulation.visitor import ANY
+from simulation.session_client import ANY
 from simulation.wire import LOST, Error
 
 #: For each command: its categories, and the access that it needs to each of its keys.
@@ -96,9 +96,9 @@ class Selector:
 class Account:
     """A user and its role, on the server and in the model."""
 
-    def __init__(self, visitor, chance, admin) -> None:
-        self.visitor, self.chance, self.admin = visitor, chance, admin
-        self.name, self.stem = visitor.name, visitor.key("own:").decode()
+    def __init__(self, client, chance, admin) -> None:
+        self.client, self.chance, self.admin = client, chance, admin
+        self.name, self.stem = client.name, client.key("own:").decode()
         self.own, self.role = [Selector()], Selector()
         self.has_role = False
 
@@ -106,7 +106,7 @@ class Account:
         return self.own + [self.role] * self.has_role
 
     async def order(self, verb: str, rules: list[str], reply=OK) -> None:
-        await self.visitor.expect(self.admin, (["ACL", verb, self.name, *rules], reply))
+        await self.client.expect(self.admin, (["ACL", verb, self.name, *rules], reply))
 
     async def begin(self) -> None:
         await self.order("SETROLE", ["-@all", "resetkeys", "alldbs", *self.role.begin(self.chance, self.stem)])
@@ -132,7 +132,7 @@ class Account:
             self.has_role = not self.has_role
             await self.order("SETUSER", [f"role={self.name}" if self.has_role else "resetroles"])
         else:  # what ACL LIST shows gives the same rights again
-            [lines] = await self.visitor.expect(self.admin, ("ACL LIST", ANY))
+            [lines] = await self.client.expect(self.admin, ("ACL LIST", ANY))
             [rules] = [line.decode().split()[2:] for line in lines if line.startswith(f"user {self.name} ".encode())]
             await self.order("SETUSER", ["reset", "resetroles", *rules])
 
@@ -147,25 +147,25 @@ class Account:
         return [*command.upper().split("|"), *words], ANY if is_allowed else Error(b"NOPERM")
 
 
-async def use_rights(visitor, chance) -> None:
-    account, connection = Account(visitor, chance, await visitor.connect()), await visitor.connect()
+async def use_rights(client, chance) -> None:
+    account, connection = Account(client, chance, await client.connect()), await client.connect()
     await account.begin()
-    await visitor.expect(connection, (["AUTH", account.name, "one"], OK))
+    await client.expect(connection, (["AUTH", account.name, "one"], OK))
     for _ in range(3):
         await account.change()
-        await visitor.expect(connection, *[account.call() for _ in range(5)])
+        await client.expect(connection, *[account.call() for _ in range(5)])
     await chance.choice([_lose_channel, _change_passwords, _delete])(account, connection)
 
 
 async def _lose_channel(account: Account, connection) -> None:
     """A subscriber is disconnected when it may no longer have a subscription."""
-    visitor, pattern = account.visitor, account.stem + account.chance.choice(PATTERNS)
+    client, pattern = account.client, account.stem + account.chance.choice(PATTERNS)
     is_allowed = any(each.allows("psubscribe", [pattern]) for each in account.selectors())
-    await visitor.expect(connection, (["PSUBSCRIBE", pattern], ANY if is_allowed else Error(b"NOPERM")))
+    await client.expect(connection, (["PSUBSCRIBE", pattern], ANY if is_allowed else Error(b"NOPERM")))
     account.own[0].channels = account.chance.choice([set(), {pattern}])
     await account.order("SETUSER", ["resetchannels", *[f"&{each}" for each in account.own[0].channels]])
     stays = not is_allowed or any(each.allows_channel(pattern, is_pattern=True) for each in account.selectors())
-    await visitor.expect(connection, (["AUTH", account.name, "one"], OK if stays else LOST))
+    await client.expect(connection, (["AUTH", account.name, "one"], OK if stays else LOST))
 
 
 async def _change_passwords(account: Account, connection) -> None:
@@ -178,10 +178,10 @@ async def _change_passwords(account: Account, connection) -> None:
     )
     await account.order("SETUSER", rules)
     steps = [(["AUTH", account.name, each], OK if each in accepted else Error(b"WRONGPASS")) for each in PASSWORDS]
-    await account.visitor.expect(connection, *steps)
+    await account.client.expect(connection, *steps)
 
 
 async def _delete(account: Account, connection) -> None:
     await account.order("DELUSER", [], 1)
-    await account.visitor.expect(connection, ("HELLO", LOST))
-    await account.visitor.expect(account.admin, (["AUTH", account.name, "one"], Error(b"WRONGPASS")))
+    await account.client.expect(connection, ("HELLO", LOST))
+    await account.client.expect(account.admin, (["AUTH", account.name, "one"], Error(b"WRONGPASS")))

@@ -22,13 +22,13 @@ from inspect import iscoroutinefunction
 from miniredis.app.platform import is_compiled
 from miniredis.operating_system import is_at
 from simulation import planted, profiles, story
-from simulation.aims import AIMS
 from simulation.calls import KINDS
 from simulation.disk import posix
 from simulation.marks import Marks
 from simulation.plan import FEATURES, Plan
 from simulation.source import PLANT
-from simulation.whole import ACTS
+from simulation.whole import ACTIONS
+from simulation.workloads import WORKLOADS
 from simulation.world import World
 
 #: A seed that needs more CPU time is in an endless loop.
@@ -40,16 +40,16 @@ def seeds_in(text: str) -> list[int]:
     return [seed for ends in ranges for seed in range(int(ends[0]), int(ends[-1]) + 1)]
 
 
-def acts_in(text: str) -> list[str]:
+def actions_in(text: str) -> list[str]:
     for name in text.split(","):
-        if not any(iscoroutinefunction(getattr(module, name, None)) for module in ACTS):
-            raise argparse.ArgumentTypeError(f"no operation or mishap has the name {name!r}")
+        if not any(iscoroutinefunction(getattr(module, name, None)) for module in ACTIONS):
+            raise argparse.ArgumentTypeError(f"no operation or fault has the name {name!r}")
     return text.split(",")
 
 
-def aims_in(text: str) -> list[str]:
-    if unknown := {*text.split(",")} - {*AIMS}:
-        raise argparse.ArgumentTypeError(f"no aim has the name {min(unknown)!r}")
+def workloads_in(text: str) -> list[str]:
+    if unknown := {*text.split(",")} - {*WORKLOADS}:
+        raise argparse.ArgumentTypeError(f"no workload has the name {min(unknown)!r}")
     return text.split(",")
 
 
@@ -60,14 +60,16 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument(
         "--having",
         nargs="*",
-        choices=[*FEATURES, "hoard", *KINDS],
+        choices=[*FEATURES, "bulk", *KINDS],
         metavar="NAME",
         help="only seeds with these features or kinds of data: %(choices)s",
     )
     parser.add_argument(
-        "--acts", type=acts_in, default=[], help="only these operations or mishaps, such as reshard,cut_power"
+        "--actions", type=actions_in, default=[], help="only these operations or faults, such as reshard,cut_power"
     )
-    parser.add_argument("--aims", type=aims_in, default=[], help=f"only these aims, of {','.join(AIMS)}")
+    parser.add_argument(
+        "--workloads", type=workloads_in, default=[], help=f"only these workloads, of {','.join(WORKLOADS)}"
+    )
     parser.add_argument("--workers", type=int, default=1)
     parser.add_argument("--minutes", type=float, help="begin no seed after this time")
     parser.add_argument("--cpu-s", type=float, default=math.inf, help="the same for the CPU time of the seeds")
@@ -184,7 +186,7 @@ def results(simulate, options: argparse.Namespace, marks: Marks):
 
 def repeating_command(seed: int, options: argparse.Namespace) -> str:
     words = [f"make simulate SEEDS={seed}", *[f"PROFILE={options.profile}"] * (options.profile != "whole")]
-    given = {"plant": options.plant, "acts": ",".join(options.acts), "aims": ",".join(options.aims)}
+    given = {"plant": options.plant, "actions": ",".join(options.actions), "workloads": ",".join(options.workloads)}
     further = [f"--{name}={value}" for name, value in given.items() if value]
     further = shlex.join(further + (["--change", *options.change] if options.change else []))
     return " ".join(words + ["COMPILED=1"] * is_compiled() + [f"ARGS={shlex.quote(further)}"] * bool(further))
@@ -196,10 +198,10 @@ def main() -> int:
         os.execve(sys.executable, sys.orig_argv, os.environ | {"PYTHONHASHSEED": "0"})
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(most_files, 10000), most_files))
-    simulate = profiles.profile(options.profile, options.acts, options.aims)
+    simulate = profiles.profile(options.profile, options.actions, options.workloads)
     if options.having:
         installation = None if options.profile == "whole" else options.profile
-        plans = {seed: Plan(World(seed, ""), installation, options.aims) for seed in options.seeds}
+        plans = {seed: Plan(World(seed, ""), installation, options.workloads) for seed in options.seeds}
         options.seeds = [seed for seed, plan in plans.items() if plan.has(options.having)]
     if options.plant:
         planted.plant(options.plant)

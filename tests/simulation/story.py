@@ -1,7 +1,7 @@
 """Shortens the story of a failed run to the lines that may explain it."""
 
 #: The last lines that are shown of the operator, of the servers' logs, and of the commands on the keys in question.
-ACTS, LOG_LINES, COMMANDS = 14, 16, 12
+ACTIONS, LOG_LINES, COMMANDS = 14, 16, 12
 
 
 def shown(value, most: int = 300) -> str:
@@ -23,8 +23,8 @@ def lines_of(world, is_whole: bool) -> list[str]:
     lines = list(enumerate(world.story))
     if not is_whole:
         plan = [line for line in lines if line[1][1] == "plan"]
-        acts = [line for line in lines if line[1][1] == "operator"]
+        actions = [line for line in lines if line[1][1] == "operator"]
         logs = [line for line in lines if line[1][1].endswith(" log")]
         commands = [line for line in lines if isinstance(line[1][2], list) and {*line[1][2]} & {*world.suspects}]
-        lines = sorted(plan + acts[-ACTS:] + logs[-LOG_LINES:] + commands[-COMMANDS:])
+        lines = sorted(plan + actions[-ACTIONS:] + logs[-LOG_LINES:] + commands[-COMMANDS:])
     return [f"{time:8.4f} {who}: {shown(what, 3000 if who == 'plan' else 200)}" for _, (time, who, what) in lines]

@@ -97,15 +97,15 @@ class SystemCalls:
     @contextmanager
     def _reported(self, kind: str, descriptor: int, data=b""):
         """Tell duties.py the outcome of a call."""
-        witness, path = self._process.machine.witness, self._paths.get(descriptor, "")
+        checker, path = self._process.machine.checker, self._paths.get(descriptor, "")
         try:
             yield
         except OSError:
-            if witness is not None:
-                witness.duties.note_failure(kind, path, bytes(data))
+            if checker is not None:
+                checker.duties.note_failure(kind, path, bytes(data))
             raise
-        if witness is not None and kind == "write":
-            witness.duties.note_write(path)
+        if checker is not None and kind == "write":
+            checker.duties.note_write(path)
 
     def _begin(self, kind: str) -> None:
         process = self._process

@@ -138,16 +138,18 @@ def examples_of(kind: str) -> list[str]:
 EXCUSED = {
     "Servers send them to each other in every run that has several.": """psync replconf restore-asking _ft.shard
         _ft.change _ts.shard cluster|syncslots""",
-    "They are other forms of commands that are sent.": """cluster|slaves cluster|delslotsrange module|loadex
+    "They are other forms of commands that are sent.": """cluster|slaves cluster|addslots slaveof sync
         _ft.config|* ft.synadd""",
+    "The plain engine has fixed users and commands.": "acl|load acl|save module|*load*",
     "They neither use data nor wait.": """*|help command command|* lolwut pfselftest acl|cat acl|digest config|info
         latency|graph cluster|replicas cluster|count-failure-reports client|capa""",
     "They concern the real process or its allocator.": "memory|malloc-stats memory|purge",
     "A busy script polls real sockets.": "script|kill function|kill script|debug",
     "No client asks about roles.": "acl|[gd]*role acl|roles",
-    "The witness expects at most one reply to each request, and needs the counters.": """monitor
+    "The checker expects at most one reply to each request, and needs the counters.": """monitor
         config|resetstat readwrite hotkeys|* ft.config|set""",
-    "They give up data by design, or keep expired keys.": "trimslots client|import-source cluster|flushslots",
+    "They give up data by design, or keep expired keys.": """trimslots client|import-source cluster|flushslot*
+        cluster|delslots* cluster|bumpepoch syncgroup|force syncgroup|leave""",
     "They need the reply of an earlier command, or a certain policy.": """function|restore ft.cursor|read ft.cursor|del
         object|freq object|idletime""",
 }

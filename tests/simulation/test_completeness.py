@@ -10,16 +10,15 @@ import pytest
 from miniredis.testing.memory import MemoryServer
 from mutants.subjects import SUBJECTS
 from simulation import directives, marks, planted, scan, source, templates
-from simulation.aims import AIMS
 from simulation.calls import KINDS, POOLS, is_excused, repertoire
 from simulation.findings import FINDINGS
 from simulation.plan import FEATURES
-from simulation.whole import ACTS
+from simulation.whole import ACTIONS
+from simulation.workloads import WORKLOADS
 from tools.compiler.selection import compiled_modules
 
 #: These send commands that they name in their own code.
-SENDERS = ("backups", "clients", "connection", "installations", "operations", "resharding", "visits")
-FOLDERS = ("annex", "rehearsals", "slot_trials")
+SENDERS = "backups boundaries clients connection faults installations operations resharding sessions timed_operations"
 
 
 @pytest.fixture(scope="module")
@@ -35,9 +34,8 @@ def sent_names() -> set[str]:
     calls = [call if isinstance(call, str) else b" ".join(call[0]).decode() for call in calls]
     calls += [call for text in templates.FREQUENT.values() for call in templates.calls_in(text)]
     calls += templates.DEFINING + templates.FLUSHES + templates.OF_SCRIPTS + templates.STATISTICS + templates.OF_CLUSTER
-    paths = [Path(__file__).with_name(f"{name}.py") for name in SENDERS]
-    for path in paths + [path for name in FOLDERS for path in Path(__file__).with_name(name).glob("*.py")]:
-        source = path.read_text()
+    for name in SENDERS.split():
+        source = Path(__file__).with_name(f"{name}.py").read_text()
         calls += [" ".join(words) for words in re.findall(r'"([A-Z_]+)\b(?=(?:(?: |", ")([A-Z-]+))?)', source)]
     calls += ["ACL SETUSER", "ACL SETROLE", "ACL DELUSER"]  # rights.py joins these words
     names = set()
@@ -90,8 +88,8 @@ def _constants_of(code) -> list:
 
 def test_each_plant_has_seeds_that_look_for_it():
     assert FINDINGS.keys() == planted.BUGS.keys() | planted.CHANGES.keys()
-    for patterns, aims in SUBJECTS.values():
-        assert {*aims.split(",")} <= AIMS.keys()
+    for patterns, workloads in SUBJECTS.values():
+        assert {*workloads.split(",")} <= WORKLOADS.keys()
         assert [pattern for pattern in patterns.split() if not any(source.PACKAGE.glob(pattern))] == []
 
 
@@ -101,13 +99,13 @@ def test_each_mark_has_a_name_of_its_own():
     assert "a page is thawed" in found
 
 
-def test_aims_name_only_what_exists():
+def test_workloads_name_only_what_exists():
     constants = {path.rpartition(".")[2] for path in directives.CONSTANTS}
-    for aim in AIMS.values():
-        assert {*aim.features.split(), *aim.without.split()} <= {*FEATURES, "hoard"}
-        assert {*aim.kinds.split()} <= {*KINDS}
-        assert directives.table(aim.constants).keys() <= constants
-        assert all(any(hasattr(each, act) for each in ACTS) for act in aim.acts.split())
+    for workload in WORKLOADS.values():
+        assert {*workload.features.split(), *workload.without.split()} <= {*FEATURES, "bulk"}
+        assert {*workload.kinds.split()} <= {*KINDS}
+        assert directives.table(workload.constants).keys() <= constants
+        assert all(any(hasattr(each, action) for each in ACTIONS) for action in workload.actions.split())
 
 
 def test_the_scan_knows_each_query():

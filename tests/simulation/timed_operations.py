@@ -8,8 +8,8 @@ from functools import partial
 from pathlib import Path
 
 from simulation import templates
+from simulation.faults import stall_machine, take_down
 from simulation.machine import PORT
-from simulation.mishaps import stall_machine, take_down
 from simulation.network import RESET
 from simulation.operations import restart
 from simulation.process import End
@@ -74,7 +74,7 @@ async def fail_without_keys(site, chance) -> None:
     if machine is None:
         return
     site.strike(Cause.FAILOVER, *site.mates_of(machine))
-    machine.witness.injects = lambda command: command.full_name == b"function|load"
+    machine.checker.injects = lambda command: command.full_name == b"function|load"
     await machine.call("FUNCTION", "LOAD", "REPLACE", LIBRARY % chance.randrange(1000))
     if chance.random() < 0.5:
         await restart(site, chance, machine)

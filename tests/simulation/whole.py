@@ -1,4 +1,4 @@
-"""One run of the whole server: rounds of load, operations and mishaps, each followed by recovery and an audit."""
+"""One run of the whole server: rounds of load, operations and faults, each followed by recovery and an audit."""
 
 from importlib import import_module
 from itertools import islice
@@ -15,21 +15,21 @@ from miniredis.persistence.history.keeper import NO_HISTORY
 from miniredis.persistence.index_files import INDEX_FILE
 from miniredis.persistence.live_log import REWRITE
 from miniredis.persistence.snapshots import SNAPSHOT
-from simulation import backups, boundaries, mishaps, operations, source, system, timed_operations
-from simulation.aimed_clients import clients_of
+from simulation import backups, boundaries, faults, operations, source, system, timed_operations
 from simulation.audit import audit
 from simulation.calls import KINDS, repertoire
+from simulation.faults import LONG_WORK, faults_of, machine_at
 from simulation.installations import PATIENCE_S, ClusterSite, Site
 from simulation.invariants import unrest
-from simulation.mishaps import LONG_WORK, machine_at, mishaps_of
 from simulation.operations import operations_of
 from simulation.plan import Plan
 from simulation.process import Ended
 from simulation.restores import OldFolders
+from simulation.workload_clients import clients_of
 from simulation.world import Cause
 
-#: The modules of the operations and mishaps.
-ACTS = backups, boundaries, mishaps, operations, timed_operations
+#: The modules of the operations and faults.
+ACTIONS = backups, boundaries, faults, operations, timed_operations
 #: The problems of a failed command, which nothing but the operator tries again.
 REMEDIES = [(NOT_REWRITTEN, "CONFIG REWRITE"), (SNAPSHOT, "BGSAVE"), (REWRITE, "BGREWRITEAOF"), (INDEX_FILE, "SAVE")]
 
@@ -46,8 +46,8 @@ def import_all() -> None:
         repertoire(kind)
 
 
-def simulate(world, installation: str | None = None, acts=(), aims=()) -> None:
-    plan = Plan(world, installation, aims)
+def simulate(world, installation: str | None = None, actions=(), workloads=()) -> None:
+    plan = Plan(world, installation, workloads)
     world.tell("plan", str(plan))
     plan.set_constants()
     system.install(world)
@@ -65,24 +65,24 @@ def simulate(world, installation: str | None = None, acts=(), aims=()) -> None:
             world.tell(f"{world.process.machine} log", event["text"])
 
     globalLogBeginner.beginLoggingTo([observe], redirectStandardIO=False)
-    world.run(_story(site, acts))
+    world.run(_story(site, actions))
 
 
-def _some_of(possible: list, names, aim, chance) -> list:
-    """The acts with these names; or else those of the aim and a few others; or else a random choice."""
+def _some_of(possible: list, names, workload, chance) -> list:
+    """The actions with these names; or else those of the workload and a few others; or else a random choice."""
     by_name = {each.__name__: each for each in possible}
-    aimed = [by_name[name] for name in aim.acts.split() if name in by_name]
-    others = chance.sample(possible, aim.other_acts if aimed else len(possible) * 2 // 3)
-    return [each for each in possible if each.__name__ in names] or aimed + others
+    wanted = [by_name[name] for name in workload.actions.split() if name in by_name]
+    others = chance.sample(possible, workload.other_actions if wanted else len(possible) * 2 // 3)
+    return [each for each in possible if each.__name__ in names] or wanted + others
 
 
-def _deck_of(acts: list, chance):
-    """Draws without putting back, so that even a short run has most of its acts."""
+def _deck_of(actions: list, chance):
+    """Draws without putting back, so that even a short run has most of its actions."""
     while True:
-        yield from chance.sample(acts, len(acts))
+        yield from chance.sample(actions, len(actions))
 
 
-async def _story(site, acts) -> None:
+async def _story(site, actions) -> None:
     world, chance = site.world, site.world.chance("story")
     await site.set_up()
     await _recover(site)
@@ -91,20 +91,20 @@ async def _story(site, acts) -> None:
         world.spawn(coroutine)
     possible = operations_of(site) + timed_operations.operations_of(site) + boundaries.operations_of(site)
     planned, faults = (
-        _deck_of(_some_of(each, acts, site.plan.aim, chance), chance) for each in (possible, mishaps_of(site))
+        _deck_of(_some_of(each, actions, site.plan.workload, chance), chance) for each in (possible, faults_of(site))
     )
-    for _ in range(site.plan.aim.rounds):
+    for _ in range(site.plan.workload.rounds):
         await site.define()
-        site.begin_round(has_mishaps=chance.random() < site.plan.aim.mishaps)
+        site.begin_round(has_faults=chance.random() < site.plan.workload.faults)
         if "defects" in site.plan.features:
             world.spawn(_inject_defects(site, chance))
-        await site.keep_busy(site.plan.aim.load_s - 0.2)
+        await site.keep_busy(site.plan.workload.load_s - 0.2)
         await world.sleep(0.2)
-        chains = [list(islice(planned, chance.choice(site.plan.aim.operations)))]
-        chains += [list(islice(faults, chance.choice([1, 2]))) for _ in range(chance.choice([1, 2]) * site.has_mishaps)]
-        operator, *troubles = [world.spawn(_act(site, chance, chain)) for chain in chains]
+        chains = [list(islice(planned, chance.choice(site.plan.workload.operations)))]
+        chains += [list(islice(faults, chance.choice([1, 2]))) for _ in range(chance.choice([1, 2]) * site.has_faults)]
+        operator, *troubles = [world.spawn(_action(site, chance, chain)) for chain in chains]
         await gatherResults(troubles)
-        site.has_mishaps = False
+        site.has_faults = False
         await operator
         await _recover(site)
         await site.pause_clients()
@@ -119,16 +119,16 @@ async def _story(site, acts) -> None:
     world.counts["seconds"] = int(world.now)
 
 
-async def _act(site, chance, acts: list) -> None:
-    for act in acts:
+async def _action(site, chance, actions: list) -> None:
+    for action in actions:
         await site.world.sleep(chance.uniform(0, 0.2))
         if chance.random() < 0.7:
             await machine_at(site, chance.sample(LONG_WORK, 2))
-        site.world.tell("operator", act.__name__.replace("_", " "))
-        site.world.counts[f"did {act.__name__}"] += 1
+        site.world.tell("operator", action.__name__.replace("_", " "))
+        site.world.counts[f"did {action.__name__}"] += 1
         site.last_event = site.world.now
         site.full_copies += 3
-        await act(site, chance)
+        await action(site, chance)
 
 
 async def _inject_defects(site, chance) -> None:
@@ -136,7 +136,7 @@ async def _inject_defects(site, chance) -> None:
     for _ in range(4):
         await site.world.sleep(chance.uniform(0, 0.2))
         for machine in site.primaries():
-            machine.witness.injects = lambda command: bool(command.key_specs)
+            machine.checker.injects = lambda command: bool(command.key_specs)
 
 
 async def _supervise(site) -> None:
@@ -158,7 +158,7 @@ async def _recover(site) -> None:
         await world.sleep(0.2 if checks else 0.1 + (world.now - began) / 10)
         checks += 1
         if problem := site.problem():
-            world.require(world.now < began + PATIENCE_S, f"No progress after the mishaps: {problem}")
+            world.require(world.now < began + PATIENCE_S, f"No progress after the faults: {problem}")
             await site.repair()
             checks = 0
     for machine in site.machines:

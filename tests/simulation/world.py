@@ -17,7 +17,7 @@ MAX_EVENTS = 3_000_000
 
 
 class Cause(Enum):
-    """A kind of mishap or operation.  It lasts on the machines that it strikes until the installation is healthy."""
+    """A kind of fault or operation.  It lasts on the machines that it strikes until the installation is healthy."""
 
     RESTART = auto()
     NETWORK = auto()

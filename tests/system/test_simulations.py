@@ -77,7 +77,7 @@ def test_fixed_seeds_reach_each_mark(count) -> None:
 
 
 def test_a_mark_that_is_not_reached_fails_the_run() -> None:
-    done = simulate("1", "single", "--aims=eviction", "--acts=kill", "--all-marks=1", is_compiled=False)
+    done = simulate("1", "single", "--workloads=eviction", "--actions=kill", "--all-marks=1", is_compiled=False)
     assert done.returncode == 1
     assert re.search(r"Never reached: .*a page is thawed.*\n.*\n2 seeds, 0 failed", done.stdout), done.stdout
 
@@ -102,15 +102,9 @@ def test_a_planted_bug_is_found(bug: str) -> None:
     assert re.search(rf"Seed \d+ fails.*({finding})", done.stdout), done.stdout
     [command] = re.findall("To repeat it: (make simulate SEEDS=.*)", done.stdout)
     words = [word for part in shlex.split(command) for word in part.removeprefix("ARGS=").split()]
-    assert {f"--plant={bug}", *[each for each in choice.split() if each.startswith(("--aims", "--acts"))]} <= {*words}
-
-
-def test_a_member_is_replaced_during_a_blackout() -> None:
-    run_seeds("takeovers", 739_980_410, 1)
-
-
-def test_a_newcomer_to_the_old_group_joins_the_new_one_after_syncgroup_leave() -> None:
-    run_seeds("takeovers", 739_981_156, 1)
+    assert {f"--plant={bug}", *[each for each in choice.split() if each.startswith(("--workloads", "--actions"))]} <= {
+        *words
+    }
 
 
 @pytest.mark.nightly

@@ -1,14 +1,14 @@
-"""The clients that an aim adds (aims.py), and the choice of all clients of a run."""
+"""The clients that a workload adds (workloads.py), and the choice of all clients of a run."""
 
 from miniredis.keyspace.slots import key_slot
 from simulation import templates
-from simulation.clients import Cache, Client, Flood, Hoarder, Librarian, Subscriber, Worker
-from simulation.visitor import Visitor
-from simulation.visits import visits_of
+from simulation.clients import BulkWriter, Cache, Client, Flood, Searcher, Subscriber, Worker
+from simulation.session_client import SessionClient
+from simulation.sessions import sessions_of
 
 
-class Drill(Worker):
-    """Sends the calls of the aim.  `&` joins those of a pipeline, and one that begins with EVAL is a script."""
+class Writer(Worker):
+    """Sends the calls of the workload.  `&` joins those of a pipeline, and one that begins with EVAL is a script."""
 
     def __init__(self, site, name: str) -> None:
         super().__init__(site, name)
@@ -21,17 +21,17 @@ class Drill(Worker):
     async def step(self) -> None:
         for _ in range(3):
             self.calls.tag = self.site.busy_tag or self.chance.choice(self.site.tags) if self.site.is_cluster else "a"
-            await self.follow(self.primary(), self.pipeline(self.plan.aim.calls))
+            await self.follow(self.primary(), self.pipeline(self.plan.workload.calls))
 
 
-class Consumer(Drill):
+class Consumer(Writer):
     """Its user has the rule use-reserve."""
 
     def greeting(self) -> list:
         return [f"HELLO {self.resp} AUTH worker secret", *super().greeting()[1:]]
 
 
-class Producer(Drill):
+class Producer(Writer):
     """Only adds jobs, and faster than the others take them."""
 
     async def step(self) -> None:
@@ -39,19 +39,19 @@ class Producer(Drill):
         await self.follow(self.primary(), self.pipeline(" & ".join(["RPUSH <queue> <job>"] * 5)))
 
 
-class Onlooker(Drill):
-    """Sends the reads of the aim to any server that runs, also to one that is in the middle of a change of its role."""
+class Reader(Writer):
+    """Sends the reads of the workload to any server that runs, also to one whose role is changing."""
 
     def pause_s(self) -> float:
         return super().pause_s() / (3 if self.site.is_moving else 1)
 
     async def step(self) -> None:
         replicas = [each for each in self.site.machines if each.is_ready and not each.is_primary]
-        await self.ask(self.chance.choice(self.site.machines + replicas), self.pipeline(self.plan.aim.reads))
+        await self.ask(self.chance.choice(self.site.machines + replicas), self.pipeline(self.plan.workload.reads))
 
 
-class Loyalist(Drill):
-    """While two servers act as the primary, it writes to the newer one, and reads that key from the older."""
+class StaleReader(Writer):
+    """While two servers action as the primary, it writes to the newer one, and reads that key from the older."""
 
     def pause_s(self) -> float:
         return self.chance.uniform(0.02, 0.1)
@@ -68,7 +68,7 @@ class Loyalist(Drill):
         await self.ask(old, self.chance.choice([[["GET", key]], ["MULTI", ["MGET", key], "EXEC"], [script]]))
 
 
-class Settler(Client):
+class SparseWriter(Client):
     """Fills and empties the slots that no other client uses, so that a range often has an empty one as it moves."""
 
     def pause_s(self) -> float:
@@ -81,16 +81,16 @@ class Settler(Client):
 
 
 def clients_of(site) -> list[Client]:
-    features, aimed = site.plan.features, site.plan.aim.clients.split()
-    classes = [Worker] * site.chance.choice([2, 3] if aimed else [3, 6, 20])
+    features, wanted = site.plan.features, site.plan.workload.clients.split()
+    classes = [Worker] * site.chance.choice([2, 3] if wanted else [3, 6, 20])
     classes += [Subscriber] * 2 * ("messages" in features) + [Cache] * ("caching" in features)
-    classes += [Flood] * ("flood" in features) + [Hoarder] * ("hoard" in features)
-    classes += [Librarian] * 3 * (site.plan.kinds.count("doc") > 1 and not aimed)
-    classes += [Visitor] * ("visits" in features)
-    kinds = Drill, Consumer, Producer, Onlooker, Loyalist, Settler, Librarian, Visitor
+    classes += [Flood] * ("flood" in features) + [BulkWriter] * ("bulk" in features)
+    classes += [Searcher] * 3 * (site.plan.kinds.count("doc") > 1 and not wanted)
+    classes += [SessionClient] * ("sessions" in features)
+    kinds = Writer, Consumer, Producer, Reader, StaleReader, SparseWriter, Searcher, SessionClient
     named = {each.__name__: each for each in kinds}
-    classes += [named[site.chance.choice(name.split("|"))] for name in aimed or ["Settler"] * site.is_cluster]
+    classes += [named[site.chance.choice(name.split("|"))] for name in wanted or ["SparseWriter"] * site.is_cluster]
     return [
-        each(site, f"{each.__name__.lower()}{number}", *[visits_of(site)] * (each is Visitor))
+        each(site, f"{each.__name__.lower()}{number}", *[sessions_of(site)] * (each is SessionClient))
         for number, each in enumerate(classes)
     ]

@@ -1,4 +1,4 @@
-"""Compares the parts of one server's replication with each other, between two turns (books.py)."""
+"""Compares the parts of one server's replication with each other, between two turns (totals.py)."""
 
 from miniredis.dispatch.gates import GATE_REPLICA, GATE_STREAM_WAITS, GATE_SYNC
 from miniredis.replication.backlog import Backlog

@@ -38,7 +38,7 @@ class InjectedError(Exception):
     """Stands for a defect in the code of a command."""
 
 
-class Witness:
+class Checker:
     def __init__(self, machine) -> None:
         self.machine, self.site, self.world, self.engine = machine, machine.site, machine.world, machine.engine
         self.plain = PlainEngine(self.site, machine.process)

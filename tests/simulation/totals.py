@@ -15,8 +15,8 @@ from miniredis.dispatch import gates
 from miniredis.keyspace.segments.key_list import CHANGED, DEAD, DELETION, size_at, weight_at
 from miniredis.keyspace.segments.pages.page_cache import BLOCK_BYTES, MIN_PAGES
 from miniredis.keyspace.segments.segment import LOCATION, record_of, slot_of
-from simulation.index_books import leftover_of_indexes, totals_of_indexes
-from simulation.replica_books import totals_of_replication
+from simulation.index_totals import leftover_of_indexes, totals_of_indexes
+from simulation.replica_totals import totals_of_replication
 
 #: Only work in progress sets these.
 PASSING_GATES = "GATE_PAUSED GATE_HELD_KEYS GATE_INDEXING GATE_LOADING GATE_WRITES_REFUSED".split()

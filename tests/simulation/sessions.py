@@ -1,10 +1,10 @@
-"""The visits (visitor.py).  Each is a coroutine of the visitor and a source of chance."""
+"""The sessions (session_client.py).  Each is a coroutine of the client and a source of chance."""
 
 from fnmatch import fnmatchcase
 
 from simulation.rights import use_rights
+from simulation.session_client import ANY, SILENCE, DisturbedError
 from simulation.story import shown
-from simulation.visitor import ANY, SILENCE, DisturbedError
 from simulation.wire import LOST, Error, fields_of
 
 OK, QUEUED = b"OK", b"QUEUED"
@@ -15,54 +15,54 @@ LATE_S = 1.0
 UNBLOCKED_IDS = 10
 
 
-async def mute(visitor, chance) -> None:
+async def mute(client, chance) -> None:
     """CLIENT REPLY, also for commands that answer late."""
-    connection, steps, is_on, skips = await visitor.connect(chance.choice([2, 3])), [], True, False
+    connection, steps, is_on, skips = await client.connect(chance.choice([2, 3])), [], True, False
     for number in range(8):
         mode = chance.choice(["OFF", "ON", "SKIP", "SKIP", *[""] * 5]) if not skips else ""
         if mode:
             steps.append((f"CLIENT REPLY {mode}", OK if mode == "ON" else SILENCE))
             is_on, skips = {"ON": True, "OFF": False}.get(mode, is_on), mode == "SKIP"
         else:
-            late = ["BLPOP", visitor.key("none"), 0.01], None
+            late = ["BLPOP", client.key("none"), 0.01], None
             command, reply = late if chance.random() < 0.2 else (f"ECHO {number}", b"%d" % number)
             steps.append((command, reply if is_on and not skips else SILENCE))
             skips = False
-    await visitor.expect(connection, *steps, ("CLIENT REPLY ON", OK), ("ECHO end", b"end"))
+    await client.expect(connection, *steps, ("CLIENT REPLY ON", OK), ("ECHO end", b"end"))
 
 
-async def watch(visitor, chance) -> None:
-    watcher, other, key = await visitor.connect(), await visitor.connect(), visitor.key("watched")
+async def watch(client, chance) -> None:
+    watcher, other, key = await client.connect(), await client.connect(), client.key("watched")
     exists = chance.random() < 0.7
-    await visitor.expect(other, (["SET", key, "v"] if exists else ["DEL", key], ANY))
-    await visitor.expect(watcher, (["WATCH", visitor.key("none"), key, key], OK))
-    changes = [(["SET", key, "v"], True), (["GET", key], False), (["SET", visitor.key("other"), "v"], False)]
+    await client.expect(other, (["SET", key, "v"] if exists else ["DEL", key], ANY))
+    await client.expect(watcher, (["WATCH", client.key("none"), key, key], OK))
+    changes = [(["SET", key, "v"], True), (["GET", key], False), (["SET", client.key("other"), "v"], False)]
     changes += [(["DEL", key], exists), (["PEXPIRE", key, 9_000_000], exists), (["PERSIST", key], False)]
     command, is_broken = chance.choice(changes)
-    await visitor.expect(chance.choice([other, other, watcher]), (command, ANY))
+    await client.expect(chance.choice([other, other, watcher]), (command, ANY))
     if ending := chance.choice([[], [], [], [("UNWATCH", OK)], [("MULTI", OK), ("EXEC", ANY)]]):
-        await visitor.expect(watcher, *ending)
+        await client.expect(watcher, *ending)
     steps = ("MULTI", OK), ("ECHO in", QUEUED), ("EXEC", None if is_broken and not ending else [b"in"])
-    await visitor.expect(watcher, *steps, needs_calm=True)
+    await client.expect(watcher, *steps, needs_calm=True)
 
 
-async def watch_flush(visitor, chance) -> None:
+async def watch_flush(client, chance) -> None:
     """Whatever else happens to a key that exists and is watched, a flush ends it, and so the transaction."""
-    connection, key = await visitor.connect(), visitor.key("watched")
+    connection, key = await client.connect(), client.key("watched")
     steps = (["SET", key, "v"], OK), (["WATCH", key], OK), (["EXISTS", key], ANY), ("FLUSHDB", OK), ("MULTI", OK)
-    replies = await visitor.expect(connection, *steps, ("EXEC", ANY))
-    visitor.require(replies[2] == 0 or replies[-1] is None, "EXEC runs after a flush")
+    replies = await client.expect(connection, *steps, ("EXEC", ANY))
+    client.require(replies[2] == 0 or replies[-1] is None, "EXEC runs after a flush")
 
 
-async def transact(visitor, chance) -> None:
+async def transact(client, chance) -> None:
     """A transaction runs only if all its commands were queued, and its conditions hold."""
-    connection, key, absent = await visitor.connect(), visitor.key("counter"), visitor.key("none")
+    connection, key, absent = await client.connect(), client.key("counter"), client.key("none")
     bad = chance.choice([None, None, None, "NOSUCH x", "GET", "SAVE", "CLIENT NOSUCH"])
     conditions = [(["IFEQ", key, 1], True), (["IFNE", key, 1], False), (["IFEQ", key, 2], False), (["XX", key], True)]
     conditions += [(["NX", key], False), (["NX", absent], True), (["XX", absent], False), (["IFNE", absent, 1], True)]
     chosen = [] if bad else chance.sample(conditions, chance.choice([0, 1, 2]))
     runs = not bad and all(holds for _, holds in chosen)
-    await visitor.expect(
+    await client.expect(
         connection,
         *[(["SET", key, 1], OK), ("MULTI", OK), (["INCR", key], QUEUED), *[(bad, ERR)] * bool(bad)],
         (
@@ -74,47 +74,47 @@ async def transact(visitor, chance) -> None:
     )
 
 
-async def block(visitor, chance) -> None:
+async def block(client, chance) -> None:
     """Blocked clients are served in order, unless they have disconnected, were unblocked or have timed out."""
-    world, pusher, key, waiting = visitor.world, await visitor.connect(), visitor.key("jobs"), []
+    world, pusher, key, waiting = client.world, await client.connect(), client.key("jobs"), []
     if pusher.id <= UNBLOCKED_IDS:
         return
-    await visitor.expect(pusher, (["DEL", key], ANY))
+    await client.expect(pusher, (["DEL", key], ANY))
     for _ in range(3):
         connection, fate = (
-            await visitor.connect(),
+            await client.connect(),
             chance.choice(["stays"] * 3 + ["leaves", "TIMEOUT", "ERROR", "ends"]),
         )
-        command = ["BLPOP", visitor.key("none"), key, 0.05 if fate == "ends" else 0]
+        command = ["BLPOP", client.key("none"), key, 0.05 if fate == "ends" else 0]
         began_s, replies = (
             world.now,
             world.spawn(connection.ask([command], foreseen=(LOST if fate == "leaves" else b"UNBLOCKED",))),
         )
-        await visitor.until_run(connection)
+        await client.until_run(connection)
         if fate == "stays":
             waiting.append(connection)
         elif fate == "leaves":
-            await visitor.expect(pusher, (f"CLIENT KILL ID {connection.id}", 1), needs_calm=True)
+            await client.expect(pusher, (f"CLIENT KILL ID {connection.id}", 1), needs_calm=True)
         else:
             if fate != "ends":
-                await visitor.expect(pusher, (f"CLIENT UNBLOCK {connection.id} {fate}", 1), needs_calm=True)
+                await client.expect(pusher, (f"CLIENT UNBLOCK {connection.id} {fate}", 1), needs_calm=True)
             [reply] = await replies
             is_timely = fate != "ends" or 0.049 <= world.now - began_s < LATE_S
             is_right = isinstance(reply, Error) if fate == "ERROR" else reply is None
-            visitor.require(is_right and is_timely, f"{fate}: {reply} after {world.now - began_s} s", needs_calm=True)
+            client.require(is_right and is_timely, f"{fate}: {reply} after {world.now - began_s} s", needs_calm=True)
     jobs = [b"%d" % number for number in range(4)]
     steps = (["RPUSH", key, *jobs], len(jobs)), (["LRANGE", key, 0, -1], jobs[len(waiting) :])
-    await visitor.expect(pusher, *steps, needs_calm=True)
+    await client.expect(pusher, *steps, needs_calm=True)
     for connection, job in zip(waiting, jobs, strict=False):
         await world.until(lambda each=connection: "waits" * bool(each.unanswered()), LATE_S)
         reply = connection.requests[-1].reply
-        visitor.require(reply == [key, job], f"BLPOP gives {reply}, not {job}", needs_calm=True)
+        client.require(reply == [key, job], f"BLPOP gives {reply}, not {job}", needs_calm=True)
 
 
-async def listen(visitor, chance) -> None:
+async def listen(client, chance) -> None:
     """A message reaches each subscription that matches it, and no other."""
-    publisher, stem = await visitor.connect(), visitor.key(f"{visitor.steps}:")
-    protocols = {await visitor.connect(resp): resp for resp in (chance.choice([2, 3]), chance.choice([2, 3]))}
+    publisher, stem = await client.connect(), client.key(f"{client.steps}:")
+    protocols = {await client.connect(resp): resp for resp in (chance.choice([2, 3]), chance.choice([2, 3]))}
     subscriptions: dict = {each: set() for each in protocols}
     for _ in range(6):
         listener, kind = chance.choice(list(protocols)), chance.choice(["", "", "P", "S"])
@@ -122,7 +122,7 @@ async def listen(visitor, chance) -> None:
         verb = f"{kind}{'UN' * (chance.random() < (0.7 if (kind, name) in own else 0.1))}SUBSCRIBE"
         (own.discard if "UN" in verb else own.add)((kind, name))
         count = sum((each == "S") == (kind == "S") for each, _ in own)
-        await visitor.expect(listener, ([verb, name], [verb.lower().encode(), name, count]), needs_calm=True)
+        await client.expect(listener, ([verb, name], [verb.lower().encode(), name, count]), needs_calm=True)
     due: dict = {each: [] for each in protocols}
     for verb, channel in [("PUBLISH", stem + b"x"), ("PUBLISH", stem + b"y"), ("SPUBLISH", stem + b"x")]:
         reached = [
@@ -131,44 +131,42 @@ async def listen(visitor, chance) -> None:
             for kind, name in own
             if (kind == "S") == (verb == "SPUBLISH") and fnmatchcase(channel, name)
         ]
-        await visitor.expect(publisher, ([verb, channel, "m"], len(reached)), needs_calm=True)
+        await client.expect(publisher, ([verb, channel, "m"], len(reached)), needs_calm=True)
         for listener, message in reached:
             due[listener].append(message)
     for listener, resp in protocols.items():
         is_confined = resp == 2 and subscriptions[listener]
-        await visitor.expect(
-            listener, ("ECHO x", Error(b"ERR Can't execute") if is_confined else b"x"), needs_calm=True
-        )
+        await client.expect(listener, ("ECHO x", Error(b"ERR Can't execute") if is_confined else b"x"), needs_calm=True)
         is_right = sorted(listener.pushes) == sorted(due[listener])
-        visitor.require(is_right, f"{listener.pushes} came, not {due[listener]}", needs_calm=True)
+        client.require(is_right, f"{listener.pushes} came, not {due[listener]}", needs_calm=True)
 
 
-async def get_events(visitor, chance) -> None:
-    listener, writer, key = await visitor.connect(), await visitor.connect(), visitor.key("noted")
-    await visitor.expect(writer, (["DEL", key], ANY))
-    await visitor.expect(
+async def get_events(client, chance) -> None:
+    listener, writer, key = await client.connect(), await client.connect(), client.key("noted")
+    await client.expect(writer, (["DEL", key], ANY))
+    await client.expect(
         listener, (["PSUBSCRIBE", b"__keyspace@0__:" + key], ANY), ("SUBSCRIBE __keyevent@0__:hset", ANY)
     )
-    await visitor.expect(writer, (["HSET", key, "f", "v"], ANY), (["HDEL", key, "g"], ANY), (["HDEL", key, "f"], ANY))
-    await visitor.expect(listener, ("PING", ANY))
+    await client.expect(writer, (["HSET", key, "f", "v"], ANY), (["HDEL", key, "g"], ANY), (["HDEL", key, "f"], ANY))
+    await client.expect(listener, ("PING", ANY))
     events = [each[-1] for each in listener.pushes if key in b"".join(each)]
-    [(_, classes)] = await visitor.expect(writer, ("CONFIG GET notify-keyspace-events", ANY))
+    [(_, classes)] = await client.expect(writer, ("CONFIG GET notify-keyspace-events", ANY))
     due = [b"hset", key, b"hdel", b"del"] * (b"A" in classes)
-    visitor.require(events == due, f"{events} came, not {due}", needs_calm=True)
+    client.require(events == due, f"{events} came, not {due}", needs_calm=True)
 
 
-async def cache(visitor, chance) -> None:
+async def cache(client, chance) -> None:
     """Two clients learn of the changes of the keys that their modes of tracking cover, and of no others."""
-    keys, writer = [visitor.key(f"cached:{name}") for name in "xyz"], await visitor.connect()
-    await visitor.expect(writer, (["MSET", *[word for key in keys for word in (key, "v")]], OK))
+    keys, writer = [client.key(f"cached:{name}") for name in "xyz"], await client.connect()
+    await client.expect(writer, (["MSET", *[word for key in keys for word in (key, "v")]], OK))
     trackers = []
     for _ in range(2):
-        tracker = receiver = await visitor.connect()
+        tracker = receiver = await client.connect()
         mode, has_no_loop = chance.choice(["", "", "OPTIN", "OPTOUT", "BCAST"]), chance.random() < 0.4
         words = ["CLIENT", "TRACKING", "on", *mode.split(), *["NOLOOP"] * has_no_loop]
         if chance.random() < 0.3:
-            receiver = await visitor.connect(2)
-            await visitor.expect(receiver, ("SUBSCRIBE __redis__:invalidate", ANY))
+            receiver = await client.connect(2)
+            await client.expect(receiver, ("SUBSCRIBE __redis__:invalidate", ANY))
             words += ["REDIRECT", receiver.id]
         covered = {*chance.sample(keys, 2)} if mode == "BCAST" else set()
         steps = [(words + [word for key in sorted(covered) for word in ("PREFIX", key)], OK)]
@@ -178,29 +176,29 @@ async def cache(visitor, chance) -> None:
             steps.append((["GET" if len(read) == 1 else "MGET", *read], ANY))
             covered |= {*read} if mode != "BCAST" and is_marked == (mode == "OPTIN") else set()
         is_on = chance.random() < 0.85
-        await visitor.expect(tracker, *steps, *[("CLIENT TRACKING off", OK)] * (not is_on))
+        await client.expect(tracker, *steps, *[("CLIENT TRACKING off", OK)] * (not is_on))
         trackers.append((tracker, receiver, covered, has_no_loop, is_on))
     writers = {key: chance.choice([writer, writer, trackers[0][0]]) for key in chance.sample(keys, 2)}
     for key, connection in writers.items():
-        await visitor.expect(connection, (["SET", key, "w"], OK))
-    forgets = writer.witness.engine.config.int("tracking-table-max-keys") < 100
+        await client.expect(connection, (["SET", key, "w"], OK))
+    forgets = writer.checker.engine.config.int("tracking-table-max-keys") < 100
     for tracker, receiver, covered, has_no_loop, is_on in trackers:
-        await visitor.expect(receiver, ("PING", ANY), ("PING", ANY))
+        await client.expect(receiver, ("PING", ANY), ("PING", ANY))
         told = {key for each in receiver.pushes for key in each[-1] or keys}
         due = {key for key in covered & writers.keys() if is_on and not (has_no_loop and writers[key] is tracker)}
         is_right = due <= told <= (covered if forgets else due)
-        visitor.require(is_right, f"{sorted(told)} are invalidated, not {sorted(due)}", needs_calm=True)
+        client.require(is_right, f"{sorted(told)} are invalidated, not {sorted(due)}", needs_calm=True)
 
 
-async def find_clients(visitor, chance) -> None:
+async def find_clients(client, chance) -> None:
     """The filters of CLIENT LIST and CLIENT KILL."""
-    asker, traits = await visitor.connect(), {}
+    asker, traits = await client.connect(), {}
     for _ in range(3):
-        connection, name, library = await visitor.connect(), *chance.choices(["one", "two"], k=2)
-        database, flags = chance.randrange(visitor.plan.databases), chance.choice("NePT")
+        connection, name, library = await client.connect(), *chance.choices(["one", "two"], k=2)
+        database, flags = chance.randrange(client.plan.databases), chance.choice("NePT")
         command = {"N": "PING", "e": "CLIENT NO-EVICT on", "P": "SUBSCRIBE quiet", "T": "CLIENT NO-TOUCH on"}[flags]
         steps = [f"CLIENT SETNAME {name}", f"CLIENT SETINFO LIB-NAME {library}", f"SELECT {database}", command]
-        await visitor.expect(connection, *[(each, ANY) for each in steps])
+        await client.expect(connection, *[(each, ANY) for each in steps])
         address, kind = connection.transport.getHost(), "pubsub" if flags == "P" else "normal"
         traits[connection] = {"NAME": name, "LIB-NAME": library, "DB": database, "FLAGS": flags, "TYPE": kind}
         traits[connection] |= {"ADDR": f"{address.host}:{address.port}", "IP": address.host, "USER": "operator"}
@@ -210,61 +208,61 @@ async def find_clients(visitor, chance) -> None:
             is_negated = chance.random() < 0.3
             words += ["NOT-" * is_negated + trait, model[trait]]
             found = [each for each in found if (traits[each][trait] == model[trait]) != is_negated]
-        [reply] = await visitor.expect(asker, (["CLIENT", verb, *words], ANY))
+        [reply] = await client.expect(asker, (["CLIENT", verb, *words], ANY))
         ids = [int(line.split()[0][3:]) for line in reply.removeprefix(b"txt:").splitlines()] if verb == "LIST" else []
         is_right = ids == [each.id for each in found] if verb == "LIST" else reply == len(found)
-        visitor.require(is_right, f"CLIENT {verb} {words} gives {reply}", needs_calm=True)
+        client.require(is_right, f"CLIENT {verb} {words} gives {reply}", needs_calm=True)
     for connection in traits:
-        await visitor.expect(connection, ("ECHO x", LOST if connection in found else b"x"), needs_calm=True)
+        await client.expect(connection, ("ECHO x", LOST if connection in found else b"x"), needs_calm=True)
 
 
-async def weigh(visitor, chance) -> None:
+async def weigh(client, chance) -> None:
     """What a client makes the server keep counts as its memory."""
-    connection, other, long = await visitor.connect(), await visitor.connect(), visitor.key("x" * 5000)
+    connection, other, long = await client.connect(), await client.connect(), client.key("x" * 5000)
     ways = [[["BLPOP", long, 0]], ["MULTI", ["ECHO", long]], [["SUBSCRIBE", long]], [["WATCH", long]]]
     sizes, commands = [], chance.choice([*ways, [["CLIENT", "TRACKING", "on", "BCAST", "PREFIX", long]]])
     for is_first in (True, False):
-        [line] = await visitor.expect(other, (f"CLIENT LIST ID {connection.id}", ANY))
+        [line] = await client.expect(other, (f"CLIENT LIST ID {connection.id}", ANY))
         sizes += [int(word[8:]) for word in line.split() if word.startswith(b"tot-mem=")]
         if is_first and commands is ways[0]:
-            visitor.world.spawn(connection.ask(commands))
-            await visitor.until_run(connection)
+            client.world.spawn(connection.ask(commands))
+            await client.until_run(connection)
         elif is_first:
-            await visitor.expect(connection, *[(each, ANY) for each in commands])
+            await client.expect(connection, *[(each, ANY) for each in commands])
     is_counted = connection.id <= UNBLOCKED_IDS or sizes[-1] >= sizes[0] + len(long)
-    visitor.require(is_counted, f"{shown(commands[-1][0])} changes its memory by {sizes}", needs_calm=True)
+    client.require(is_counted, f"{shown(commands[-1][0])} changes its memory by {sizes}", needs_calm=True)
 
 
-async def reset(visitor, chance) -> None:
-    connection, other, key = await visitor.connect(), await visitor.connect(), visitor.key("watched")
+async def reset(client, chance) -> None:
+    connection, other, key = await client.connect(), await client.connect(), client.key("watched")
     states = ["CLIENT SETNAME old", "CLIENT NO-EVICT on", "CLIENT NO-TOUCH on", "CLIENT TRACKING on", ["WATCH", key]]
     states = [
         *chance.sample(states, 3),
-        f"SELECT {visitor.plan.databases - 1}",
+        f"SELECT {client.plan.databases - 1}",
         chance.choice(["MULTI", "SUBSCRIBE x"]),
     ]
-    await visitor.expect(connection, *[(each, ANY) for each in states], ("RESET", b"RESET"))
-    await visitor.expect(other, (["SET", key, "v"], OK))
-    [line] = await visitor.expect(other, (f"CLIENT LIST ID {connection.id}", ANY))
+    await client.expect(connection, *[(each, ANY) for each in states], ("RESET", b"RESET"))
+    await client.expect(other, (["SET", key, "v"], OK))
+    [line] = await client.expect(other, (f"CLIENT LIST ID {connection.id}", ANY))
     fresh = {b"name=", b"db=0", b"sub=0", b"multi=-1", b"flags=N", b"resp=2", b"user=default", b"watch=0"}
-    visitor.require(fresh <= {*line.split()}, f"RESET leaves {line}", needs_calm=True)
-    has_password = bool(other.witness.engine.config.text("requirepass"))
-    await visitor.expect(connection, ("ECHO x", Error(b"NOAUTH") if has_password else b"x"), needs_calm=True)
+    client.require(fresh <= {*line.split()}, f"RESET leaves {line}", needs_calm=True)
+    has_password = bool(other.checker.engine.config.text("requirepass"))
+    await client.expect(connection, ("ECHO x", Error(b"NOAUTH") if has_password else b"x"), needs_calm=True)
 
 
-async def end_badly(visitor, chance) -> None:
+async def end_badly(client, chance) -> None:
     """The server answers the requests before the one that ends a connection, and runs none after it."""
-    connection = await visitor.connect()
+    connection = await client.connect()
     ends = [(b"QUIT\r\n", OK), (b"*1\r\n:1\r\n", Error(b"ERR Protocol")), (b"POST / HTTP/1.1\r\n", LOST)]
     data, reply = chance.choice(ends)
-    await visitor.expect(connection, ((b"eCHo 'a b'\r\n", [b"eCHo", b"a b"]), b"a b"))
-    await visitor.expect(connection, ((data, [b"QUIT"]), reply), ("ECHO x", LOST))
+    await client.expect(connection, ((b"eCHo 'a b'\r\n", [b"eCHo", b"a b"]), b"a b"))
+    await client.expect(connection, ((data, [b"QUIT"]), reply), ("ECHO x", LOST))
 
 
-async def filter_documents(visitor, chance) -> None:
+async def filter_documents(client, chance) -> None:
     """An index with a filter, whose documents have scores and payloads; often a cursor is open on it."""
-    connection, index, documents = await visitor.connect(), visitor.name, {}
-    keys = [visitor.key(f"sheet:{name}") for name in "wxyz"]
+    connection, index, documents = await client.connect(), client.name, {}
+    keys = [client.key(f"sheet:{name}") for name in "wxyz"]
     options = ["FILTER", "@n>1", "SCORE_FIELD", "s", "PAYLOAD_FIELD", "p", "LANGUAGE_FIELD", "l"]
     await connection.ask([["FT.DROPINDEX", index], ["DEL", *keys]])
     definition = [
@@ -272,7 +270,7 @@ async def filter_documents(visitor, chance) -> None:
         index,
         "PREFIX",
         1,
-        visitor.key("sheet:"),
+        client.key("sheet:"),
         *options,
         "SCHEMA",
         "n",
@@ -280,7 +278,7 @@ async def filter_documents(visitor, chance) -> None:
         "t",
         "TEXT",
     ]
-    await visitor.expect(connection, (["DEL", *keys], ANY), (definition, OK), needs_calm=True)
+    await client.expect(connection, (["DEL", *keys], ANY), (definition, OK), needs_calm=True)
     for number in range(8):
         key, other = chance.sample(keys, 2)
         if key in documents and chance.random() < 0.4:
@@ -289,12 +287,12 @@ async def filter_documents(visitor, chance) -> None:
             pools = {"n": [1, 2, 3, 3], "s": [0.25, 0.5, "x"], "p": ["one", "two"], "l": ["english", "german"]}
             documents[key] = {name: chance.choice(pool) for name, pool in pools.items()} | {"t": "running"}
             command = ["HSET", key, *[word for pair in documents[key].items() for word in pair]]
-        await visitor.expect(connection, (command, ANY), needs_calm=True)
+        await client.expect(connection, (command, ANY), needs_calm=True)
         if number == 3 and chance.random() < 0.5:
-            await visitor.expect(connection, (f"FT.AGGREGATE {index} * WITHCURSOR COUNT 1", ANY), needs_calm=True)
+            await client.expect(connection, (f"FT.AGGREGATE {index} * WITHCURSOR COUNT 1", ANY), needs_calm=True)
     query = chance.choice(["*", "run"])  # only English has that stem
     search = f"FT.SEARCH {index} {query} NOCONTENT WITHSCORES WITHPAYLOADS SCORER DOCSCORE"
-    [reply, _] = await visitor.expect(connection, (search, ANY), (["FT.DROPINDEX", index], OK), needs_calm=True)
+    [reply, _] = await client.expect(connection, (search, ANY), (["FT.DROPINDEX", index], OK), needs_calm=True)
     rows = map(fields_of, fields_of(reply)[b"results"])
     found = {row[b"id"]: (float(row[b"score"]), row[b"payload"].decode()) for row in rows}
     due = {
@@ -302,46 +300,48 @@ async def filter_documents(visitor, chance) -> None:
         for key, each in documents.items()
         if each["n"] > 1 and (query == "*" or each["l"] == "english")
     }
-    visitor.require(found == due, f"{query} finds {found}, not {due}", needs_calm=True)
+    client.require(found == due, f"{query} finds {found}, not {due}", needs_calm=True)
 
 
-async def idle(visitor, chance) -> None:
-    earliest_s = visitor.world.now + int(visitor.site.settings["timeout"]) - 0.01
-    visitor.leave(await visitor.connect(), earliest_s, "timeout")
+async def idle(client, chance) -> None:
+    earliest_s = client.world.now + int(client.site.settings["timeout"]) - 0.01
+    client.leave(await client.connect(), earliest_s, "timeout")
 
 
-async def read_nothing(visitor, chance) -> None:
+async def read_nothing(client, chance) -> None:
     """A subscriber passes the soft or the hard limit of its output, or else maxmemory-clients."""
-    publisher, listener, channel = await visitor.connect(), await visitor.connect(), visitor.key(f"{visitor.steps}")
-    await visitor.expect(listener, (["SUBSCRIBE", channel], ANY))
+    publisher, listener, channel = await client.connect(), await client.connect(), client.key(f"{client.steps}")
+    await client.expect(listener, (["SUBSCRIBE", channel], ANY))
     listener.stop_reading()
-    if visitor.site.settings["client-output-buffer-limit"] == "pubsub 0 0 0":
+    if client.site.settings["client-output-buffer-limit"] == "pubsub 0 0 0":
         size, after_s = 800_000, 0
     else:
         size, after_s = chance.choice([(30_000, 1), (100_000, 0)])
-    earliest_s = visitor.world.now + after_s - 0.01
+    earliest_s = client.world.now + after_s - 0.01
     for _ in range(10):
-        await visitor.expect(publisher, (["PUBLISH", channel, b"x" * (size // 10)], ANY))
-    visitor.leave(listener, earliest_s, f"{size} unread bytes")
+        await client.expect(publisher, (["PUBLISH", channel, b"x" * (size // 10)], ANY))
+    client.leave(listener, earliest_s, f"{size} unread bytes")
     if after_s == 0:
-        await visitor.world.sleep(0.5)
-        visitor.require(listener.is_lost, f"a client keeps {size} unread bytes", needs_calm=True)
+        await client.world.sleep(0.5)
+        client.require(listener.is_lost, f"a client keeps {size} unread bytes", needs_calm=True)
 
 
-async def send_too_much(visitor, chance) -> None:
+async def send_too_much(client, chance) -> None:
     """A transaction passes client-query-buffer-limit or maxmemory-clients."""
-    connection, piece = await visitor.connect(), ["ECHO", b"x" * 100_000]
-    await visitor.expect(connection, ("MULTI", OK), (piece, QUEUED))
+    connection, piece = await client.connect(), ["ECHO", b"x" * 100_000]
+    await client.expect(connection, ("MULTI", OK), (piece, QUEUED))
     replies = await connection.ask([piece] * 11, foreseen=(LOST,))
     if any(isinstance(each, Error) and each != LOST for each in replies):
         raise DisturbedError
     if replies[-1] != LOST:  # all came in one read, so the periodic check finds it; that is before the timeout
-        await visitor.world.sleep(1.5)
-        visitor.require(connection.is_lost, "a client queues 1.2 MB", needs_calm=True)
+        await client.world.sleep(1.5)
+        client.require(connection.is_lost, "a client queues 1.2 MB", needs_calm=True)
 
 
-def visits_of(site) -> list:
+def sessions_of(site) -> list:
     found = [mute, watch, watch, transact, block, listen, get_events, cache, find_clients, weigh, reset, end_badly]
-    found += [use_rights] * 3 + [filter_documents] * (not site.is_cluster) * (1 + 8 * ("doc" in site.plan.aim.kinds))
+    found += [use_rights] * 3 + [filter_documents] * (not site.is_cluster) * (
+        1 + 8 * ("doc" in site.plan.workload.kinds)
+    )
     found += [watch_flush] * ("flushes" in site.plan.features and not site.is_cluster)
     return found + [idle, read_nothing, send_too_much] * ("client-limits" in site.plan.features)

@@ -1,4 +1,4 @@
-"""Compares the parts of one server's indexing with each other, between two turns (books.py)."""
+"""Compares the parts of one server's indexing with each other, between two turns (totals.py)."""
 
 from collections import Counter
 from math import inf

@@ -1,6 +1,6 @@
-"""What a seed aims at.  Chance alone seldom brings together all that a rare path needs, so an aim couples it.
+"""A workload couples all that a rare path needs, since chance alone seldom brings it together.
 
-Whatever an aim leaves open is drawn as for any seed, and each seed leaves out a part of the features, kinds and acts
+What a workload leaves open is drawn as for any seed.  Each seed leaves out a part of the features, kinds and actions
 (Groce et al., "Swarm Testing", 2012).
 """
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class Aim:
+class Workload:
     """Lists are words with blanks between them."""
 
     installations: str
@@ -21,19 +21,19 @@ class Aim:
     settings: str = ""
     shared: str = ""
     constants: str = ""
-    #: Classes of aimed_clients.py; `|` joins alternatives.
-    #: A `Drill` sends `calls` to a primary, an `Onlooker` `reads` to any server.
+    #: Classes of workload_clients.py; `|` joins alternatives.
+    #: A `Writer` sends `calls` to a primary, a `Reader` `reads` to any server.
     clients: str = ""
     calls: str = ""
     reads: str = ""
-    #: Most of the operations and mishaps, and the number of other kinds beside them.
-    acts: str = ""
-    other_acts: int = 1
+    #: Most of the operations and faults, and the number of other kinds beside them.
+    actions: str = ""
+    other_actions: int = 1
     #: The number of rounds, and the numbers of operations that each may have.
     rounds: int = 2
     operations: tuple = (1, 3, 5)
-    #: The share of the rounds with mishaps, and the time of full load at the beginning of each round.
-    mishaps: float = 0.7
+    #: The share of the rounds with faults, and the time of full load at the beginning of each round.
+    faults: float = 0.7
     load_s: float = 0.2
     #: The clients pause so many times longer, which leaves the time of a run to its operations.
     slowness: float = 1
@@ -44,7 +44,7 @@ class Aim:
 SMALL_PAGES = "PAGED_BYTES=400|2000; MIN_UNSAVED_BYTES=4096; READ_BYTES=0; LONG_BYTES=0; PAGE_ROWS=2|4"
 SLICED_SEARCHES = "MATCHES_AT_ONCE=8; KEYS_AT_ONCE=2; SHOWN_AT_ONCE=2"
 LATE_SNAPSHOTS = "repl-diskless-sync=yes; repl-diskless-sync-delay=0|1|1; repl-diskless-sync-max-replicas=0"
-LIMITS = "maxmemory maxdisk hoard flood"
+LIMITS = "maxmemory maxdisk bulk flood"
 SEARCHES = """FT.SEARCH docs <query> NOCONTENT LIMIT 0 999; FT.SEARCH docs * NOCONTENT LIMIT 0 999
     FT.SEARCH docs <query> SORTBY n RETURN 2 g n LIMIT 0 999
     FT.AGGREGATE docs <query> GROUPBY 1 @g REDUCE SUM 1 @n AS sum REDUCE COUNT 0 AS count"""
@@ -57,22 +57,22 @@ QUEUES = """RPUSH <queue> <many>; RPUSH <queue> <many>; LPUSH <queue> <many>; RP
     XDEL <stream> <id> <id>; XACK <stream> g <id> <id> <id>; XAUTOCLAIM <stream> g <consumer> 0 0 COUNT 3"""
 
 
-AIMS = {
-    "anything": Aim("single replicas cluster sentinels single group cluster sync-cluster", rounds=3),
-    "disks": Aim(
+WORKLOADS = {
+    "anything": Workload("single replicas cluster sentinels single group cluster sync-cluster", rounds=3),
+    "disks": Workload(
         "single single replicas",
         features="log",
-        without="hoard flood",
-        acts="""save save back_up back_up switch_log restart restore_one stop_on_bad_disk stop_on_bad_disk
+        without="bulk flood",
+        actions="""save save back_up back_up switch_log restart restore_one stop_on_bad_disk stop_on_bad_disk
             spoil_log fail_without_keys abort_backup
             fail_rewrite fail_rewrite fail_disk fill_disk take_descriptors cut_power cut_power""",
         rounds=3,
         operations=(4, 5),
-        mishaps=0.9,
+        faults=0.9,
         slowness=3,
         conversions=0.8,
     ),
-    "pages": Aim(
+    "pages": Workload(
         "single single replicas",
         features="log hot-memory tiny",
         without=LIMITS,
@@ -80,13 +80,13 @@ AIMS = {
         settings="hot-memory=4000|12000; rdbcompression=no",
         shared="list-max-listpack-size=2|5; stream-node-max-entries=2|5",
         constants=SMALL_PAGES,
-        clients="Drill Drill Drill",
+        clients="Writer Writer Writer",
         calls=QUEUES,
-        acts="save restart back_up switch_log kill cut_power fail_reads",
+        actions="save restart back_up switch_log kill cut_power fail_reads",
         load_s=0.3,
         conversions=0.8,
     ),
-    "patches": Aim(
+    "patches": Workload(
         "single",
         features="log hot-memory tiny",
         without=f"{LIMITS} flushes",
@@ -94,95 +94,95 @@ AIMS = {
         settings="hot-memory=8000|20000; rdbcompression=no",
         shared="json-auto-create-deep-paths=yes",
         constants=SMALL_PAGES,
-        clients="Drill Drill Drill",
+        clients="Writer Writer Writer",
         calls="""HSET <hash> <many>; HSET <hash> <number> <value>; HDEL <hash> <number>; HINCRBY <hash> <number> 1
             HPEXPIRE <hash> <milliseconds> FIELDS 1 <number>; HPERSIST <hash> FIELDS 1 <number>; SADD <set> <many>
             SMOVE <set> <set> <number>; ZADD <sorted_set> <many>; ZINCRBY <sorted_set> 1 <number>
             ZPOPMIN <sorted_set>; SET <string> <job>; SET <string> <job>; APPEND <string> <job>; PEXPIRE <hash> 9000000
             JSON.SET <ledger> $ <accounts> NX & JSON.NUMINCRBY <ledger> $.n 1; JSON.SET <ledger> <deep-path> 1
             JSON.SET <ledger> <deep-path> 2; JSON.GET <ledger> $.n""",
-        acts="change_replies change_replies save restart kill cut_power fail_reads",
+        actions="change_replies change_replies save restart kill cut_power fail_reads",
         load_s=0.5,
         conversions=0.8,
     ),
-    "boundaries": Aim(
+    "boundaries": Workload(
         "replicas",
         features="log hot-memory",
-        without=f"{LIMITS} flushes visits renamed tiny defects",
+        without=f"{LIMITS} flushes sessions renamed tiny defects",
         settings="hot-memory=9000000",
-        clients="Drill",
+        clients="Writer",
         calls="PING",
-        acts="meet_expiries meet_expired_keys meet_cold_keys cut_streams",
-        other_acts=0,
+        actions="meet_expiries meet_expired_keys meet_cold_keys cut_streams",
+        other_actions=0,
         rounds=3,
         operations=(1,),
-        mishaps=0.2,
+        faults=0.2,
         slowness=20,
     ),
-    "moving-keys": Aim(
+    "moving-keys": Workload(
         "cluster",
         features="tiny",
-        without=f"{LIMITS} flushes visits renamed hot-memory checkpoints defects",
-        clients="Drill",
+        without=f"{LIMITS} flushes sessions renamed hot-memory checkpoints defects",
+        clients="Writer",
         calls="PING",
-        acts="meet_moving_keys",
-        other_acts=0,
+        actions="meet_moving_keys",
+        other_actions=0,
         rounds=1,
         operations=(1,),
-        mishaps=0,
+        faults=0,
         slowness=20,
     ),
-    "clients": Aim(
+    "clients": Workload(
         "single replicas",
         features="client-limits messages caching",
-        without=f"{LIMITS} visits",
+        without=f"{LIMITS} sessions",
         settings="notify-keyspace-events=KEA",
-        clients="Visitor Visitor Visitor",
-        acts="pause pause configure change_password kill_clients break_connections",
-        mishaps=0.2,
+        clients="SessionClient SessionClient SessionClient",
+        actions="pause pause configure change_password kill_clients break_connections",
+        faults=0.2,
         load_s=0.6,
     ),
-    "eviction": Aim(
+    "eviction": Workload(
         "single single replicas",
         features="maxmemory",
-        without="flushes hoard flood hot-memory",
+        without="flushes bulk flood hot-memory",
         kinds="string",
         settings="maxmemory=70000|90000; maxdisk=0|40000; maxmemory-policy=volatile-lru|volatile-ttl|volatile-lfu",
-        clients="Drill Drill Drill",
+        clients="Writer Writer Writer",
         calls="""SET <tenant> <job> PX <8000000|9000000>; SET <tenant> <job> PX 7000000; SET <tenant> <job> EX 9999
             SET <tenant> <job> PX 6000000; PERSIST <tenant>; PERSIST <tenant>; GET <tenant>
             PEXPIRE <tenant> 9000000 & PEXPIRE <tenant> 9000000 & PEXPIRE <tenant> 9000000""",
-        acts="try_policies try_policies try_policies restart kill",
+        actions="try_policies try_policies try_policies restart kill",
         operations=(2, 3),
-        mishaps=0.3,
+        faults=0.3,
         load_s=0.4,
     ),
-    "full-queues": Aim(
+    "full-queues": Workload(
         "single",
         features="log hot-memory scripts transactions tiny maxmemory maxdisk small-disk",
-        without="flushes hoard flood save-points events",
+        without="flushes bulk flood save-points events",
         kinds="queue",
         settings="""hot-memory=20000; maxmemory=80000|80000|0; maxdisk=0|40000; maxmemory-policy=noeviction
             aof-history-seconds=0; rdbcompression=no""",
         constants=SMALL_PAGES,
-        clients="Drill Consumer Drill|Producer",
+        clients="Writer Consumer Writer|Producer",
         calls="""RPUSH <queue> <job> <job>; RPUSH <queue> <job>; XADD <stream> * f <job>; LPOP <queue>
             EVAL & HSET {a}jobs <serial> <job> & RPUSH <queue> <serial>
             EVAL & HSET {a}jobs <serial> <job> <serial> <job>
             MULTI & HSET {a}jobs <serial> <job> & RPUSH <queue> <serial> & EXEC; LMOVE <queue> <queue> LEFT RIGHT
             EVAL & LPOP <queue> & HSET <hash> <field> <small>; HSET <hash> <field> <small>""",
-        acts="work_off work_off restart kill",
-        other_acts=0,
-        mishaps=0.3,
+        actions="work_off work_off restart kill",
+        other_actions=0,
+        faults=0.3,
         load_s=0.6,
     ),
-    "indexes": Aim(
+    "indexes": Workload(
         "single single replicas",
-        features="expiry transactions tiny visits",
+        features="expiry transactions tiny sessions",
         without=LIMITS,
         kinds="doc json",
         constants=f"{SLICED_SEARCHES}; MIN_GARBAGE=8; MIN_DOCUMENTS=4; MAX_INDEXING_BACKLOG=1; SLICE_NS=10000",
-        clients="Drill Drill Librarian",
+        clients="Writer Writer Searcher",
         calls=f"""HSET <doc> t <text> g <colour> n <small>; HSET <doc> t <text> g <colour> n <small>
             JSON.SET <json> $ <tree>; <RENAME|RENAMENX> <doc> <doc>; RENAME <doc> <doc>; RENAME <json> <json>
             RENAME <string> <doc>; RENAME <doc> <string>; RENAME <json> <doc>; COPY <doc> <doc> REPLACE
@@ -190,75 +190,75 @@ AIMS = {
             HSET <doc> n <word|1|2>; HSET <doc> t <essay>
             HSET <doc> t <essay> & HSET <doc> t <essay> & HSET <doc> t <essay> & HSET <doc> g <colour>
             FT.SEARCH trees <query> LIMIT 0 999; {SEARCHES}""",
-        acts="restart restart save create_anew create_anew kill fail_late_in_start set_clock stall_at_work",
+        actions="restart restart save create_anew create_anew kill fail_late_in_start set_clock stall_at_work",
         load_s=0.4,
     ),
-    "promotions": Aim(
+    "promotions": Workload(
         "replicas",
         features="tiny",
         without=f"{LIMITS} flushes hot-memory",
         kinds="doc",
         constants=SLICED_SEARCHES,
-        clients="Librarian Drill Onlooker Onlooker",
+        clients="Searcher Writer Reader Reader",
         calls="HSET <doc> t <text> g <colour> n <small>",
         reads=SEARCHES,
-        acts="""promote promote promote hand_over abort_failover reconnect stop_before_replica
+        actions="""promote promote promote hand_over abort_failover reconnect stop_before_replica
             break_connections cut_streams stall_at_work""",
-        mishaps=0.3,
+        faults=0.3,
     ),
-    "cold-replicas": Aim(
+    "cold-replicas": Workload(
         "replicas",
         features="log hot-memory tiny transactions",
         without=LIMITS,
         kinds="string",
         settings="hot-memory=4000; replica-serve-stale-data=yes; rdbcompression=no",
         constants=SMALL_PAGES,
-        clients="Drill Drill Onlooker",
+        clients="Writer Writer Reader",
         calls="""MULTI & SET {a}string:0 <serial> & APPEND <tenant> <member> & SET {a}string:1 <serial> & EXEC
             MULTI & SET {a}string:0 <serial> & SORT <list> BY nosort GET {a}tenant:* STORE {a}list:9 & EXEC
             SET <tenant> <job>; RPUSH <list> <small> & LTRIM <list> 0 3""",
         reads="MGET {a}string:0 {a}string:1",
-        acts="promote save replace_replica fail_reads_of_replica cut_streams",
-        mishaps=0.9,
+        actions="promote save replace_replica fail_reads_of_replica cut_streams",
+        faults=0.9,
     ),
-    "deposed": Aim(
+    "deposed": Workload(
         "sync-cluster group",
         without=f"{LIMITS} hot-memory",
         kinds="string",
         settings=LATE_SNAPSHOTS,
-        clients="Loyalist Loyalist",
-        acts="depose depose usurp replace_replica hand_over kill",
+        clients="StaleReader StaleReader",
+        actions="depose depose usurp replace_replica hand_over kill",
         operations=(3, 4),
-        mishaps=0.3,
+        faults=0.3,
         slowness=2,
     ),
-    "moves": Aim(
+    "moves": Workload(
         "cluster cluster sync-cluster",
         features="tiny",
-        without="hoard flushes",
+        without="bulk flushes",
         kinds="stream queue list",
         constants=f"{SMALL_PAGES}; MAX_CREDIT_BYTES=20; MIN_CREDIT_BYTES=20",
-        clients="Settler Settler Drill",
+        clients="SparseWriter SparseWriter Writer",
         calls="""XADD <stream> MAXLEN 30 1-* f v; XGROUP CREATE <stream> g 0 MKSTREAM; XACK <stream> g <id> <id> <id>
             XREADGROUP GROUP g <consumer> COUNT 2 STREAMS <stream> >; RPUSH <queue> <value>; LPOP <queue>""",
-        acts="""reshard reshard reshard reshard disturb_move disturb_move restore_after_move hand_over promote
+        actions="""reshard reshard reshard reshard disturb_move disturb_move restore_after_move hand_over promote
             break_connections kill fail_over_late""",
         operations=(5, 7),
-        mishaps=0.3,
+        faults=0.3,
     ),
-    "shards": Aim(
+    "shards": Workload(
         "cluster",
         without=f"{LIMITS} flushes hot-memory",
         kinds="doc json ts",
         settings=LATE_SNAPSHOTS,
-        clients="Drill Onlooker Onlooker",
+        clients="Writer Reader Reader",
         calls="HSET <doc> t <text> g <colour> n <small>",
         reads=SEARCHES,
-        acts="reshard reshard reshard reshard drain replace_replica usurp kill partition",
+        actions="reshard reshard reshard reshard drain replace_replica usurp kill partition",
         operations=(3, 5),
         load_s=0.4,
-        mishaps=0.3,
+        faults=0.3,
     ),
 }
-#: A seed has the aim at its remainder, if that aim has its installation.
-ORDER = [*AIMS, "anything"]
+#: A seed has the workload at its remainder, if that workload has its installation.
+ORDER = [*WORKLOADS, "anything"]

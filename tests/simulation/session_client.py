@@ -1,8 +1,8 @@
 """A client that knows the right replies itself.
 
 The plain engine shares the code for sessions with the server: rights, subscriptions, WATCH, blocking and tracking.  So
-it cannot judge these.  A *visit* is a short random story on connections and keys of its own, with a small model of what
-must happen.  It runs on the real servers, between the other clients.
+it cannot judge these.  A *session* is a short random story on connections and keys of its own, with a small model of
+what must happen.  It runs on the real servers, between the other clients.
 """
 
 from collections.abc import Callable
@@ -19,7 +19,7 @@ ANY, SILENCE = object(), object()
 
 
 class DisturbedError(Exception):
-    """Something with a proved cause has spoilt the visit."""
+    """Something with a proved cause has spoilt the session."""
 
 
 class Leftover(NamedTuple):
@@ -30,41 +30,43 @@ class Leftover(NamedTuple):
     reason: str
 
 
-class Visitor(Client):
-    def __init__(self, site, name: str, visits: list[Callable]) -> None:
+class SessionClient(Client):
+    def __init__(self, site, name: str, sessions: list[Callable]) -> None:
         super().__init__(site, name)
-        self._visits, self._deck = visits, []
+        self._sessions, self._deck = sessions, []
         self._opened: list[Connection] = []
         self._leftovers: list[Leftover] = []
-        self._visit = self.machine = self._witness = None
+        self._session = self.machine = self._checker = None
         self._began_s, self._evictions = 0.0, 0
 
     def pause_s(self) -> float:
-        return super().pause_s() * (1 if "Visitor" in self.plan.aim.clients else 4)
+        return super().pause_s() * (1 if "SessionClient" in self.plan.workload.clients else 4)
 
     def obstacle(self) -> str:
         waiting = filter(None, [each.unanswered() for each in self._opened])
         return (
-            f"{self.name} cannot end {self._visit.__name__}: {[each.argv for each in waiting]}" if self._visit else ""
+            f"{self.name} cannot end {self._session.__name__}: {[each.argv for each in waiting]}"
+            if self._session
+            else ""
         )
 
     async def step(self) -> None:
-        self._deck = self._deck or self.chance.sample(self._visits, len(self._visits))
+        self._deck = self._deck or self.chance.sample(self._sessions, len(self._sessions))
         self.machine = self.primary()
         if not self.machine.is_primary:
             self.forget_primaries()
             return
-        self._visit, self._witness = self._deck.pop(), self.machine.witness
+        self._session, self._checker = self._deck.pop(), self.machine.checker
         self._began_s, self._evictions = self.world.now, self.machine.engine.keyspace.statistics.evicted
         try:
-            await self._visit(self, self.chance)
-            self.world.counts[f"visited: {self._visit.__name__}"] += 1
+            await self._session(self, self.chance)
+            self.world.counts[f"session: {self._session.__name__}"] += 1
         except DisturbedError:
-            self.world.counts["disturbed visits"] += 1
+            self.world.counts["disturbed sessions"] += 1
             self.forget_primaries()
         while self._opened:
             self._opened.pop().close()
-        self._visit = None
+        self._session = None
 
     def key(self, name: str) -> bytes:
         return f"{{{self.calls.tag}}}{self.name}:{name}".encode()
@@ -76,7 +78,7 @@ class Visitor(Client):
         connection.on_push = connection.pushes.append
         [hello] = await self.expect(connection, (f"HELLO {resp} AUTH operator secret", ANY))
         connection.id = hello[hello.index(b"id") + 1]
-        if connection.witness is not self._witness:
+        if connection.checker is not self._checker:
             raise DisturbedError
         return connection
 
@@ -105,16 +107,16 @@ class Visitor(Client):
     def require(self, holds: object, text: str, needs_calm: bool = False) -> None:
         if not holds:
             if not needs_calm or self._is_calm():
-                self.world.fail(f"A visit of {self.name} to {self.machine} fails, {self._visit.__name__}: {text}")
+                self.world.fail(f"A session of {self.name} to {self.machine} fails, {self._session.__name__}: {text}")
             raise DisturbedError
 
     def _is_calm(self) -> bool:
         machine, began_s = self.machine, self._began_s
         return (
             not self.site.shard_had(machine, Cause, began_s)
-            and max(self.site.flushed_s, self._witness.configured_s, machine.clock_set_s) < began_s
-            and self._witness.paused_until_s < began_s
-            and self._witness.engine.keyspace.statistics.evicted == self._evictions
+            and max(self.site.flushed_s, self._checker.configured_s, machine.clock_set_s) < began_s
+            and self._checker.paused_until_s < began_s
+            and self._checker.engine.keyspace.statistics.evicted == self._evictions
         )
 
     async def until_run(self, connection: Connection) -> None:

@@ -1,4 +1,4 @@
-"""What goes wrong.  Each mishap is a coroutine that ends when its fault has passed."""
+"""What goes wrong.  Each fault is a coroutine that ends when its fault has passed."""
 
 from contextlib import contextmanager
 
@@ -22,7 +22,7 @@ async def machine_at(site, kinds: list):
     for _ in range(100):
         for machine in site.machines:
             if machine.is_ready and any(is_at_it(machine) for is_at_it in kinds):
-                site.world.counts["acts during long work"] += 1
+                site.world.counts["actions during long work"] += 1
                 site.at_work = [machine]
                 return machine
         await site.world.sleep(0.001)
@@ -226,7 +226,7 @@ async def take_descriptors(site, chance) -> None:
     await _break_disk(site, chance, {"open": chance.choice([0.3, 1])})
 
 
-def mishaps_of(site) -> list:
+def faults_of(site) -> list:
     found = [kill, kill, cut_power, cut_power, break_connections, stall, stall_at_work, set_clock]
     found += [slow_disk, fill_disk, fail_disk, fail_disk, fail_rewrite, take_descriptors]
     found += [fail_reads, fail_reads, fail_late_in_start] * bool(site.plan.features & {"checkpoints", "hot-memory"})
