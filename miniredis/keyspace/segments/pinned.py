@@ -114,6 +114,6 @@ class PinnedValues:
             self.pins.remove(min(self.pins, key=_last_use))
 
     def release_idle(self, now_ms: int) -> None:
-        for pin in [each for each in self.pins if abs(now_ms - each.used_ms) > each.idle_ms]:
+        for pin in [each for each in self.pins if now_ms - each.used_ms > each.idle_ms]:
             self._remember(pin.backing, pin.key, pin.used_ms)
             self.pins.remove(pin)

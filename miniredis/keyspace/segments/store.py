@@ -166,7 +166,7 @@ class SegmentStore(Backings):
     def review(self) -> None:
         """Release idle pins and update `account`, exactly if few keys have changed.  Call this periodically."""
         self.settle(is_between_commands=True)
-        self.pinned.release_idle(self.keyspace.now_ms)
+        self.pinned.release_idle(self.keyspace.clock.steady_ms)
         if self.failures.lacks_memory:
             self.failures.lacks_memory, self.pinned.pins = False, []
         self.measure()
@@ -177,12 +177,12 @@ class SegmentStore(Backings):
         if not is_load and weight >= self.paged_bytes:
             self.largest.note(backing, key, weight)
         limit = min(self.limit, self.unsaved_limit)
-        self.pinned.note(backing, key, weight, is_load, limit, self.keyspace.now_ms)
+        self.pinned.note(backing, key, weight, is_load, limit, self.keyspace.clock.steady_ms)
 
     def note_uses(self) -> None:
         for pin in self.pinned.pins:
             if pin.backing.is_lent(pin.key):
-                pin.used_ms = self.keyspace.now_ms
+                pin.used_ms = self.keyspace.clock.steady_ms
 
     def is_pinned(self, backing: TableBacking, key: bytes) -> bool:
         return self.pinned.find(backing, key) is not None

@@ -202,6 +202,18 @@ def test_changed_values_do_not_take_the_room_of_unchanged_pinned_ones(begin):
 
 
 @pytest.mark.medium
+def test_a_step_of_the_wall_clock_releases_no_pinned_value(begin):
+    server = large_hashes(begin, 2)
+    for number in range(6):
+        run(server, f"HLEN h{number % 2}")
+        server.poll(7)
+    server.set_wall_ms(server.wall_ms() + 86_400_000)
+    for _ in range(3):
+        server.poll()
+    assert figure(server, "hot_bytes") > 2 * MB
+
+
+@pytest.mark.medium
 def test_passes_over_many_large_values_pin_only_a_few(begin):
     client = (server := large_hashes(begin, 9)).client()
     for most in (2 * MB, 7 * MB, 7 * MB):
