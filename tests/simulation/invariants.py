@@ -113,7 +113,7 @@ def _needless_descriptors(machine) -> bool:
     persistence = machine.service.persistence.persistence
     paths = [each.file.path for each in persistence.checkpoints.store.segments.values()]
     paths += [persistence.log.path, persistence.files.lock_path()] if persistence.log else []
-    paths += Path(machine.disk.folder).glob("nodes.conf*")
+    paths += Path(machine.disk.folder).glob(machine.engine.config.string("cluster-config-file") + "*")
     claimed = [claim._descriptor for claim in machine.service.claims]  # the configuration and the ACL file
     inodes = [os.fstat(each).st_ino for each in machine.process.open_files() if each not in claimed]
     return len({*inodes} & {os.stat(path).st_ino for path in paths if os.path.exists(path)}) < len(inodes)

@@ -181,6 +181,7 @@ WORKLOADS = {
         features="expiry transactions tiny sessions",
         without=LIMITS,
         kinds="doc json",
+        settings="search-timeout=0|500|500",
         constants=f"{SLICED_SEARCHES}; MIN_GARBAGE=8; MIN_DOCUMENTS=4; MAX_INDEXING_BACKLOG=1; SLICE_NS=10000",
         clients="Writer Writer Searcher",
         calls=f"""HSET <doc> t <text> g <colour> n <small>; HSET <doc> t <text> g <colour> n <small>
