@@ -28,7 +28,7 @@ from simulation.marks import Marks
 from simulation.plan import FEATURES, Plan
 from simulation.source import PLANT
 from simulation.whole import ACTIONS
-from simulation.workloads import WORKLOADS
+from simulation.workloads import WORKLOADS, may_reach
 from simulation.world import World
 
 #: A seed that needs more CPU time is in an endless loop.
@@ -81,7 +81,7 @@ def parse_options() -> argparse.Namespace:
         "--all-marks",
         type=int,
         metavar="MORE",
-        help="fail unless each mark is reached, with at most so many further seeds",
+        help="fail unless each mark is reached, with those of so many further seeds that are made for it",
     )
     planted.add_options(parser)
     parser.add_argument("--coverage", metavar="FILE", help="record the branches of each seed in FILE.SEED")
@@ -163,6 +163,10 @@ def cpu_s() -> float:
     return os.times().children_user + os.times().children_system
 
 
+def plan_of(seed: int, options: argparse.Namespace) -> Plan:
+    return Plan(World(seed, ""), None if options.profile == "whole" else options.profile, options.workloads)
+
+
 def results(simulate, options: argparse.Namespace, marks: Marks):
     """Each seed with its result, as they end."""
     waiting, running = deque(options.seeds), {}
@@ -179,8 +183,9 @@ def results(simulate, options: argparse.Namespace, marks: Marks):
             waiting.clear()
             further.clear()
         marks.add(result[2])
-        if further and not waiting and not running and marks.missed():
-            waiting.append(further.popleft())
+        while further and not waiting and not running:
+            workload = plan_of(seed := further.popleft(), options).workload
+            waiting += [seed] * any(may_reach(workload, mark) for mark in marks.missed())
         yield run.seed, result
 
 
@@ -200,9 +205,7 @@ def main() -> int:
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(most_files, 10000), most_files))
     simulate = profiles.profile(options.profile, options.actions, options.workloads)
     if options.having:
-        installation = None if options.profile == "whole" else options.profile
-        plans = {seed: Plan(World(seed, ""), installation, options.workloads) for seed in options.seeds}
-        options.seeds = [seed for seed, plan in plans.items() if plan.has(options.having)]
+        options.seeds = [seed for seed in options.seeds if plan_of(seed, options).has(options.having)]
     if options.plant:
         planted.plant(options.plant)
     gc.disable()

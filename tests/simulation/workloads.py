@@ -4,6 +4,7 @@ What a workload leaves open is drawn as for any seed.  Each seed leaves out a pa
 (Groce et al., "Swarm Testing", 2012).
 """
 
+import re
 from dataclasses import dataclass
 
 
@@ -39,6 +40,8 @@ class Workload:
     slowness: float = 1
     #: The share of the audits that convert their copy of a log (conversions.py).
     conversions: float = 0.3
+    #: A pattern of the marks that it is made to reach.
+    marks: str = "^$"
 
 
 SMALL_PAGES = "PAGED_BYTES=400|2000; MIN_UNSAVED_BYTES=4096; READ_BYTES=0; LONG_BYTES=0; PAGE_ROWS=2|4"
@@ -85,6 +88,7 @@ WORKLOADS = {
         actions="save restart back_up switch_log kill cut_power fail_reads",
         load_s=0.3,
         conversions=0.8,
+        marks="page|pending",
     ),
     "patches": Workload(
         "single",
@@ -118,6 +122,7 @@ WORKLOADS = {
         operations=(1,),
         faults=0.2,
         slowness=20,
+        marks="meets a key that (has|is cold)",
     ),
     "moving-keys": Workload(
         "cluster",
@@ -131,6 +136,7 @@ WORKLOADS = {
         operations=(1,),
         faults=0,
         slowness=20,
+        marks="is being moved",
     ),
     "clients": Workload(
         "single replicas",
@@ -156,6 +162,7 @@ WORKLOADS = {
         operations=(2, 3),
         faults=0.3,
         load_s=0.4,
+        marks="evicts",
     ),
     "full-queues": Workload(
         "single",
@@ -193,6 +200,7 @@ WORKLOADS = {
             FT.SEARCH trees <query> LIMIT 0 999; {SEARCHES}""",
         actions="restart restart save create_anew create_anew kill fail_late_in_start set_clock stall_at_work",
         load_s=0.4,
+        marks="index",
     ),
     "promotions": Workload(
         "replicas",
@@ -206,6 +214,7 @@ WORKLOADS = {
         actions="""promote promote promote hand_over abort_failover reconnect stop_before_replica
             break_connections cut_streams stall_at_work""",
         faults=0.3,
+        marks="promotion|its role",
     ),
     "cold-replicas": Workload(
         "replicas",
@@ -232,6 +241,7 @@ WORKLOADS = {
         operations=(3, 4),
         faults=0.3,
         slowness=2,
+        marks="deposed|takes over",
     ),
     "moves": Workload(
         "cluster cluster sync-cluster",
@@ -259,7 +269,14 @@ WORKLOADS = {
         operations=(3, 5),
         load_s=0.4,
         faults=0.3,
+        marks="query|shards",
     ),
 }
 #: A seed has the workload at its remainder, if that workload has its installation.
 ORDER = [*WORKLOADS, "anything"]
+
+
+def may_reach(workload: Workload, mark: str) -> bool:
+    """False if only other workloads are made for this mark."""
+    made_for_it = [each for each in WORKLOADS.values() if re.search(each.marks, mark)]
+    return workload in made_for_it or not made_for_it

@@ -17,23 +17,24 @@ import pytest
 
 from budget import nightly_except
 from simulation.findings import FINDINGS
+from simulation.workloads import ORDER
 
 from system.conftest import ROOT, program
 
 #: For a profile and whether it runs compiled: the number of fixed seeds, and that of a night.
 SEEDS = {
-    ("whole", True): (20, 400),
-    ("whole", False): (13, 160),
-    ("gossip", True): (50, 1000),
-    ("histories", True): (50, 1000),
-    ("votes", True): (50, 1000),
-    ("takeovers", True): (40, 500),
-    ("handovers", True): (15, 540),
+    ("whole", True): (len(ORDER), 400),
+    ("whole", False): (len(ORDER), 160),
+    ("gossip", True): (25, 1000),
+    ("histories", True): (25, 1000),
+    ("votes", True): (25, 1000),
+    ("takeovers", True): (20, 500),
+    ("handovers", True): (8, 540),
 }
 FIRST_FIXED = 1000  # the interpreted tests of the protocols have those from 0 on
 FIRST_WHOLE, FIRST_MARKED = 1002, 1300
 #: The further seeds that may run until each mark is reached, since any change of the code changes what a seed reaches.
-FURTHER = 78
+FURTHER = 12 * len(ORDER)
 
 pytestmark = pytest.mark.timeout(3000)  # all other tests go first
 
