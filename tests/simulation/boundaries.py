@@ -11,6 +11,7 @@ from simulation import resharding, templates
 from simulation.calls import KINDS, MEMBERS, OF_CLIENTS, Calls, is_excused, repertoire
 from simulation.clients import Client
 from simulation.contents import NEVER
+from simulation.world import EPOCH_S
 
 #: Each state of a key, as it ends the name of a mark.
 STATES = "has an expiry", "has expired", "has fields with an expiry", "has expired fields", "is cold", "is being moved"
@@ -77,12 +78,12 @@ class Prober(Client):
         return [each for each in calls if self.site.commands.find(each).flags & (WRITE | BLOCKING) == WRITE]
 
     def is_in_state(self, machine, key: bytes) -> bool:
-        database, now_ms = machine.engine.keyspace.databases[0], machine.process.wall_us // 1000
+        now_ms = (EPOCH_S + self.world.now + machine.clock_error_s) * 1000
         if self.state == MOVING:
             exports = machine.engine.parts.get(Cluster).migrations.exports()
             return bool(exports) or machine.checker.mirror.slot_state(SLOT) == LEAVING
         if self.state == COLD:
-            return database.table.address(key) is not None
+            return machine.engine.keyspace.databases[0].table.address(key) is not None
         facts = machine.checker.mirror.state((0, key))
         ends = [end for end, expiry, _ in facts if end != NEVER and (expiry < 0) == self.is_of_fields]
         return any((end < now_ms) == (self.state in (EXPIRED, EXPIRED_FIELDS)) for end in ends)
