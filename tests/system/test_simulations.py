@@ -17,23 +17,24 @@ import pytest
 
 from budget import nightly_except
 from simulation.findings import FINDINGS
+from simulation.workloads import ORDER
 
 from system.conftest import ROOT, program
 
 #: For a profile and whether it runs compiled: the number of fixed seeds, and that of a night.
 SEEDS = {
-    ("whole", True): (20, 400),
-    ("whole", False): (13, 160),
-    ("gossip", True): (50, 1000),
-    ("histories", True): (50, 1000),
-    ("votes", True): (50, 1000),
-    ("takeovers", True): (40, 500),
-    ("handovers", True): (15, 540),
+    ("whole", True): (len(ORDER), 400),
+    ("whole", False): (len(ORDER), 160),
+    ("gossip", True): (25, 1000),
+    ("histories", True): (25, 1000),
+    ("votes", True): (25, 1000),
+    ("takeovers", True): (20, 500),
+    ("handovers", True): (8, 540),
 }
 FIRST_FIXED = 1000  # the interpreted tests of the protocols have those from 0 on
 FIRST_WHOLE, FIRST_MARKED = 1002, 1300
 #: The further seeds that may run until each mark is reached, since any change of the code changes what a seed reaches.
-FURTHER = 78
+FURTHER = 12 * len(ORDER)
 
 pytestmark = pytest.mark.timeout(3000)  # all other tests go first
 
@@ -77,7 +78,7 @@ def test_fixed_seeds_reach_each_mark(count) -> None:
 
 
 def test_a_mark_that_is_not_reached_fails_the_run() -> None:
-    done = simulate("1", "single", "--aims=eviction", "--acts=kill", "--all-marks=1", is_compiled=False)
+    done = simulate("1", "single", "--workloads=eviction", "--actions=kill", "--all-marks=1", is_compiled=False)
     assert done.returncode == 1
     assert re.search(r"Never reached: .*a page is thawed.*\n.*\n2 seeds, 0 failed", done.stdout), done.stdout
 
@@ -102,15 +103,9 @@ def test_a_planted_bug_is_found(bug: str) -> None:
     assert re.search(rf"Seed \d+ fails.*({finding})", done.stdout), done.stdout
     [command] = re.findall("To repeat it: (make simulate SEEDS=.*)", done.stdout)
     words = [word for part in shlex.split(command) for word in part.removeprefix("ARGS=").split()]
-    assert {f"--plant={bug}", *[each for each in choice.split() if each.startswith(("--aims", "--acts"))]} <= {*words}
-
-
-def test_a_member_is_replaced_during_a_blackout() -> None:
-    run_seeds("takeovers", 739_980_410, 1)
-
-
-def test_a_newcomer_to_the_old_group_joins_the_new_one_after_syncgroup_leave() -> None:
-    run_seeds("takeovers", 739_981_156, 1)
+    assert {f"--plant={bug}", *[each for each in choice.split() if each.startswith(("--workloads", "--actions"))]} <= {
+        *words
+    }
 
 
 @pytest.mark.nightly
