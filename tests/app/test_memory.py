@@ -50,7 +50,7 @@ class Heap(Allocator):
         self.resident = max(self.resident - self.free, 50 * MEGABYTE)
 
 
-class World:
+class FakeProcess:
     def __init__(self) -> None:
         self.now_ns = 0
         self.heap = Heap()
@@ -65,96 +65,96 @@ class World:
 
 
 @pytest.fixture
-def world() -> World:
-    return World()
+def process() -> FakeProcess:
+    return FakeProcess()
 
 
-def test_much_free_memory_is_returned_to_the_system(world: World) -> None:
-    world.heap.resident = 1000 * MEGABYTE
-    world.pass_time()
-    assert world.heap.given == 0, "it is in use"
-    world.heap.free = 940 * MEGABYTE
-    world.pass_time()
-    assert world.heap.given == 1
-    assert world.heap.resident == 60 * MEGABYTE
+def test_much_free_memory_is_returned_to_the_system(process) -> None:
+    process.heap.resident = 1000 * MEGABYTE
+    process.pass_time()
+    assert process.heap.given == 0, "it is in use"
+    process.heap.free = 940 * MEGABYTE
+    process.pass_time()
+    assert process.heap.given == 1
+    assert process.heap.resident == 60 * MEGABYTE
 
 
-def test_memory_is_returned_again_only_after_it_has_grown(world: World) -> None:
-    world.heap.resident = 1000 * MEGABYTE
-    world.heap.free = 940 * MEGABYTE
+def test_memory_is_returned_again_only_after_it_has_grown(process) -> None:
+    process.heap.resident = 1000 * MEGABYTE
+    process.heap.free = 940 * MEGABYTE
     for _ in range(5):
-        world.pass_time()
-    assert world.heap.given == 1
-    world.heap.resident = 500 * MEGABYTE
-    world.pass_time()
-    assert world.heap.given == 2, "as much has come since"
+        process.pass_time()
+    assert process.heap.given == 1
+    process.heap.resident = 500 * MEGABYTE
+    process.pass_time()
+    assert process.heap.given == 2, "as much has come since"
 
 
-def test_memory_that_is_freed_after_a_return_is_returned_too(world: World) -> None:
-    world.heap.resident = 1000 * MEGABYTE
-    world.heap.free = 400 * MEGABYTE
-    world.pass_time()
-    world.pass_time()
-    assert world.heap.given == 1
-    world.heap.free = 940 * MEGABYTE
-    world.pass_time()
-    assert world.heap.given == 2
+def test_memory_that_is_freed_after_a_return_is_returned_too(process) -> None:
+    process.heap.resident = 1000 * MEGABYTE
+    process.heap.free = 400 * MEGABYTE
+    process.pass_time()
+    process.pass_time()
+    assert process.heap.given == 1
+    process.heap.free = 940 * MEGABYTE
+    process.pass_time()
+    assert process.heap.given == 2
 
 
-def test_a_moderate_amount_of_free_memory_is_kept(world: World) -> None:
-    world.heap.resident = 1000 * MEGABYTE
-    world.heap.free = 200 * MEGABYTE
-    world.pass_time()
-    assert world.heap.given == 0
+def test_a_moderate_amount_of_free_memory_is_kept(process) -> None:
+    process.heap.resident = 1000 * MEGABYTE
+    process.heap.free = 200 * MEGABYTE
+    process.pass_time()
+    assert process.heap.given == 0
 
 
-def test_a_small_process_returns_no_memory(world: World) -> None:
-    world.heap.free = 40 * MEGABYTE
-    world.pass_time()
-    assert world.heap.given == 0
+def test_a_small_process_returns_no_memory(process) -> None:
+    process.heap.free = 40 * MEGABYTE
+    process.pass_time()
+    assert process.heap.given == 0
 
 
-def test_free_memory_is_checked_only_at_intervals(world: World) -> None:
-    world.heap.resident = 1000 * MEGABYTE
-    world.heap.free = 940 * MEGABYTE
-    world.now_ns += EVERY_NS - 1
-    world.memory.return_unused()
-    assert world.threads == []
+def test_free_memory_is_checked_only_at_intervals(process) -> None:
+    process.heap.resident = 1000 * MEGABYTE
+    process.heap.free = 940 * MEGABYTE
+    process.now_ns += EVERY_NS - 1
+    process.memory.return_unused()
+    assert process.threads == []
 
 
-def test_large_blocks_are_released_in_turns_of_the_reactor_before_the_rest(world: World) -> None:
+def test_large_blocks_are_released_in_turns_of_the_reactor_before_the_rest(process) -> None:
     turns: list[Callable[[], None]] = []
-    world.memory.in_reactor = turns.append
-    world.heap.resident = 1000 * MEGABYTE
-    world.heap.free = 940 * MEGABYTE
+    process.memory.in_reactor = turns.append
+    process.heap.resident = 1000 * MEGABYTE
+    process.heap.free = 940 * MEGABYTE
     for steps in range(4):
-        world.pass_time()
-        assert (world.heap.steps, world.heap.given, len(turns)) == (steps, 0, 1)
+        process.pass_time()
+        assert (process.heap.steps, process.heap.given, len(turns)) == (steps, 0, 1)
         turns.pop()()
-    world.threads.pop()()
-    assert (world.heap.given, turns) == (1, [])
+    process.threads.pop()()
+    assert (process.heap.given, turns) == (1, [])
 
 
-def test_little_memory_is_returned_on_request_and_one_return_runs_at_a_time(world: World) -> None:
-    world.heap.free = 5 * MEGABYTE
-    world.memory.return_freed()
-    world.memory.return_freed()
-    while world.threads:
-        world.threads.pop(0)()
-    assert (world.heap.steps, world.heap.given) == (3, 1)
+def test_little_memory_is_returned_on_request_and_one_return_runs_at_a_time(process) -> None:
+    process.heap.free = 5 * MEGABYTE
+    process.memory.return_freed()
+    process.memory.return_freed()
+    while process.threads:
+        process.threads.pop(0)()
+    assert (process.heap.steps, process.heap.given) == (3, 1)
 
 
-def test_a_heap_with_many_holes_is_released_only_in_steps(world: World) -> None:
-    world.heap.holes = MAX_TRIMMED_HOLES + 1
-    world.memory.return_freed()
-    world.pass_time()
-    assert (world.heap.steps, world.heap.given) == (3, 0)
+def test_a_heap_with_many_holes_is_released_only_in_steps(process) -> None:
+    process.heap.holes = MAX_TRIMMED_HOLES + 1
+    process.memory.return_freed()
+    process.pass_time()
+    assert (process.heap.steps, process.heap.given) == (3, 0)
 
 
-def test_memory_purge_always_returns_memory(world: World) -> None:
-    world.memory.purge()
-    world.threads.pop()()
-    assert world.heap.given == 1
+def test_memory_purge_always_returns_memory(process) -> None:
+    process.memory.purge()
+    process.threads.pop()()
+    assert process.heap.given == 1
 
 
 def test_the_real_allocator_reports_and_returns_free_memory() -> None:

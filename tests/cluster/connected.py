@@ -14,7 +14,7 @@ from miniredis.cluster.protocol.node import MYSELF, ClusterNode
 from miniredis.cluster.protocol.participant import TICK_MS, Participant
 from miniredis.cluster.protocol.view import ClusterView
 
-from cluster.simulation import Machine, SimulatedCluster, SimulatedLink, World
+from cluster.simulation import Machine, NodeEnvironment, SimulatedCluster, SimulatedLink
 
 #: In larger clusters only one of ten frames is encoded and decoded.
 ALL_CODED = 300
@@ -35,14 +35,14 @@ class SavesEpochs(Participant):
 
     def save_now(self, sync: bool = True) -> bool:
         view = self.view
-        assert isinstance(self.world, World)
+        assert isinstance(self.world, NodeEnvironment)
         nodes, _, _ = self.world.machine.written.rpartition(b"vars ")
         epochs = b"vars currentEpoch %d lastVoteEpoch %d\n" % (view.current_epoch, view.last_vote_epoch)
         view.is_dirty = view.must_sync = False
         return self.world.save(nodes + epochs, sync)
 
 
-def copied(loaded: ClusterView, world: World, name: bytes) -> ClusterView:
+def copied(loaded: ClusterView, world: NodeEnvironment, name: bytes) -> ClusterView:
     """The view of another node that has loaded the same nodes.conf."""
     view = ClusterView(world, name)
     for known in loaded.nodes.values():
@@ -76,7 +76,7 @@ class ConnectedCluster(SimulatedCluster):
         views = {first.name: first.participant.view}
         for machine in others:
             machine.lives += 1
-            machine.world = World(machine, machine.random, self.settings(machine))
+            machine.world = NodeEnvironment(machine, machine.random, self.settings(machine))
             view = views[machine.name] = copied(first.participant.view, machine.world, machine.name)
             machine.drive(SavesEpochs(machine.world, view), machine.random.random() * TICK_MS)
         now_ms, chance = self.events.now, self.network.chance

@@ -191,7 +191,7 @@ class SimulatedLink(Link):
                 machine.participant.link_lost(self)
 
 
-class World(Environment):
+class NodeEnvironment(Environment):
     """The environment of one node, from a start of its machine to the next crash."""
 
     def __init__(self, machine: Machine, random: Random, settings: Settings) -> None:
@@ -287,7 +287,7 @@ class Machine:
         self.named: dict[bytes, Machine] = {}
         self.lives = 0
         self.participant: Participant | None = None
-        self.world: World
+        self.world: NodeEnvironment
         self.written = b""
         self.synced = b""
         self.jumped_ms = 0
@@ -300,7 +300,7 @@ class Machine:
 
     def start(self, settings: Settings) -> None:
         self.lives += 1
-        self.world = World(self, self.random, settings)
+        self.world = NodeEnvironment(self, self.random, settings)
         view = ClusterView(self.world, own_id(self.synced))
         load(view, self.synced)
         self.written = self.synced

@@ -24,7 +24,7 @@ from miniredis.replication.stream import PrimaryStream
 from miniredis.resp.errors import ReplyError
 from miniredis.testing.memory import MemoryServer
 from persistence.harness import DiskServer
-from replication.world import World
+from replication.world import ServerNetwork
 
 #: MIGRATE connects to the address in its arguments.
 NOT_CALLED = (b"migrate",)
@@ -266,7 +266,7 @@ def test_all_data_is_sent_again_if_the_keys_cannot_describe_the_change(reason: s
 
 
 def test_a_change_that_was_not_logged_leads_to_a_full_sync_and_a_rewrite(tmp_path: Path) -> None:
-    world = World()
+    world = ServerNetwork()
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)

@@ -15,7 +15,7 @@ from miniredis.formats.first_release import FirstReleaseScan, is_first_release_b
 from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer
 from released.history import DEEP, ITEMS, answers, words
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 
 HISTORY = Path(__file__).with_name("history_214acce")
 EXPECTED = json.loads((HISTORY / "answers.json").read_text())
@@ -83,7 +83,7 @@ def test_the_data_survives_a_rewrite(folder: Path, preamble: str) -> None:
     assert has_the_history(loaded(folder))
 
 
-def replica_of_the_recording(world: World) -> tuple[Node, LogBuffer]:
+def replica_of_the_recording(world: ServerNetwork) -> tuple[Node, LogBuffer]:
     """A replica that has received the recorded stream, and its own log."""
     primary, replica = world.add(7001).start(), world.add(7002).start()
     log = LogBuffer()
@@ -101,7 +101,7 @@ def replica_of_the_recording(world: World) -> tuple[Node, LogBuffer]:
 
 @pytest.mark.medium
 def test_a_replica_its_own_log_and_its_replicas_follow_the_first_release(tmp_path: Path) -> None:
-    world = World()
+    world = ServerNetwork()
     replica, log = replica_of_the_recording(world)
     assert has_the_history(replica) and replica.is_in_step()
     (tmp_path / "appendonly.aof").write_bytes(log.take())
@@ -122,7 +122,7 @@ def test_snapshots_of_redis_with_the_same_version_number_are_told_apart() -> Non
     assert is_first_release_file(ours) and not is_first_release_file(dict(reversed(ours.items())))
     base = {**ours, b"aof-base": b"1"}
     assert is_first_release_base(base, 10) and not is_first_release_base(base, 11)
-    replica = World().add(7002, replicaof="127.0.0.1 7001")
+    replica = ServerNetwork().add(7002, replicaof="127.0.0.1 7001")
     replica.replication.prepare()
     replica.replication.take_origin(ours)
     assert replica.replication.replication_id() != ours[b"repl-id"]

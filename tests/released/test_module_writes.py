@@ -16,7 +16,7 @@ from miniredis.testing.memory import MemoryServer
 from modules.servers import call
 from persistence.harness import DiskServer
 from released.module_writes import answers, writes
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 
 RECORDED = Path(__file__).with_name("module_writes_541c549a")
 EXPECTED = json.loads((RECORDED / "answers.json").read_text())
@@ -49,7 +49,7 @@ def test_json_mset_as_redis_and_0_6_log_it_stores_the_values_that_have_a_place()
     assert call(client, "JSON.GET d").split()[1] == b'{"o":{},"new":4}'
 
 
-def replica_of(world: World, version: bytes, commands: list[list[bytes]]) -> tuple[Node, LogBuffer]:
+def replica_of(world: ServerNetwork, version: bytes, commands: list[list[bytes]]) -> tuple[Node, LogBuffer]:
     """A replica that has received the commands after an empty snapshot of Redis, and its own log."""
     aux = {b"redis-ver": version, b"used-mem": b"900000", b"repl-id": b"a" * 40, b"aof-base": b"0"}
     fields = [b"\xfa%c%b%c%b" % (len(name), name, len(value), value) for name, value in aux.items()]
@@ -80,7 +80,7 @@ STREAM = """JSON.SET a $ [20,5]; JSON.NUMINCRBY a $..[?(@>10)] 1; JSON.NUMINCRBY
 def test_a_replica_its_log_and_its_replicas_have_the_data_of_a_redis(
     tmp_path: Path, version: bytes, documents: list[bytes]
 ) -> None:
-    world = World()
+    world = ServerNetwork()
     replica, log = replica_of(world, version, [line.encode().split() for line in STREAM.replace("\n", ";").split(";")])
     (tmp_path / "appendonly.aof").write_bytes(log.take())
     for server in (replica, replayed(tmp_path)):

@@ -1,8 +1,8 @@
 import pytest
 
-from replication.fakes import CheckedWorld
+from replication.fakes import CheckedNetwork
 
 
 @pytest.fixture
-def world() -> CheckedWorld:
-    return CheckedWorld()
+def world() -> CheckedNetwork:
+    return CheckedNetwork()

@@ -9,7 +9,7 @@ from miniredis.replication.interfaces import ConnectionUser, OutgoingConnection
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.testing.memory import MemoryClient
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 from simulation.replication_invariants import Ages, mistakes_in
 
 OK = b"+OK\r\n"
@@ -37,7 +37,7 @@ def fake_replica(primary: Node, port: int = 7009) -> MemoryClient:
     return client
 
 
-class CheckedWorld(World):
+class CheckedNetwork(ServerNetwork):
     def __init__(self, seed: int = 0, slowest_s: float = 0.0) -> None:
         super().__init__(seed, slowest_s)
         self.fakes: dict[int, FakeServer] = {}
@@ -61,7 +61,7 @@ class CheckedWorld(World):
 class FakeServer:
     """The first pattern of `replies` that matches the beginning of a command gives its reply."""
 
-    def __init__(self, world: CheckedWorld, number: int) -> None:
+    def __init__(self, world: CheckedNetwork, number: int) -> None:
         self.world, self.number = world, number
         self.replies = {"PING": b"+PONG\r\n", "PSYNC|SYNC|REPLCONF ACK": b"", "": OK}
         self.links: list[FakeLink] = []

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from random import Random
 
 from miniredis.datatypes.lists.lists import ListValue
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 
 FAULT_EVERY_S = 1.5
 WRITE_EVERY_S = 0.05
@@ -31,7 +31,7 @@ class Outcome:
     steps: int
 
 
-class Simulation(World):
+class Simulation(ServerNetwork):
     """`count` servers whose faults are drawn from `seed`."""
 
     def __init__(self, seed: int, count: int) -> None:

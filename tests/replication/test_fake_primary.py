@@ -7,7 +7,7 @@ import pytest
 from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE
 from miniredis.replication.primary_link import COMMANDS_AT_ONCE
 from replication.fakes import OK, FakeServer, problems_of, stream_of
-from replication.world import World
+from replication.world import ServerNetwork
 
 ID, OTHER_ID, MARK = "a" * 40, "b" * 40, b"0123456789" * 4
 FULL = f"+FULLRESYNC {ID} 7\r\n".encode()
@@ -17,7 +17,7 @@ KEYS = 20
 
 @pytest.fixture(scope="module")
 def snapshot():
-    node = World().add(7001).start()
+    node = ServerNetwork().add(7001).start()
     node.call("MSET", *[word for number in range(KEYS) for word in (f"key:{number}", number)])
     return node.save()
 

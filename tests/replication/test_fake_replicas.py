@@ -6,7 +6,7 @@ import pytest
 
 from replication.fakes import NO_PINGS, OK, FakeServer, fake_replica, problems_of, stream_of
 from replication.test_waiting_and_failover import open_log
-from replication.world import World
+from replication.world import ServerNetwork
 
 GETACK = stream_of("REPLCONF GETACK *")
 #: The backlog may have so much more than its size.
@@ -64,7 +64,7 @@ def test_clients_that_ask_a_busy_primary_together_each_get_their_own_kind_of_syn
         head = SNAPSHOT.match(client.received())
         assert (bool(head["mark"]), bool(head["offset"])) == ("eof" in options and diskless == "yes", "?" in request)
         size = head["rest"].index(head["mark"]) if head["mark"] else int(head["size"])
-        (copy := World().add(7002).start()).load(head["rest"][:size])
+        (copy := ServerNetwork().add(7002).start()).load(head["rest"][:size])
         stream = head["rest"][size + len(head["mark"] or b"") :]
         assert bool(stream) == (not head["mark"] and "rdb-only" not in options)
         if "functions" in options:

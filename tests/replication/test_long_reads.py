@@ -3,13 +3,13 @@
 import pytest
 
 from miniredis.resp.encoder import encode_command
-from replication.world import World
+from replication.world import ServerNetwork
 from stepping import replies, send
 
 
 @pytest.mark.parametrize("is_primary_lost", [False, True])
 def test_a_write_that_waits_for_a_query_is_applied(is_primary_lost):
-    world = World()
+    world = ServerNetwork()
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)

@@ -8,7 +8,7 @@ from replication.synchronous.electors import ClusterNodes, Sentinels
 from replication.synchronous.machines import Client, Restart, formed, is_settled, restart
 from replication.synchronous.simulation import Simulation
 from replication.test_promotion import HALF, pair, receive
-from replication.world import World
+from replication.world import ServerNetwork
 
 
 def kinds(server):
@@ -53,7 +53,7 @@ def refuse_files(primary, replica):
     ],
 )
 def test_link_that_keeps_failing_is_listed_until_it_works(mishap, kind, words):
-    world = World()
+    world = ServerNetwork()
     primary, replica = world.add(7001).start(), world.add(7002).start()
     mend = mishap(primary, replica)
     replica.follow(primary)
@@ -86,7 +86,7 @@ def test_silent_primary_is_listed_before_the_timeout():
 
 
 def test_replica_lists_why_it_cannot_take_over():
-    world = World()
+    world = ServerNetwork()
     primary, gone, last = formed(world, 3)
     primary.crash()
     gone.crash()
@@ -120,7 +120,7 @@ def test_failed_command_is_listed_until_a_full_sync(ignores, expected):
 
 
 def test_primary_lists_a_snapshot_that_it_cannot_make():
-    world = World()
+    world = ServerNetwork()
     primary, replica = world.add(7001).start(), world.add(7002).start()
     primary.source.fails = "at once"
     replica.follow(primary)
@@ -146,7 +146,7 @@ def test_primary_lists_why_it_refuses_or_pauses_writes():
 
 
 def test_group_lists_its_missing_members():
-    world = World()
+    world = ServerNetwork()
     primary, second, third = formed(world, 3)
     third.is_paused = True
     world.run(35)
@@ -163,7 +163,7 @@ def test_group_lists_its_missing_members():
 
 
 def test_state_that_cannot_be_saved_fails_the_order_and_is_saved_later():
-    world = World()
+    world = ServerNetwork()
     primary, _, gone = formed(world, 3)
     gone.crash()
     world.run(0.2)

@@ -3,7 +3,7 @@
 import pytest
 
 from miniredis.resp.encoder import encode_command
-from replication.world import World
+from replication.world import ServerNetwork
 from stepping import replies, send
 
 OK = b"+OK\r\n"
@@ -12,7 +12,7 @@ HALF = ["MULTI", "DECRBY ann 30", "XADD log 1-1 from ann", "SET bob 130 NEWOPTIO
 
 
 def pair(**options):
-    world = World()
+    world = ServerNetwork()
     primary, replica = world.add(7001).start(), world.add(7002, **options).start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)

@@ -11,18 +11,18 @@ from miniredis.keyspace.snapshot import LOADED, SnapshotLoader
 from miniredis.keyspace.snapshot_forms import RdbForm
 from miniredis.resp.errors import ReplyError
 from miniredis.testing.memory import MemoryClient, MemoryServer
-from replication.world import World
+from replication.world import ServerNetwork
 
 
 @pytest.fixture
-def world() -> World:
-    return World()
+def world() -> ServerNetwork:
+    return ServerNetwork()
 
 
 # -- SYNC and snapshots without a stream
 
 
-def received(world: World, client: MemoryClient, seconds: float = 0.5) -> bytes:
+def received(world: ServerNetwork, client: MemoryClient, seconds: float = 0.5) -> bytes:
     data = client.received()
     for _ in range(round(seconds / 0.01)):
         world.run(0.01)
@@ -30,7 +30,7 @@ def received(world: World, client: MemoryClient, seconds: float = 0.5) -> bytes:
     return data
 
 
-def test_sync_sends_a_snapshot_and_then_the_stream(world: World):
+def test_sync_sends_a_snapshot_and_then_the_stream(world):
     primary = world.add(7001).start()
     primary.call("SET", "k", "v")
     client = primary.connect()
@@ -43,7 +43,7 @@ def test_sync_sends_a_snapshot_and_then_the_stream(world: World):
     assert b"$1\r\nw\r\n" in received(world, client, 0.1)
 
 
-def test_a_replica_falls_back_to_sync_when_psync_is_unknown(world: World):
+def test_a_replica_falls_back_to_sync_when_psync_is_unknown(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     primary.call("SET", "k", "v")
     assert primary.engine.commands.rename(b"psync", b"")
@@ -57,7 +57,7 @@ def test_a_replica_falls_back_to_sync_when_psync_is_unknown(world: World):
 
 
 @pytest.mark.parametrize("capability", ["eof", "none"])
-def test_rdb_only_sends_a_snapshot_without_the_stream(world: World, capability: str):
+def test_rdb_only_sends_a_snapshot_without_the_stream(world, capability: str):
     primary = world.add(7001).start()
     primary.call("SET", "k", "v")
     client = primary.connect()
@@ -68,7 +68,7 @@ def test_rdb_only_sends_a_snapshot_without_the_stream(world: World, capability: 
     assert received(world, client, 0.1) == b""
 
 
-def test_a_tool_can_download_fields_with_an_expiry_twice(world: World):
+def test_a_tool_can_download_fields_with_an_expiry_twice(world):
     primary = world.add(7001).start()
     primary.call("HSETEX", "h", "EX", 9000, "FIELDS", 1, "f", "v")
     for _ in range(2):
@@ -80,7 +80,7 @@ def test_a_tool_can_download_fields_with_an_expiry_twice(world: World):
 
 
 @pytest.mark.parametrize(("wanted", "libraries"), [(b"functions", [b"library"]), (b"", [])])
-def test_rdb_filter_only_sends_functions_or_nothing(world: World, wanted: bytes, libraries: list[bytes]):
+def test_rdb_filter_only_sends_functions_or_nothing(world, wanted: bytes, libraries: list[bytes]):
     primary = world.add(7001).start()
     primary.source.functions = [b"library"]
     primary.call("SET", "k", "v")
@@ -95,7 +95,7 @@ def test_rdb_filter_only_sends_functions_or_nothing(world: World, wanted: bytes,
     assert (loader.keys, loader.functions) == (0, libraries)
 
 
-def test_commands_received_together_with_the_snapshot_are_applied(world: World):
+def test_commands_received_together_with_the_snapshot_are_applied(world):
     primary, replica = world.add(7001, repl_diskless_sync="no").start(), world.add(7002).start()
     primary.source.takes = 20
     replica.follow(primary)
@@ -110,7 +110,7 @@ def test_commands_received_together_with_the_snapshot_are_applied(world: World):
 # -- fields that expire
 
 
-def test_a_replica_that_cannot_load_field_expiries_is_refused_for_a_while(world: World):
+def test_a_replica_that_cannot_load_field_expiries_is_refused_for_a_while(world):
     primary = world.add(7001).start()
     primary.call("HSET", "h", "f", "v")
     primary.call("HPEXPIRE", "h", 10_000_000, "FIELDS", 1, "f")
@@ -128,7 +128,7 @@ def test_a_replica_that_cannot_load_field_expiries_is_refused_for_a_while(world:
     assert b"REDIS0012" in ask(primary.connect())
 
 
-def test_a_new_replica_may_repeat_a_broken_sync_at_once(world: World):
+def test_a_new_replica_may_repeat_a_broken_sync_at_once(world):
     primary = world.add(7001).start()
     primary.call("SADDEX", "s", "EX", 10_000, "MEMBERS", 1, "a")
     for _ in range(2):
@@ -138,7 +138,7 @@ def test_a_new_replica_may_repeat_a_broken_sync_at_once(world: World):
         replica.disconnect()
 
 
-def test_valkey_9_replicas_receive_the_valkey_format(world: World):
+def test_valkey_9_replicas_receive_the_valkey_format(world):
     primary = world.add(7001).start()
     primary.call("HSET", "h", "f", "v")
     primary.call("HPEXPIRE", "h", 10_000_000, "FIELDS", 1, "f")
@@ -169,7 +169,7 @@ class Libraries(FunctionLibraries):
         self.loaded.clear()
 
 
-def test_function_libraries_are_replicated(world: World):
+def test_function_libraries_are_replicated(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     libraries = Libraries()
     replica.engine.scripting.functions = libraries
@@ -182,7 +182,7 @@ def test_function_libraries_are_replicated(world: World):
     assert replaced == [[b"one", b"two"]]
 
 
-def test_an_invalid_function_library_leaves_the_old_data(world: World):
+def test_an_invalid_function_library_leaves_the_old_data(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     libraries = Libraries()
     libraries.loaded = [b"own"]
@@ -198,7 +198,7 @@ def test_an_invalid_function_library_leaves_the_old_data(world: World):
     assert libraries.loaded == [b"one"]
 
 
-def test_a_replica_without_functions_logs_the_libraries_it_drops(world: World):
+def test_a_replica_without_functions_logs_the_libraries_it_drops(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.engine.scripting.functions = None
     primary.source.functions = [b"one"]
@@ -212,7 +212,7 @@ def test_a_replica_without_functions_logs_the_libraries_it_drops(world: World):
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("mode", ["disabled", "flush-before-load"])
-def test_loading_and_applying_run_in_time_slices(world: World, mode: str):
+def test_loading_and_applying_run_in_time_slices(world, mode: str):
     primary, replica = world.add(7001).start(), world.add(7002, repl_diskless_load=mode).start()
     replica.engine.scheduler.urgent_budget_ns = -1
     for number in range(3000):
@@ -226,7 +226,7 @@ def test_loading_and_applying_run_in_time_slices(world: World, mode: str):
     assert replica.digest() == primary.digest()
 
 
-def test_key_load_delay_slows_loading(world: World):
+def test_key_load_delay_slows_loading(world):
     primary, replica = world.add(7001).start(), world.add(7002, key_load_delay="1000000").start()
     for number in range(10):
         primary.call("SET", f"key{number}", "x")
@@ -239,7 +239,7 @@ def test_key_load_delay_slows_loading(world: World):
 
 
 @pytest.mark.medium
-def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world: World):
+def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)
@@ -253,7 +253,7 @@ def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world: World):
     assert not primary_link._is_paused
 
 
-def test_the_stream_waits_while_a_snapshot_of_the_replica_keeps_too_much(world: World):
+def test_the_stream_waits_while_a_snapshot_of_the_replica_keeps_too_much(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)
@@ -272,7 +272,7 @@ def test_the_stream_waits_while_a_snapshot_of_the_replica_keeps_too_much(world: 
 
 
 @pytest.mark.interpreted
-def test_an_exception_while_loading_is_logged_and_the_sync_repeated(world: World):
+def test_an_exception_while_loading_is_logged_and_the_sync_repeated(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     fails = [True]
 
@@ -288,7 +288,7 @@ def test_an_exception_while_loading_is_logged_and_the_sync_repeated(world: World
 
 
 @pytest.mark.interpreted
-def test_an_exception_while_sending_to_replicas_is_logged_and_sending_goes_on(world: World):
+def test_an_exception_while_sending_to_replicas_is_logged_and_sending_goes_on(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     primary.call("SET", "k", "v")
     before = primary.replication.primary.pump
@@ -306,7 +306,7 @@ def test_an_exception_while_sending_to_replicas_is_logged_and_sending_goes_on(wo
     assert primary.said("a defect")
 
 
-def test_a_replica_promoted_during_a_sync_is_empty_and_has_a_new_history(world: World):
+def test_a_replica_promoted_during_a_sync_is_empty_and_has_a_new_history(world):
     primary = world.add(7001).start()
     replica = world.add(7002, repl_diskless_load="flush-before-load").start()
     for number in range(3000):
@@ -324,7 +324,7 @@ def test_a_replica_promoted_during_a_sync_is_empty_and_has_a_new_history(world: 
 
 
 @pytest.mark.medium
-def test_a_lost_link_discards_data_loaded_beside_the_old(world: World):
+def test_a_lost_link_discards_data_loaded_beside_the_old(world):
     primary = world.add(7001).start()
     replica = world.add(7002, repl_diskless_load="swapdb").start()
     replica.call("SET", "old", "1")
@@ -343,7 +343,7 @@ def test_a_lost_link_discards_data_loaded_beside_the_old(world: World):
     assert replica.digest() == primary.digest()
 
 
-def test_stopping_the_server_closes_a_snapshot_in_progress(world: World):
+def test_stopping_the_server_closes_a_snapshot_in_progress(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     primary.source.takes = 1000
     replica.follow(primary)
@@ -352,7 +352,7 @@ def test_stopping_the_server_closes_a_snapshot_in_progress(world: World):
     assert primary.source.begun[0].is_closed
 
 
-def test_a_snapshot_is_closed_when_no_replica_waits_for_it(world: World):
+def test_a_snapshot_is_closed_when_no_replica_waits_for_it(world):
     primary, replica = world.add(7001, repl_diskless_sync="no").start(), world.add(7002).start()
     primary.source.takes = 1000
     replica.follow(primary)
@@ -367,14 +367,14 @@ def test_role_is_an_error_without_replication():
     assert client.call(b"ROLE") == b"-ERR this server does not replicate\r\n"
 
 
-def test_replicaof_and_failover_are_refused_in_cluster_mode(world: World):
+def test_replicaof_and_failover_are_refused_in_cluster_mode(world):
     node = world.add(7001, cluster_enabled="yes")
     assert node.call("REPLICAOF", "h", 1) == b"-ERR REPLICAOF not allowed in cluster mode.\r\n"
     assert node.call("SLAVEOF", "NO", "ONE") == b"-ERR REPLICAOF not allowed in cluster mode.\r\n"
     assert node.call("FAILOVER") == b"-ERR FAILOVER not allowed in cluster mode.\r\n"
 
 
-def test_replconf_refuses_a_long_ip_address(world: World):
+def test_replconf_refuses_a_long_ip_address(world):
     node = world.add(7001)
     reply = node.call("REPLCONF", "ip-address", "x" * 300)
     assert reply == b"-ERR REPLCONF ip-address provided by replica instance is too long: 300 bytes\r\n"

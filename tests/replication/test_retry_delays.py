@@ -9,12 +9,12 @@ from miniredis.formats import rdb_file
 from miniredis.replication.incoming import Incoming, Payload
 from miniredis.replication.service import FileStorage
 from miniredis.testing.memory import MemoryServer
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 
 
 @pytest.fixture
-def world() -> World:
-    return World()
+def world() -> ServerNetwork:
+    return ServerNetwork()
 
 
 def unreadable(primary: Node) -> None:
@@ -31,7 +31,7 @@ def unreadable(primary: Node) -> None:
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("mode", ["disabled", "on-empty-db", "swapdb", "flush-before-load"])
-def test_an_unreadable_snapshot_keeps_the_old_data_and_delays_the_next_sync(world: World, mode: str):
+def test_an_unreadable_snapshot_keeps_the_old_data_and_delays_the_next_sync(world, mode: str):
     primary, replica = world.add(7001).start(), world.add(7002, repl_diskless_load=mode).start()
     replica.call("SET", "own", "1")
     unreadable(primary)
@@ -54,7 +54,7 @@ def test_an_unreadable_snapshot_keeps_the_old_data_and_delays_the_next_sync(worl
     assert replica.info("slave_priority") == "100"
 
 
-def test_the_old_data_is_served_while_new_data_loads(world: World):
+def test_the_old_data_is_served_while_new_data_loads(world):
     primary, replica = world.add(7001).start(), world.add(7002, key_load_delay="100000").start()
     for number in range(50):
         primary.call("SET", f"key{number}", "new")
@@ -70,7 +70,7 @@ def test_the_old_data_is_served_while_new_data_loads(world: World):
 
 
 def test_loading_waits_for_more_bytes_of_a_snapshot():
-    node = World().add(7001, repl_diskless_load="flush-before-load").start()
+    node = ServerNetwork().add(7001, repl_diskless_load="flush-before-load").start()
     data = node.save()
     incoming = Incoming(node.engine, Payload(len(data), b""), node.storage)
     incoming.feed(data[:5])
@@ -90,7 +90,7 @@ def fill(node: Node, keys: int) -> None:
 
 @pytest.mark.medium
 @pytest.mark.interpreted
-def test_new_data_is_checked_first_when_memory_cannot_hold_both(world: World, monkeypatch: pytest.MonkeyPatch):
+def test_new_data_is_checked_first_when_memory_cannot_hold_both(world, monkeypatch: pytest.MonkeyPatch):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     fill(primary, 20000)
     replica.call("SET", "own", "1")
@@ -109,7 +109,7 @@ def test_new_data_is_checked_first_when_memory_cannot_hold_both(world: World, mo
 
 
 @pytest.mark.medium
-def test_a_sync_without_memory_and_without_a_file_is_ended(world: World):
+def test_a_sync_without_memory_and_without_a_file_is_ended(world):
     primary, replica = world.add(7001).start(), world.add(7002, repl_diskless_load="swapdb").start()
     fill(primary, 20000)
     replica.call("SET", "own", "1")
@@ -119,7 +119,7 @@ def test_a_sync_without_memory_and_without_a_file_is_ended(world: World):
     assert replica.call("GET", "own") == b"$1\r\n1\r\n"
 
 
-def test_a_replica_stops_at_a_command_it_cannot_run_and_reports_it(world: World):
+def test_a_replica_stops_at_a_command_it_cannot_run_and_reports_it(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     below = world.add(7003).start()
     replica.follow(primary)
@@ -151,7 +151,7 @@ def test_a_replica_stops_at_a_command_it_cannot_run_and_reports_it(world: World)
     world.run_until(replica.is_in_step, 2)
 
 
-def test_a_replica_with_fewer_databases_stops_at_select(world: World):
+def test_a_replica_with_fewer_databases_stops_at_select(world):
     primary, replica = world.add(7001).start(), world.add(7002, databases="2").start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)
@@ -169,7 +169,7 @@ def test_file_storage_compares_free_memory_with_the_data():
     assert not FileStorage(engine).is_memory_short()
 
 
-def test_a_replica_that_could_not_read_its_disk_tries_again_soon(world: World):
+def test_a_replica_that_could_not_read_its_disk_tries_again_soon(world):
     def fail(ctx, argv):
         raise UnreadableValue(b"ERR not now")
 

@@ -8,15 +8,15 @@ import pytest
 
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 
 
 @pytest.fixture
-def world() -> World:
-    return World()
+def world() -> ServerNetwork:
+    return ServerNetwork()
 
 
-def pair(world: World, **options: str) -> tuple[Node, Node]:
+def pair(world: ServerNetwork, **options: str) -> tuple[Node, Node]:
     """A primary and its replica, in step."""
     primary, replica = world.add(7001, **options).start(), world.add(7002, **options).start()
     primary.call("SET", "before", "1")
@@ -32,7 +32,7 @@ def pair(world: World, **options: str) -> tuple[Node, Node]:
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("mode", ["disabled", "on-empty-db", "swapdb", "flush-before-load"])
 @pytest.mark.parametrize("diskless", ["yes", "no"])
-def test_a_full_sync_copies_all_data_in_every_mode(world: World, diskless: str, mode: str):
+def test_a_full_sync_copies_all_data_in_every_mode(world, diskless: str, mode: str):
     primary = world.add(7001, repl_diskless_sync=diskless).start()
     replica = world.add(7002, repl_diskless_load=mode).start()
     for number in range(2000):
@@ -53,7 +53,7 @@ def test_a_full_sync_copies_all_data_in_every_mode(world: World, diskless: str, 
     assert all(store.is_closed for store in replica.storage.stores)
 
 
-def test_repl_diskless_sync_delay_lets_replicas_share_a_snapshot(world: World):
+def test_repl_diskless_sync_delay_lets_replicas_share_a_snapshot(world):
     primary = world.add(7001, repl_diskless_sync_delay="3").start()
     replicas = [world.add(7002).start(), world.add(7003).start()]
     replicas[0].follow(primary)
@@ -65,7 +65,7 @@ def test_repl_diskless_sync_delay_lets_replicas_share_a_snapshot(world: World):
     assert len(primary.source.begun) == 1
 
 
-def test_repl_diskless_sync_max_replicas_ends_the_delay(world: World):
+def test_repl_diskless_sync_max_replicas_ends_the_delay(world):
     primary = world.add(7001, repl_diskless_sync_delay="1000", repl_diskless_sync_max_replicas="2").start()
     replicas = [world.add(7002).start(), world.add(7003).start()]
     for replica in replicas:
@@ -74,7 +74,7 @@ def test_repl_diskless_sync_max_replicas_ends_the_delay(world: World):
     assert all(replica.is_in_step() for replica in replicas)
 
 
-def test_a_replica_that_connects_while_a_file_is_written_receives_that_file(world: World):
+def test_a_replica_that_connects_while_a_file_is_written_receives_that_file(world):
     primary = world.add(7001, repl_diskless_sync="no").start()
     primary.source.takes = 100
     first, second = world.add(7002).start(), world.add(7003).start()
@@ -88,7 +88,7 @@ def test_a_replica_that_connects_while_a_file_is_written_receives_that_file(worl
     assert first.digest() == second.digest() == primary.digest()
 
 
-def test_the_next_diskless_sync_starts_when_the_last_one_is_sent(world: World):
+def test_the_next_diskless_sync_starts_when_the_last_one_is_sent(world):
     primary = world.add(7001).start()
     primary.call("SET", "large", "x" * 200_000)
     primary.source.takes = 200
@@ -106,7 +106,7 @@ def test_the_next_diskless_sync_starts_when_the_last_one_is_sent(world: World):
 
 @pytest.mark.parametrize("diskless", ["yes", "no"])
 @pytest.mark.parametrize("failure", ["at once", "child died", "unreadable"])
-def test_a_failed_snapshot_is_repeated(world: World, diskless: str, failure: str):
+def test_a_failed_snapshot_is_repeated(world, diskless: str, failure: str):
     primary, replica = world.add(7001, repl_diskless_sync=diskless).start(), world.add(7002).start()
     if failure == "unreadable" and diskless == "yes":
         failure = "child died"
@@ -119,7 +119,7 @@ def test_a_failed_snapshot_is_repeated(world: World, diskless: str, failure: str
     world.run_until(replica.is_in_step)
 
 
-def test_a_full_disk_on_the_replica_fails_the_sync_and_keeps_the_old_data(world: World):
+def test_a_full_disk_on_the_replica_fails_the_sync_and_keeps_the_old_data(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.call("SET", "old", "data")
     replica.storage.is_full = True
@@ -136,7 +136,7 @@ def test_a_full_disk_on_the_replica_fails_the_sync_and_keeps_the_old_data(world:
 
 
 @pytest.mark.medium
-def test_a_sync_interrupted_while_loading_leaves_no_partial_data(world: World):
+def test_a_sync_interrupted_while_loading_leaves_no_partial_data(world):
     primary = world.add(7001).start()
     replica = world.add(7002, repl_diskless_load="flush-before-load").start()
     for number in range(3000):
@@ -155,7 +155,7 @@ def test_a_sync_interrupted_while_loading_leaves_no_partial_data(world: World):
     assert replica.digest() == primary.digest()
 
 
-def test_a_corrupt_snapshot_is_refused_and_the_sync_repeated(world: World):
+def test_a_corrupt_snapshot_is_refused_and_the_sync_repeated(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     primary.call("SET", "key", "value")
     primary.source.takes = 10
@@ -168,7 +168,7 @@ def test_a_corrupt_snapshot_is_refused_and_the_sync_repeated(world: World):
     world.run_until(replica.is_in_step)
 
 
-def test_a_read_error_of_the_received_snapshot_is_logged(world: World):
+def test_a_read_error_of_the_received_snapshot_is_logged(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.storage.is_broken = True
     replica.follow(primary)
@@ -177,7 +177,7 @@ def test_a_read_error_of_the_received_snapshot_is_logged(world: World):
     world.run_until(replica.is_in_step)
 
 
-def test_a_full_sync_counts_as_a_change_of_watched_keys(world: World):
+def test_a_full_sync_counts_as_a_change_of_watched_keys(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     client = replica.connect()
     client.call(b"SET", b"key", b"v")
@@ -189,7 +189,7 @@ def test_a_full_sync_counts_as_a_change_of_watched_keys(world: World):
     assert client.call(b"EXEC") == b"*-1\r\n"
 
 
-def test_a_full_sync_that_brings_a_watched_key_counts_as_a_change(world: World):
+def test_a_full_sync_that_brings_a_watched_key_counts_as_a_change(world):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     primary.call("SET", "key", "v")
     client = replica.connect()
@@ -200,7 +200,7 @@ def test_a_full_sync_that_brings_a_watched_key_counts_as_a_change(world: World):
     assert client.call(b"EXEC") == b"*-1\r\n"
 
 
-def test_a_member_keeps_its_id_if_the_group_begins_within_its_handshake(world: World):
+def test_a_member_keeps_its_id_if_the_group_begins_within_its_handshake(world):
     primary = world.add(7001).start()
     client = primary.connect()
     client.call(b"REPLCONF", b"capa", b"sync:000000:0:new")
@@ -210,7 +210,7 @@ def test_a_member_keeps_its_id_if_the_group_begins_within_its_handshake(world: W
     assert [each.member_id for each in primary.replication.primary.replicas] == [b"2" * 16]
 
 
-def test_a_full_sync_keeps_access_frequencies(world: World):
+def test_a_full_sync_keeps_access_frequencies(world):
     options = {"maxmemory_policy": "allkeys-lfu", "repl_diskless_load": "swapdb", "maxmemory": "100mb"}
     primary, replica = pair(world, **options)
     assert replica.call("OBJECT", "FREQ", "before").startswith(b":")
@@ -220,7 +220,7 @@ def test_a_full_sync_keeps_access_frequencies(world: World):
 # -- partial syncs
 
 
-def test_a_partial_sync_follows_a_lost_connection(world: World):
+def test_a_partial_sync_follows_a_lost_connection(world):
     primary, replica = pair(world)
     for connection in list(world.connections):
         connection.break_now()
@@ -232,7 +232,7 @@ def test_a_partial_sync_follows_a_lost_connection(world: World):
     assert primary.info("sync_partial_ok", "stats") == "1"
 
 
-def test_a_backlog_that_is_too_short_leads_to_a_full_sync(world: World):
+def test_a_backlog_that_is_too_short_leads_to_a_full_sync(world):
     primary, replica = pair(world, repl_backlog_size="16kb")
     world.cut = {(7001, 7002)}
     for connection in list(world.connections):
@@ -249,7 +249,7 @@ def test_a_backlog_that_is_too_short_leads_to_a_full_sync(world: World):
     assert replica.digest() == primary.digest()
 
 
-def test_replicas_continue_with_a_promoted_replica_by_partial_sync(world: World):
+def test_replicas_continue_with_a_promoted_replica_by_partial_sync(world):
     primary, replica = pair(world)
     other = world.add(7003).start()
     other.follow(primary)
@@ -269,7 +269,7 @@ def test_replicas_continue_with_a_promoted_replica_by_partial_sync(world: World)
     assert replica.info("sync_full", "stats") == "0"
 
 
-def test_an_old_primary_with_writes_of_its_own_needs_a_full_sync(world: World):
+def test_an_old_primary_with_writes_of_its_own_needs_a_full_sync(world):
     primary, replica = pair(world)
     world.cut = {(7001, 7002)}
     primary.call("SET", "lost", "1")
@@ -283,7 +283,7 @@ def test_an_old_primary_with_writes_of_its_own_needs_a_full_sync(world: World):
     assert replica.info("sync_full", "stats") == "1"
 
 
-def test_a_chain_of_replicas_shares_one_history(world: World):
+def test_a_chain_of_replicas_shares_one_history(world):
     primary, middle = pair(world)
     last = world.add(7003).start()
     last.follow(middle)
@@ -301,7 +301,7 @@ def test_a_chain_of_replicas_shares_one_history(world: World):
     assert primary.info("sync_partial_ok", "stats") == "1"
 
 
-def test_a_replica_keeps_its_writes_below_a_sibling_that_lags(world: World):
+def test_a_replica_keeps_its_writes_below_a_sibling_that_lags(world):
     """It waits until the sibling has caught up; the writes that it has acknowledged stay."""
     primary, lagging = pair(world)
     ahead = world.add(7003).start()
@@ -323,7 +323,7 @@ def test_a_replica_keeps_its_writes_below_a_sibling_that_lags(world: World):
     assert ahead.digest() == primary.digest()
 
 
-def test_a_full_sync_of_a_replica_is_passed_on_to_its_replicas(world: World):
+def test_a_full_sync_of_a_replica_is_passed_on_to_its_replicas(world):
     primary, middle = pair(world)
     last = world.add(7003).start()
     last.follow(middle)
@@ -335,7 +335,7 @@ def test_a_full_sync_of_a_replica_is_passed_on_to_its_replicas(world: World):
     assert last.call("EXISTS", "before") == b":0\r\n"
 
 
-def test_a_replica_restarted_from_its_file_continues_by_partial_sync(world: World):
+def test_a_replica_restarted_from_its_file_continues_by_partial_sync(world):
     primary, replica = pair(world)
     primary.call("SELECT", 2)
     primary.call("SET", "k", "1")
@@ -354,7 +354,7 @@ def test_a_replica_restarted_from_its_file_continues_by_partial_sync(world: Worl
     assert primary.info("sync_full", "stats") == "1"
 
 
-def test_replicas_continue_by_partial_sync_after_their_primary_restarts_from_its_file(world: World):
+def test_replicas_continue_by_partial_sync_after_their_primary_restarts_from_its_file(world):
     primary, replica = pair(world)
     primary.call("SET", "volatile", "1", "PX", 500)
     world.run(0.1)
@@ -371,7 +371,7 @@ def test_replicas_continue_by_partial_sync_after_their_primary_restarts_from_its
 
 
 @pytest.mark.parametrize("aux", [{}, {b"repl-id": b"short", b"repl-offset": b"1"}, {b"repl-id": b"a" * 40}])
-def test_an_incomplete_origin_in_a_file_is_ignored(world: World, aux: dict[bytes, bytes]):
+def test_an_incomplete_origin_in_a_file_is_ignored(world, aux: dict[bytes, bytes]):
     node = world.add(7001).start()
     before = node.replication.history.id
     node.replication.take_origin(aux)
@@ -379,7 +379,7 @@ def test_an_incomplete_origin_in_a_file_is_ignored(world: World, aux: dict[bytes
     assert node.replication.snapshot_origin() == []
 
 
-def test_repl_backlog_ttl_drops_the_backlog_of_a_primary_without_replicas(world: World):
+def test_repl_backlog_ttl_drops_the_backlog_of_a_primary_without_replicas(world):
     primary, replica = pair(world, repl_backlog_ttl="5")
     before = primary.info("master_replid")
     replica.crash()
@@ -390,7 +390,7 @@ def test_repl_backlog_ttl_drops_the_backlog_of_a_primary_without_replicas(world:
     assert primary.info("master_replid") != before
 
 
-def test_repl_backlog_size_can_be_changed(world: World):
+def test_repl_backlog_size_can_be_changed(world):
     primary, _ = pair(world)
     primary.call("CONFIG", "SET", "repl-backlog-size", "20kb")
     assert primary.info("repl_backlog_size") == "20480"
@@ -400,7 +400,7 @@ def test_repl_backlog_size_can_be_changed(world: World):
 # -- timeouts
 
 
-def test_repl_timeout_disconnects_from_a_silent_primary(world: World):
+def test_repl_timeout_disconnects_from_a_silent_primary(world):
     primary, replica = pair(world, repl_timeout="5")
     primary.is_paused = True
     world.run(6.5)
@@ -413,7 +413,7 @@ def test_repl_timeout_disconnects_from_a_silent_primary(world: World):
     assert primary.info("sync_full", "stats") == "1"
 
 
-def test_repl_timeout_disconnects_a_silent_replica(world: World):
+def test_repl_timeout_disconnects_a_silent_replica(world):
     primary, replica = pair(world, repl_timeout="5")
     replica.is_paused = True
     world.run(7)
@@ -422,7 +422,7 @@ def test_repl_timeout_disconnects_a_silent_replica(world: World):
 
 
 @pytest.mark.medium
-def test_both_sides_end_a_sync_without_progress(world: World):
+def test_both_sides_end_a_sync_without_progress(world):
     world.slowest_s = 0.1
     primary, replica = world.add(7001, repl_timeout="5").start(), world.add(7002, repl_timeout="5").start()
     for number in range(3000):
@@ -437,7 +437,7 @@ def test_both_sides_end_a_sync_without_progress(world: World):
     world.run_until(replica.is_in_step)
 
 
-def test_a_replica_tries_to_reach_its_primary_every_second(world: World):
+def test_a_replica_tries_to_reach_its_primary_every_second(world):
     replica = world.add(7002, repl_timeout="5").start()
     assert replica.call("REPLICAOF", "10.0.0.1", 7001) == b"+OK\r\n"
     world.run(2.5)
@@ -446,7 +446,7 @@ def test_a_replica_tries_to_reach_its_primary_every_second(world: World):
     assert replica.call("ROLE").startswith(b"*5\r\n$5\r\nslave\r\n")
 
 
-def test_pings_keep_idle_links_open(world: World):
+def test_pings_keep_idle_links_open(world):
     primary, replica = pair(world, repl_timeout="5", repl_ping_replica_period="1")
     world.run(20)
     assert replica.is_in_step()
@@ -454,7 +454,7 @@ def test_pings_keep_idle_links_open(world: World):
     assert primary.info("sync_partial_ok", "stats") == "0"
 
 
-def test_a_replica_that_does_not_read_is_disconnected_at_its_output_limit(world: World):
+def test_a_replica_that_does_not_read_is_disconnected_at_its_output_limit(world):
     primary, replica = pair(world, repl_backlog_size="16kb", client_output_buffer_limit="replica 200kb 0 0")
     replica.is_paused = True
     for _ in range(150):
@@ -476,7 +476,7 @@ def test_a_replica_that_does_not_read_is_disconnected_at_its_output_limit(world:
 
 @pytest.mark.parametrize("diskless", ["yes", "no"])
 @pytest.mark.parametrize("limit", ["replica 20kb 0 0", "replica 0 20kb 0"])
-def test_a_snapshot_does_not_pass_the_output_limit(world: World, monkeypatch, diskless: str, limit: str):
+def test_a_snapshot_does_not_pass_the_output_limit(world, monkeypatch, diskless: str, limit: str):
     monkeypatch.setattr("replication.world.MemorySnapshot.piece_bytes", 1 << 20)
     options = {"repl_diskless_sync": diskless, "repl_diskless_sync_delay": "0"}
     primary = world.add(7001, repl_backlog_size="16kb", client_output_buffer_limit=limit, **options).start()
@@ -492,7 +492,7 @@ def test_a_snapshot_does_not_pass_the_output_limit(world: World, monkeypatch, di
     assert primary.info("sync_full", "stats") == "1"
 
 
-def test_an_output_limit_below_the_backlog_size_is_raised_to_it(world: World):
+def test_an_output_limit_below_the_backlog_size_is_raised_to_it(world):
     primary, replica = pair(world, repl_backlog_size="1mb", client_output_buffer_limit="replica 1kb 0 0")
     replica.is_paused = True
     for _ in range(100):
@@ -504,7 +504,7 @@ def test_an_output_limit_below_the_backlog_size_is_raised_to_it(world: World):
 # -- keys that expire
 
 
-def test_a_replica_hides_expired_keys_until_its_primary_deletes_them(world: World):
+def test_a_replica_hides_expired_keys_until_its_primary_deletes_them(world):
     primary, replica = pair(world)
     primary.call("SET", "k", "v", "PX", 1000)
     world.run(0.1)
@@ -520,7 +520,7 @@ def test_a_replica_hides_expired_keys_until_its_primary_deletes_them(world: Worl
     assert replica.engine.keyspace.databases[0].expire_policy == EXPIRE_DELETE
 
 
-def test_a_replica_hides_expired_keys_again_after_applying_the_stream(world: World):
+def test_a_replica_hides_expired_keys_again_after_applying_the_stream(world):
     primary, replica = pair(world)
     primary.call("SET", "k", "v")
     world.run(0.1)
@@ -530,7 +530,7 @@ def test_a_replica_hides_expired_keys_again_after_applying_the_stream(world: Wor
 # -- counters
 
 
-def test_replication_traffic_is_counted_on_both_sides(world: World):
+def test_replication_traffic_is_counted_on_both_sides(world):
     primary, replica = pair(world)
     sent = int(primary.info("total_net_repl_output_bytes", "stats"))
     came = int(replica.info("total_net_repl_input_bytes", "stats"))

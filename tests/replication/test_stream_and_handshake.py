@@ -14,7 +14,7 @@ from miniredis.replication.incoming import Payload
 from miniredis.replication.stream import FAILURES_LOGGED, PrimaryStream
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryServer
-from replication.world import World
+from replication.world import ServerNetwork
 
 ID = b"a" * 40
 
@@ -241,7 +241,7 @@ def test_a_stream_whose_session_was_closed_applies_nothing():
     ],
 )
 def test_an_invalid_reply_in_the_handshake_ends_the_link(sent: bytes, reported: str):
-    world = World()
+    world = ServerNetwork()
     world.add(7001).start()
     replica = world.add(7002).start()
     primary_link = replica.replication.primary_link
@@ -260,7 +260,7 @@ def test_an_invalid_reply_in_the_handshake_ends_the_link(sent: bytes, reported: 
     ],
 )
 def test_an_invalid_snapshot_header_ends_the_link(header: bytes, reported: str):
-    world = World()
+    world = ServerNetwork()
     primary, replica = world.add(7001).start(), world.add(7002).start()
     primary.source.takes = 1000
     replica.follow(primary)
@@ -274,7 +274,7 @@ def test_an_invalid_snapshot_header_ends_the_link(header: bytes, reported: str):
 
 
 def test_a_protocol_error_in_the_stream_ends_the_link_and_the_replica_syncs_again():
-    world = World()
+    world = ServerNetwork()
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)

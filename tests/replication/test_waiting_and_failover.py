@@ -11,16 +11,16 @@ from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.roles import FailoverState, ReplicaState
 from miniredis.resp.errors import ReplyError
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 
 
 @pytest.fixture
-def world() -> World:
-    return World()
+def world() -> ServerNetwork:
+    return ServerNetwork()
 
 
 @pytest.fixture
-def pair(world: World) -> tuple[Node, Node]:
+def pair(world: ServerNetwork) -> tuple[Node, Node]:
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)
@@ -58,7 +58,7 @@ def test_a_timeout_that_overflows_the_clock_is_refused(pair: tuple[Node, Node], 
     assert pair[0].connect().call(*words, b"9223372036854775800") == b"-ERR timeout is out of range\r\n"
 
 
-def test_wait_ends_when_enough_replicas_have_acknowledged(world: World, pair: tuple[Node, Node]):
+def test_wait_ends_when_enough_replicas_have_acknowledged(world, pair: tuple[Node, Node]):
     primary, _ = pair
     client = primary.connect()
     client.call(b"SET", b"k", b"v")
@@ -68,7 +68,7 @@ def test_wait_ends_when_enough_replicas_have_acknowledged(world: World, pair: tu
     assert client.call(b"WAIT", b"1", b"0") in (b":1\r\n", b"")
 
 
-def test_wait_ends_at_its_timeout(world: World, pair: tuple[Node, Node]):
+def test_wait_ends_at_its_timeout(world, pair: tuple[Node, Node]):
     primary, replica = pair
     replica.is_paused = True
     client = primary.connect()
@@ -81,7 +81,7 @@ def test_wait_ends_at_its_timeout(world: World, pair: tuple[Node, Node]):
 
 
 @pytest.mark.interpreted
-def test_a_wait_that_timed_out_is_freed_without_the_garbage_collector(world: World, pair: tuple[Node, Node]):
+def test_a_wait_that_timed_out_is_freed_without_the_garbage_collector(world, pair: tuple[Node, Node]):
     primary, _ = pair
     assert primary.connect().call(b"WAIT", b"2", b"500") == b""
     [reference] = map(weakref.ref, primary.engine.clients.waiting.waiters.values())
@@ -90,7 +90,7 @@ def test_a_wait_that_timed_out_is_freed_without_the_garbage_collector(world: Wor
     assert reference() is None
 
 
-def test_wait_ends_by_client_unblock_and_by_disconnection(world: World, pair: tuple[Node, Node]):
+def test_wait_ends_by_client_unblock_and_by_disconnection(world, pair: tuple[Node, Node]):
     primary, replica = pair
     replica.is_paused = True
     client, gone = primary.connect(), primary.connect()
@@ -114,7 +114,7 @@ def test_wait_within_a_transaction_replies_at_once(pair: tuple[Node, Node]):
     assert primary.call("EXEC") == b"*1\r\n:0\r\n"
 
 
-def test_replicaof_unblocks_all_waiting_clients(world: World, pair: tuple[Node, Node]):
+def test_replicaof_unblocks_all_waiting_clients(world, pair: tuple[Node, Node]):
     primary, replica = pair
     blocked, waiting = primary.connect(), primary.connect()
     blocked.call(b"BLPOP", b"list", b"0")
@@ -126,7 +126,7 @@ def test_replicaof_unblocks_all_waiting_clients(world: World, pair: tuple[Node, 
         assert client.received().startswith(b"-UNBLOCKED force unblock from blocking operation")
 
 
-def test_waitaof_waits_for_the_logs_of_the_primary_and_of_replicas(world: World, pair: tuple[Node, Node]):
+def test_waitaof_waits_for_the_logs_of_the_primary_and_of_replicas(world, pair: tuple[Node, Node]):
     primary, replica = pair
     ours, theirs = open_log(primary), open_log(replica)
     client = primary.connect()
@@ -164,7 +164,7 @@ def test_waitaof_is_refused_on_a_replica(pair: tuple[Node, Node]):
 # -- FAILOVER
 
 
-def test_failover_holds_writes_and_refuses_them_after_the_change_of_roles(world: World, pair: tuple[Node, Node]):
+def test_failover_holds_writes_and_refuses_them_after_the_change_of_roles(world, pair: tuple[Node, Node]):
     primary, replica = pair
     primary.call("SET", "k", "v", "PX", 50)
     assert primary.call("FAILOVER") == b"+OK\r\n"
@@ -182,7 +182,7 @@ def test_failover_holds_writes_and_refuses_them_after_the_change_of_roles(world:
     assert replica.info("sync_full", "stats") == "0"
 
 
-def test_failover_reaches_a_replica_that_serves_no_stale_data(world: World, pair: tuple[Node, Node]):
+def test_failover_reaches_a_replica_that_serves_no_stale_data(world, pair: tuple[Node, Node]):
     primary, replica = pair
     other = world.add(7003).start()
     other.follow(primary)
@@ -196,7 +196,7 @@ def test_failover_reaches_a_replica_that_serves_no_stale_data(world: World, pair
     assert other.replication.replication_id() == replica.replication.replication_id()
 
 
-def test_failover_to_promotes_the_named_replica(world: World, pair: tuple[Node, Node]):
+def test_failover_to_promotes_the_named_replica(world, pair: tuple[Node, Node]):
     primary, _ = pair
     other = world.add(7003).start()
     other.follow(primary)
@@ -207,7 +207,7 @@ def test_failover_to_promotes_the_named_replica(world: World, pair: tuple[Node, 
     assert primary.replication.primary_address() == ("10.0.0.1", 7003)
 
 
-def test_failover_ends_at_its_timeout_when_no_replica_catches_up(world: World, pair: tuple[Node, Node]):
+def test_failover_ends_at_its_timeout_when_no_replica_catches_up(world, pair: tuple[Node, Node]):
     primary, replica = pair
     replica.is_paused = True
     writer = primary.connect()
@@ -219,7 +219,7 @@ def test_failover_ends_at_its_timeout_when_no_replica_catches_up(world: World, p
     assert primary.info("role") == "master"
 
 
-def test_failover_force_goes_on_after_the_timeout(world: World, pair: tuple[Node, Node]):
+def test_failover_force_goes_on_after_the_timeout(world, pair: tuple[Node, Node]):
     primary, replica = pair
     replica.is_paused = True
     primary.call("SET", "k", "v")
@@ -231,7 +231,7 @@ def test_failover_force_goes_on_after_the_timeout(world: World, pair: tuple[Node
     assert primary.replication.failover_state() == FailoverState.NONE
 
 
-def test_failover_abort_ends_a_failover_in_both_states(world: World, pair: tuple[Node, Node]):
+def test_failover_abort_ends_a_failover_in_both_states(world, pair: tuple[Node, Node]):
     primary, replica = pair
     assert primary.call("FAILOVER", "ABORT") == b"-ERR No failover in progress.\r\n"
     replica.is_paused = True
@@ -247,7 +247,7 @@ def test_failover_abort_ends_a_failover_in_both_states(world: World, pair: tuple
     assert primary.call("SET", "k", "v") == b"+OK\r\n"
 
 
-def test_failover_ends_when_the_target_refuses(world: World, pair: tuple[Node, Node]):
+def test_failover_ends_when_the_target_refuses(world, pair: tuple[Node, Node]):
     primary, replica = pair
     replica.replication.history.id = b"f" * 40
     assert primary.call("FAILOVER") == b"+OK\r\n"
@@ -256,7 +256,7 @@ def test_failover_ends_when_the_target_refuses(world: World, pair: tuple[Node, N
     assert primary.call("SET", "k", "v") == b"+OK\r\n"
 
 
-def test_failover_refuses_a_target_that_is_not_online(world: World, pair: tuple[Node, Node]):
+def test_failover_refuses_a_target_that_is_not_online(world, pair: tuple[Node, Node]):
     primary, _ = pair
     late = world.add(7003).start()
     primary.source.takes = 1000
@@ -266,7 +266,7 @@ def test_failover_refuses_a_target_that_is_not_online(world: World, pair: tuple[
     assert primary.call("FAILOVER", "TO", "10.0.0.1", 7009).startswith(b"-ERR FAILOVER target HOST and PORT is not")
 
 
-def test_psync_is_refused_during_a_failover(world: World, pair: tuple[Node, Node]):
+def test_psync_is_refused_during_a_failover(world, pair: tuple[Node, Node]):
     primary, replica = pair
     replica.is_paused = True
     primary.call("SET", "k", "v")
@@ -278,7 +278,7 @@ def test_psync_is_refused_during_a_failover(world: World, pair: tuple[Node, Node
 # -- stopping
 
 
-def test_a_stopping_primary_waits_for_its_replicas(world: World, pair: tuple[Node, Node]):
+def test_a_stopping_primary_waits_for_its_replicas(world, pair: tuple[Node, Node]):
     primary, replica = pair
     reported: list[str] = []
     wait_for_replicas = primary.replication.wait_for_replicas
@@ -301,7 +301,7 @@ def test_a_stopping_primary_waits_for_its_replicas(world: World, pair: tuple[Nod
     assert writer.received() == b"+OK\r\n"
 
 
-def test_the_wait_of_a_stopping_primary_has_a_timeout_and_can_be_cancelled(world: World, pair: tuple[Node, Node]):
+def test_the_wait_of_a_stopping_primary_has_a_timeout_and_can_be_cancelled(world, pair: tuple[Node, Node]):
     primary, replica = pair
     reported: list[str] = []
     replica.is_paused = True
@@ -318,7 +318,7 @@ def test_the_wait_of_a_stopping_primary_has_a_timeout_and_can_be_cancelled(world
     assert primary.call("SET", "k", "v") == b"+OK\r\n"
 
 
-def test_the_wait_of_a_stopping_primary_shows_its_time_and_who_lags(world: World, pair: tuple[Node, Node]):
+def test_the_wait_of_a_stopping_primary_shows_its_time_and_who_lags(world, pair: tuple[Node, Node]):
     primary, replica = pair
     replica.is_paused = True
     primary.call("SET", "k", "v")
@@ -331,7 +331,7 @@ def test_the_wait_of_a_stopping_primary_shows_its_time_and_who_lags(world: World
     assert b"shutdown_in_milliseconds" not in primary.call("INFO", "server")
 
 
-def test_a_waiting_waitaof_fails_when_the_log_is_turned_off(world: World, pair: tuple[Node, Node]):
+def test_a_waiting_waitaof_fails_when_the_log_is_turned_off(world, pair: tuple[Node, Node]):
     primary, _ = pair
     open_log(primary)
     primary.call("SET", "k", "v")
@@ -345,7 +345,7 @@ def test_a_waiting_waitaof_fails_when_the_log_is_turned_off(world: World, pair: 
 # -- min-replicas-to-write
 
 
-def test_min_replicas_to_write_refuses_writes_without_enough_good_replicas(world: World, pair: tuple[Node, Node]):
+def test_min_replicas_to_write_refuses_writes_without_enough_good_replicas(world, pair: tuple[Node, Node]):
     primary, replica = pair
     primary.call("CONFIG", "SET", "min-replicas-to-write", 1, "min-replicas-max-lag", 3)
     assert primary.info("min_slaves_good_slaves") == "1"
@@ -363,7 +363,7 @@ def test_min_replicas_to_write_refuses_writes_without_enough_good_replicas(world
 # -- refused commands
 
 
-def test_replica_serve_stale_data_no_refuses_reads_without_a_link(world: World, pair: tuple[Node, Node]):
+def test_replica_serve_stale_data_no_refuses_reads_without_a_link(world, pair: tuple[Node, Node]):
     primary, replica = pair
     replica.call("CONFIG", "SET", "replica-serve-stale-data", "no")
     assert replica.call("GET", "k") == b"$-1\r\n"
@@ -376,7 +376,7 @@ def test_replica_serve_stale_data_no_refuses_reads_without_a_link(world: World, 
     assert replica.call("GET", "k") == b"$-1\r\n"
 
 
-def test_writes_made_on_a_replica_are_not_replicated(world: World, pair: tuple[Node, Node]):
+def test_writes_made_on_a_replica_are_not_replicated(world, pair: tuple[Node, Node]):
     _, replica = pair
     last = world.add(7003).start()
     last.follow(replica)
@@ -406,7 +406,7 @@ def test_replicaof_is_refused_over_a_replicas_link(pair: tuple[Node, Node]):
     assert reply.message == b"ERR Command is not valid when client is a replica."
 
 
-def test_a_replica_ignores_maxmemory_unless_configured(world: World, pair: tuple[Node, Node]):
+def test_a_replica_ignores_maxmemory_unless_configured(world, pair: tuple[Node, Node]):
     primary, replica = pair
     replica.call("CONFIG", "SET", "maxmemory", 100)
     primary.call("SET", "k", "x" * 1000)
@@ -421,7 +421,7 @@ def test_a_replica_ignores_maxmemory_unless_configured(world: World, pair: tuple
 # -- clients
 
 
-def test_client_list_and_kill_cover_both_ends_of_the_link(world: World, pair: tuple[Node, Node]):
+def test_client_list_and_kill_cover_both_ends_of_the_link(world, pair: tuple[Node, Node]):
     primary, replica = pair
     assert b" flags=S " in primary.call("CLIENT", "LIST", "TYPE", "replica")
     assert b" flags=M " in replica.call("CLIENT", "LIST", "TYPE", "master")
@@ -435,7 +435,7 @@ def test_client_list_and_kill_cover_both_ends_of_the_link(world: World, pair: tu
     assert primary.info("sync_full", "stats") == "1"
 
 
-def test_role_and_info_show_the_offsets_of_both_sides(world: World, pair: tuple[Node, Node]):
+def test_role_and_info_show_the_offsets_of_both_sides(world, pair: tuple[Node, Node]):
     primary, replica = pair
     offset = int(primary.info("master_repl_offset"))
     assert primary.call("ROLE") == (
@@ -451,7 +451,7 @@ def test_role_and_info_show_the_offsets_of_both_sides(world: World, pair: tuple[
     assert primary.info("mem_total_replication_buffers", "memory") == str(offset)
 
 
-def test_replica_announce_ip_and_port_are_shown_by_the_primary(world: World):
+def test_replica_announce_ip_and_port_are_shown_by_the_primary(world):
     primary = world.add(7001).start()
     replica = world.add(7002, replica_announce_ip="db.example", replica_announce_port="9999").start()
     replica.follow(primary)
@@ -460,7 +460,7 @@ def test_replica_announce_ip_and_port_are_shown_by_the_primary(world: World):
     assert primary.info("slave0").startswith("ip=db.example,port=9999,state=online")
 
 
-def test_a_replica_logs_every_command_of_the_stream(world: World, pair: tuple[Node, Node]):
+def test_a_replica_logs_every_command_of_the_stream(world, pair: tuple[Node, Node]):
     primary, replica = pair
     log = open_log(replica)
     client = primary.connect()
@@ -472,7 +472,7 @@ def test_a_replica_logs_every_command_of_the_stream(world: World, pair: tuple[No
     )
 
 
-def test_monitor_on_a_replica_shows_the_stream(world: World, pair: tuple[Node, Node]):
+def test_monitor_on_a_replica_shows_the_stream(world, pair: tuple[Node, Node]):
     primary, replica = pair
     watcher = replica.connect()
     watcher.call(b"MONITOR")
@@ -481,7 +481,7 @@ def test_monitor_on_a_replica_shows_the_stream(world: World, pair: tuple[Node, N
     assert b'"SET" "k" "v"' in watcher.received()
 
 
-def test_publish_is_replicated(world: World, pair: tuple[Node, Node]):
+def test_publish_is_replicated(world, pair: tuple[Node, Node]):
     primary, replica = pair
     subscriber = replica.connect()
     subscriber.call(b"SUBSCRIBE", b"channel")
@@ -490,7 +490,7 @@ def test_publish_is_replicated(world: World, pair: tuple[Node, Node]):
     assert subscriber.received() == b"*3\r\n$7\r\nmessage\r\n$7\r\nchannel\r\n$5\r\nhello\r\n"
 
 
-def test_clients_blocked_on_a_replica_are_served_by_the_stream(world: World, pair: tuple[Node, Node]):
+def test_clients_blocked_on_a_replica_are_served_by_the_stream(world, pair: tuple[Node, Node]):
     primary, replica = pair
     reader = replica.connect()
     reader.call(b"XREAD", b"BLOCK", b"0", b"STREAMS", b"s", b"$")
@@ -499,7 +499,7 @@ def test_clients_blocked_on_a_replica_are_served_by_the_stream(world: World, pai
     assert b"1-1" in reader.received()
 
 
-def test_replicaof_in_the_configuration_starts_a_replica(world: World):
+def test_replicaof_in_the_configuration_starts_a_replica(world):
     primary = world.add(7001).start()
     primary.call("SET", "k", "v")
     replica = world.add(7002, replicaof="10.0.0.1 7001").start()
@@ -511,7 +511,7 @@ def test_replicaof_in_the_configuration_starts_a_replica(world: World):
 
 
 @pytest.mark.parametrize(("user", "password"), [("", "secret"), ("default", "secret")])
-def test_masterauth_authenticates_a_replica(world: World, user: str, password: str):
+def test_masterauth_authenticates_a_replica(world, user: str, password: str):
     primary = world.add(7001, requirepass="secret").start()
     primary.call("AUTH", "secret")
     replica = world.add(7002, masterauth="wrong", masteruser=user).start()
@@ -522,7 +522,7 @@ def test_masterauth_authenticates_a_replica(world: World, user: str, password: s
     world.run_until(replica.is_in_step)
 
 
-def test_replication_reports_roles_links_and_acknowledgements_to_listeners(world: World, pair: tuple[Node, Node]):
+def test_replication_reports_roles_links_and_acknowledgements_to_listeners(world, pair: tuple[Node, Node]):
     primary, replica = pair
     reported: list[str] = []
     replica.replication.on_role_changed.append(lambda: reported.append("role"))
@@ -552,7 +552,7 @@ def test_replication_reports_roles_links_and_acknowledgements_to_listeners(world
 # -- busy scripts
 
 
-def test_the_stream_waits_while_a_script_runs_on_the_replica(world: World, pair: tuple[Node, Node]):
+def test_the_stream_waits_while_a_script_runs_on_the_replica(world, pair: tuple[Node, Node]):
     """As in Redis, the stream is buffered meanwhile: the data must not change while a script runs."""
     primary, replica = pair
     replica.engine.admission.gates |= GATE_BUSY
@@ -567,7 +567,7 @@ def test_the_stream_waits_while_a_script_runs_on_the_replica(world: World, pair:
     assert replica.replication.offset() == primary.replication.offset()
 
 
-def test_a_failover_waits_while_a_script_runs_on_the_primary(world: World, pair: tuple[Node, Node]):
+def test_a_failover_waits_while_a_script_runs_on_the_primary(world, pair: tuple[Node, Node]):
     primary, replica = pair
     replica.is_paused = True
     primary.call("SET", "k", "v")

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import pytest
 
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 
 
 @pytest.fixture
-def world() -> World:
-    return World()
+def world() -> ServerNetwork:
+    return ServerNetwork()
 
 
 @pytest.fixture
-def primary(world: World) -> Node:
+def primary(world: ServerNetwork) -> Node:
     return world.add(7001).start()
 
 
 @pytest.fixture
-def replica(world: World, primary: Node) -> Node:
+def replica(world: ServerNetwork, primary: Node) -> Node:
     replica = world.add(7002).start()
     replica.call("CONFIG", "SET", "replica-read-only", "no")
     replica.follow(primary)
@@ -37,7 +37,7 @@ def replica(world: World, primary: Node) -> Node:
     ],
 )
 def test_a_write_to_an_expired_key_starts_anew(
-    world: World, replica: Node, first: str, expiry: str, write: str, read: str, expected: bytes
+    world: ServerNetwork, replica: Node, first: str, expiry: str, write: str, read: str, expected: bytes
 ):
     replica.engine.active_expiry.enabled = False
     replica.call(*first.split())
@@ -47,7 +47,7 @@ def test_a_write_to_an_expired_key_starts_anew(
     assert replica.call(*read.split()) == expected
 
 
-def test_only_the_keys_of_clients_are_deleted_without_the_primary(world: World, primary: Node, replica: Node):
+def test_only_the_keys_of_clients_are_deleted_without_the_primary(world, primary: Node, replica: Node):
     primary.engine.active_expiry.enabled = False
     replica.call("SET", "taken-over", "v", "PX", "500")
     for key in ("taken-over", "of-the-primary"):
@@ -62,7 +62,7 @@ def test_only_the_keys_of_clients_are_deleted_without_the_primary(world: World, 
     assert stored == [b"lasting", b"of-the-primary", b"taken-over"]
 
 
-def test_a_key_expires_after_swapdb(world: World, replica: Node):
+def test_a_key_expires_after_swapdb(world, replica: Node):
     replica.call("SET", "k", "v", "PX", "100")
     replica.call("SWAPDB", "0", "1")
     world.run(0.5)
@@ -71,7 +71,7 @@ def test_a_key_expires_after_swapdb(world: World, replica: Node):
 
 @pytest.mark.parametrize("read_only", ["no", "yes"])
 def test_a_command_that_fails_on_a_key_of_a_client_is_counted(
-    world: World, primary: Node, replica: Node, read_only: str
+    world: ServerNetwork, primary: Node, replica: Node, read_only: str
 ):
     replica.call("SET", "n", "word")
     replica.call("CONFIG", "SET", "replica-read-only", read_only)
@@ -85,7 +85,7 @@ def test_a_command_that_fails_on_a_key_of_a_client_is_counted(
 
 
 @pytest.mark.parametrize("command", ["DEBUG SET-ACTIVE-EXPIRE 0", "CLIENT PAUSE 9000 WRITE", "PERSIST k"])
-def test_a_key_of_a_client_is_not_deleted_while_expiry_is_off(world: World, replica: Node, command: str):
+def test_a_key_of_a_client_is_not_deleted_while_expiry_is_off(world, replica: Node, command: str):
     replica.call("SET", "k", "v", "PX", "100")
     replica.call(*command.split())
     world.run(0.5)

@@ -45,7 +45,7 @@ RETRY_S = 0.05
 CONNECT_TIMEOUT_S = 3.0
 
 
-class World(Network):
+class ServerNetwork(Network):
     """The clock, the network, and the servers that can be reached."""
 
     def __init__(self, seed: int = 0, slowest_s: float = 0.0) -> None:
@@ -111,13 +111,13 @@ class World(Network):
 class Connection:
     """A link of one server, connected to a client session of another; holds the bytes in transit both ways."""
 
-    def __init__(self, world: World, near: int, far: int, user: ConnectionUser) -> None:
+    def __init__(self, world: ServerNetwork, near: int, far: int, user: ConnectionUser) -> None:
         self.world = world
         self.near = near
         self.far = far
         self.user: ConnectionUser | None = user
-        self.link = WorldLink(self)
-        self.port: WorldPort | None = None
+        self.link = NearEnd(self)
+        self.port: FarEnd | None = None
         self.to_far: deque[bytes] = deque()
         self.to_near: deque[bytes] = deque()
         self.is_pumping = [False, False]
@@ -144,7 +144,7 @@ class Connection:
         if not target.is_up:
             self.fail("Connection refused")
             return
-        self.port = WorldPort(target, self)
+        self.port = FarEnd(target, self)
         if self.user is not None:
             self.user.link_made()
 
@@ -212,7 +212,7 @@ class Connection:
             self.port.lost()
 
 
-class WorldLink(OutgoingConnection):
+class NearEnd(OutgoingConnection):
     peer = b"10.0.0.1:1"
     local = b"10.0.0.1:2"
 
@@ -234,7 +234,7 @@ class WorldLink(OutgoingConnection):
         self.connection.pump_later(False, 0)
 
 
-class WorldPort(MemoryClient):
+class FarEnd(MemoryClient):
     """The client session at the far end.  Undelivered bytes beyond a window count as unsent."""
 
     def __init__(self, node: Node, connection: Connection) -> None:
@@ -276,9 +276,9 @@ class WorldPort(MemoryClient):
 
 
 class Node(MemoryServer):
-    """One server of a World."""
+    """One server of a ServerNetwork."""
 
-    def __init__(self, world: World, number: int, options: dict[str, str]) -> None:
+    def __init__(self, world: ServerNetwork, number: int, options: dict[str, str]) -> None:
         config = Config()
         defaults = {"port": str(number), "enable_debug_command": "yes", "repl_diskless_sync_delay": "0"}
         for name, value in {**defaults, **options}.items():

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import random
 
-from sentinel.world import DataServer, SentinelHost, World, primary_address, small_world
+from sentinel.world import DataServer, SentinelHost, SentinelNetwork, primary_address, small_world
 
 FAULTS_S = 60.0
 #: Time without faults.  The longest case: a failover that was just tried is repeated after twice its timeout, and
@@ -22,7 +22,7 @@ PEACE_S = 120.0
 class Faults:
     """Every few seconds a random fault begins or ends."""
 
-    def __init__(self, world: World, chance: random.Random) -> None:
+    def __init__(self, world: SentinelNetwork, chance: random.Random) -> None:
         self.world = world
         self.chance = chance
         self.is_over = False
@@ -80,7 +80,7 @@ def raise_up(host: object) -> None:
         host.is_up = True
 
 
-def agreed(world: World) -> bool:
+def agreed(world: SentinelNetwork) -> bool:
     """Whether all sentinels know the same primary and every other server follows it."""
     places = {primary_address(host) for host in world.sentinels()}
     if len(places) != 1:
@@ -89,7 +89,7 @@ def agreed(world: World) -> bool:
     return all(server.primary == ("" if server.address == place else place) for server in world.data())
 
 
-def run(seed: int) -> World:
+def run(seed: int) -> SentinelNetwork:
     """Run one simulation; raises AssertionError with the seed if an invariant breaks."""
     chance = random.Random(f"{seed} shape")
     sentinels = chance.choice([3, 5])

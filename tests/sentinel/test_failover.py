@@ -8,10 +8,10 @@ from miniredis.resp.errors import ReplyError
 from miniredis.sentinel import failover, watch
 from miniredis.sentinel.hello import Hello
 from miniredis.sentinel.instances import FailoverStep, Role
-from sentinel.world import DATA_PORT, SENTINEL_PORT, SentinelHost, World, primary_address, small_world
+from sentinel.world import DATA_PORT, SENTINEL_PORT, SentinelHost, SentinelNetwork, primary_address, small_world
 
 
-def moved(world: World) -> bool:
+def moved(world: SentinelNetwork) -> bool:
     places = {primary_address(host) for host in world.sentinels() if host.is_up}
     return len(places) == 1 and places != {"10.0.0.1"}
 
@@ -345,7 +345,7 @@ def test_an_old_primary_that_returns_during_the_failover_becomes_a_replica():
 # -- coordinated failovers
 
 
-def coordinate(world: World) -> SentinelHost:
+def coordinate(world: SentinelNetwork) -> SentinelHost:
     """Run SENTINEL FAILOVER m COORDINATED on the first sentinel."""
     host = world.sentinels()[0]
     failover.start_coordinated(host.sentinel, host.sentinel.primaries["m"], world.now_ms())

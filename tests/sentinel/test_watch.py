@@ -11,16 +11,16 @@ from miniredis.sentinel.hello import LONGEST, Hello, parse_hello
 from miniredis.sentinel.information import read_information
 from miniredis.sentinel.instances import Address
 from miniredis.sentinel.watch import answer_code, take_hello, take_information
-from sentinel.world import World, small_world
+from sentinel.world import SentinelNetwork, small_world
 
 RUN_ID = b"f" * 40
 
 
-def lone_sentinel(replicas: int = 0) -> World:
+def lone_sentinel(replicas: int = 0) -> SentinelNetwork:
     return small_world(sentinels=1, replicas=replicas, quorum=1)
 
 
-def primary_of(world: World, number: int = 0):
+def primary_of(world: SentinelNetwork, number: int = 0):
     host = world.sentinels()[number]
     return host, host.sentinel, host.sentinel.primaries["m"]
 

@@ -11,10 +11,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 
-from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Status
 from miniredis.sentinel import watch
-from miniredis.sentinel.hello import CHANNEL
 from miniredis.sentinel.instances import Address, Instance, OnReply
 from miniredis.sentinel.quorum import answer_question
 from miniredis.sentinel.state import Sentinel
@@ -29,7 +27,7 @@ DATA_PORT, SENTINEL_PORT = 6379, 26379
 class Host:
     """A machine in the simulation."""
 
-    def __init__(self, world: World, address: str) -> None:
+    def __init__(self, world: SentinelNetwork, address: str) -> None:
         self.world = world
         self.address = address
         self.is_up = True
@@ -41,7 +39,7 @@ class Host:
 class DataServer(Host):
     """The part of a Redis server that sentinels use."""
 
-    def __init__(self, world: World, address: str, primary: str = "") -> None:
+    def __init__(self, world: SentinelNetwork, address: str, primary: str = "") -> None:
         super().__init__(world, address)
         self.primary = primary
         self.run_id = b"%040x" % world.chance["ids"].getrandbits(160)
@@ -128,7 +126,7 @@ class DataServer(Host):
 class SentinelHost(Host):
     """A machine with a sentinel; the disk survives a crash of the process."""
 
-    def __init__(self, world: World, address: str, lines: list[list[bytes]]) -> None:
+    def __init__(self, world: SentinelNetwork, address: str, lines: list[list[bytes]]) -> None:
         super().__init__(world, address)
         self.disk = lines
         self.events: list[tuple[float, str, str]] = []
@@ -219,7 +217,7 @@ class SimulatedChannel:
 
     def __init__(
         self,
-        world: World,
+        world: SentinelNetwork,
         owner: SentinelHost,
         address: Address,
         opened: Callable[[str], None],
@@ -294,7 +292,7 @@ class SimulatedChannel:
 
 
 @dataclass
-class World:
+class SentinelNetwork:
     """All hosts, the clock and the network between them."""
 
     seed: int = 0
@@ -394,9 +392,9 @@ class World:
             assert first == host.address, f"seed {self.seed}: {first} and {host.address} both lead epoch {epoch}"
 
 
-def small_world(seed: int = 0, sentinels: int = 3, replicas: int = 2, quorum: int = 2) -> World:
+def small_world(seed: int = 0, sentinels: int = 3, replicas: int = 2, quorum: int = 2) -> SentinelNetwork:
     """A primary 10.0.0.1 with replicas, and sentinels at 10.0.1.x that all know each other."""
-    world = World(seed)
+    world = SentinelNetwork(seed)
     world.add_data("10.0.0.1")
     for number in range(replicas):
         world.add_data(f"10.0.0.{number + 2}", "10.0.0.1")
@@ -420,6 +418,3 @@ def small_world(seed: int = 0, sentinels: int = 3, replicas: int = 2, quorum: in
 
 def primary_address(host: SentinelHost) -> str:
     return host.sentinel.primaries["m"].address.ip
-
-
-__all__ = ["CHANNEL", "DataServer", "ReplyError", "SentinelHost", "World", "primary_address", "small_world"]

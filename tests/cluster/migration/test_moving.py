@@ -19,7 +19,7 @@ from miniredis.resp.encoder import encode_command
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import serving_code
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 
 from cluster.harness import formed, nodes_of
 
@@ -525,8 +525,8 @@ def test_migrate_within_a_cluster_moves_the_keys_of_a_migrating_slot() -> None:
 # -- a primary that hands over or stops
 
 
-def migrating_primary() -> tuple[World, Pair, Node, Node]:
-    world = World()
+def migrating_primary() -> tuple[ServerNetwork, Pair, Node, Node]:
+    world = ServerNetwork()
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)

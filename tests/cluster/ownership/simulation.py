@@ -19,7 +19,7 @@ from history.checker import NEVER, Append, Seen, check_appends
 from miniredis.cluster.cluster import Cluster
 from replication.synchronous.electors import ClusterNodes
 from replication.synchronous.machines import HOST, Client, Files, Restart, Server, is_settled
-from replication.world import World
+from replication.world import ServerNetwork
 
 SLOT = 0
 KEYS = ("{06S}a", "{06S}b")
@@ -50,7 +50,7 @@ class Nodes(ClusterNodes):
         return Files(nodes="\n".join([*lines, "vars currentEpoch 4 lastVoteEpoch 0\n"]).encode())
 
 
-class Shards(World):
+class Shards(ServerNetwork):
     """Two shards and two further primaries.  `is_growing`: the second shard has no slot but the one that moves."""
 
     def __init__(self, seed: int = 0, size: int = 2, *, is_growing: bool = False, delay_s: float = 0.0, **options: str):

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 
 from oracle.servers import ServerProcess, free_port, redis8_server, valkey_server
 from oracle.wire import words
@@ -142,7 +142,7 @@ def theirs(request: pytest.FixtureRequest) -> Iterator[ServerProcess]:
 
 @pytest.fixture
 def ours() -> Node:
-    return World().add(7001).start()
+    return ServerNetwork().add(7001).start()
 
 
 def compare(theirs: ServerProcess, ours: Node, commands: list[list[bytes]]) -> None:

@@ -7,14 +7,14 @@ from persistence.checkpoints.test_changes import run
 from persistence.checkpoints.test_paged_queues import LIMIT, fill
 from persistence.checkpoints.test_unreadable_pages import BadDisk
 from replication.test_promotion import HALF, receive
-from replication.world import MemorySource, MemoryStorage, World
+from replication.world import MemorySource, MemoryStorage, ServerNetwork
 
 HUNDRED = b"$3\r\n100\r\n"
 
 
 def as_replica(server):
     """Let the server continue the stream of a primary that the test plays."""
-    server.replication = ServerReplication(server.engine, World(), MemorySource(server.engine), MemoryStorage())
+    server.replication = ServerReplication(server.engine, ServerNetwork(), MemorySource(server.engine), MemoryStorage())
     server.replication.follow("10.0.0.1", 7001)
     link = server.replication.primary_link
     link.link_made()

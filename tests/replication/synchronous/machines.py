@@ -12,7 +12,7 @@ from miniredis.formats import aof
 from miniredis.formats.notes import Notes
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
 from miniredis.resp.encoder import encode_command
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 
 HOST = "10.0.0.1"
 
@@ -95,7 +95,7 @@ class QuickLog(SlowLog):
 class Server(Node):
     """A server that starts from its files."""
 
-    def __init__(self, world: World, number: int, files: Files, options: dict[str, str]) -> None:
+    def __init__(self, world: ServerNetwork, number: int, files: Files, options: dict[str, str]) -> None:
         if files.primary:
             options = {**options, "replicaof": f"{HOST} {files.primary}"}
         super().__init__(world, number, options)
@@ -212,7 +212,7 @@ class Client:
         return data
 
 
-def formed(world: World, count: int, **options: str) -> list[Server]:
+def formed(world: ServerNetwork, count: int, **options: str) -> list[Server]:
     """A primary at port 7001 and its replicas, after all have become voters."""
     options = {"min_sync_replicas": "1", **options}
     servers = [Server(world, 7001 + at, Files(primary=7001 if at else 0), options) for at in range(count)]
@@ -239,7 +239,7 @@ def restart(server: Server, how: Restart, number: int = 0) -> Server:
     return Server(server.world, number or server.number, server.end(how), server.options)
 
 
-def isolate(world: World, *inside: Node) -> None:
+def isolate(world: ServerNetwork, *inside: Node) -> None:
     """Cut these servers off from everything else."""
     numbers = {each.number for each in inside}
     world.cut = {(number, port) for number in numbers for _, port in world.nodes if port not in numbers}

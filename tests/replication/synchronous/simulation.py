@@ -22,7 +22,7 @@ from history.checker import NEVER, Append, Seen, check_appends
 from replication.synchronous.electors import DEPOSED_S, ClusterNodes, Elector, Operator, Sentinels
 from replication.synchronous.machines import HOST, Client, Files, Restart, Server, is_settled
 from replication.synchronous.maintenance import Maintenance
-from replication.world import World
+from replication.world import ServerNetwork
 
 FAULTS_S = 6.0
 #: Runs with maintenance are longer, and have pauses between the faults in which the group can become whole.
@@ -116,7 +116,7 @@ class Worker:
         self.ask(server, commands, take)
 
 
-class Simulation(World):
+class Simulation(ServerNetwork):
     def __init__(
         self, seed: int, elector: type[Elector] | None, *, is_on: bool, shape: tuple[int, int] | None = None
     ) -> None:

@@ -7,17 +7,17 @@ import pytest
 from miniredis.dispatch.clients.reply_barrier import UNCONFIRMED
 from miniredis.dispatch.gates import GATE_SYNC
 from replication.synchronous.machines import Client, Files, Server, formed, is_settled, isolate
-from replication.world import World
+from replication.world import ServerNetwork
 
 UNKNOWN = b"-" + UNCONFIRMED + b"\r\n"
 
 
 @pytest.fixture
-def world() -> World:
-    return World()
+def world() -> ServerNetwork:
+    return ServerNetwork()
 
 
-def test_it_is_off_by_default(world: World):
+def test_it_is_off_by_default(world):
     server = world.add(7001).start()
     assert server.engine.replying.reply_barrier is None
     assert not server.engine.admission.gates & GATE_SYNC
@@ -25,7 +25,7 @@ def test_it_is_off_by_default(world: World):
     assert server.call("REPLCONF", "fence", "000001:0").startswith(b"-ERR Unrecognized REPLCONF option")
 
 
-def test_a_write_is_answered_when_enough_replicas_have_it(world: World):
+def test_a_write_is_answered_when_enough_replicas_have_it(world):
     primary, first, second = formed(world, 3, min_sync_replicas="2")
     isolate(world, second)
     client = Client(primary)
@@ -54,7 +54,7 @@ def test_a_write_is_answered_when_enough_replicas_have_it(world: World):
         ["MULTI", "FUNCTION DUMP", "EXEC"],
     ],
 )
-def test_no_command_reveals_an_unconfirmed_write(world: World, commands: list[str]):
+def test_no_command_reveals_an_unconfirmed_write(world, commands: list[str]):
     primary, _ = formed(world, 2)
     isolate(world, primary)
     Client(primary).send("SET k v")
@@ -67,7 +67,7 @@ def test_no_command_reveals_an_unconfirmed_write(world: World, commands: list[st
     assert reader.received() != b""
 
 
-def test_a_failed_watch_does_not_reveal_an_unconfirmed_write(world: World):
+def test_a_failed_watch_does_not_reveal_an_unconfirmed_write(world):
     primary, _ = formed(world, 2)
     reader = Client(primary)
     reader.send("WATCH k", "MULTI")
@@ -88,7 +88,7 @@ def test_a_failed_watch_does_not_reveal_an_unconfirmed_write(world: World):
     [["BLPOP k 0"], ["SUBSCRIBE __keyspace@0__:k"], ["HELLO 3", "CLIENT TRACKING ON", "LLEN k"]],
     ids=["blocked", "subscribed", "tracking"],
 )
-def test_waiting_clients_learn_of_a_write_only_after_its_commit(world: World, commands: list[str]):
+def test_waiting_clients_learn_of_a_write_only_after_its_commit(world, commands: list[str]):
     primary, _ = formed(world, 2)
     primary.call("CONFIG", "SET", "notify-keyspace-events", "KA")
     listener = Client(primary)
@@ -104,7 +104,7 @@ def test_waiting_clients_learn_of_a_write_only_after_its_commit(world: World, co
     assert listener.received() != b""
 
 
-def test_a_message_pushed_behind_held_output_waits_for_its_own_commit(world: World):
+def test_a_message_pushed_behind_held_output_waits_for_its_own_commit(world):
     primary, replica = formed(world, 2)
     listener = Client(primary)
     listener.call("SUBSCRIBE news")
@@ -121,7 +121,7 @@ def test_a_message_pushed_behind_held_output_waits_for_its_own_commit(world: Wor
     assert listener.received().endswith(b"second\r\n")
 
 
-def test_a_subscriber_cannot_free_its_messages_by_unsubscribing(world: World):
+def test_a_subscriber_cannot_free_its_messages_by_unsubscribing(world):
     primary, _ = formed(world, 2)
     listener = Client(primary)
     listener.call("SUBSCRIBE news")
@@ -132,7 +132,7 @@ def test_a_subscriber_cannot_free_its_messages_by_unsubscribing(world: World):
     assert listener.received() == b""
 
 
-def test_an_expired_key_is_reported_missing_only_after_its_deletion_is_committed(world: World):
+def test_an_expired_key_is_reported_missing_only_after_its_deletion_is_committed(world):
     primary, _ = formed(world, 2)
     client = Client(primary)
     client.call("SET k v PX 500")
@@ -143,7 +143,7 @@ def test_an_expired_key_is_reported_missing_only_after_its_deletion_is_committed
     assert client.received() == b""
 
 
-def test_a_primary_that_is_cut_off_answers_no_read(world: World):
+def test_a_primary_that_is_cut_off_answers_no_read(world):
     primary, *_ = formed(world, 3)
     client = Client(primary)
     client.call("SET k v")
@@ -154,7 +154,7 @@ def test_a_primary_that_is_cut_off_answers_no_read(world: World):
     assert client.call("SET k w").startswith(b"-NOREPLICAS")
 
 
-def test_reads_need_no_round_if_every_commit_needs_every_server(world: World):
+def test_reads_need_no_round_if_every_commit_needs_every_server(world):
     primary, _ = formed(world, 2)
     client = Client(primary)
     client.call("SET k v")
@@ -162,7 +162,7 @@ def test_reads_need_no_round_if_every_commit_needs_every_server(world: World):
     assert client.send("GET k") == b"$1\r\nv\r\n"
 
 
-def test_administration_and_sentinels_do_not_wait(world: World):
+def test_administration_and_sentinels_do_not_wait(world):
     primary, _ = formed(world, 2)
     sentinel = Client(primary)
     sentinel.call("SUBSCRIBE __sentinel__:hello")
@@ -174,7 +174,7 @@ def test_administration_and_sentinels_do_not_wait(world: World):
     assert sentinel.received().endswith(b"hi\r\n")
 
 
-def test_after_the_time_limit_each_reply_becomes_an_error(world: World):
+def test_after_the_time_limit_each_reply_becomes_an_error(world):
     primary, _ = formed(world, 2, sync_replication_timeout="500")
     client = Client(primary)
     client.call("HELLO 3", "HSET h a *2 b $5", "SADD s a")
@@ -188,7 +188,7 @@ def test_after_the_time_limit_each_reply_becomes_an_error(world: World):
     assert primary.info("sync_unconfirmed_replies") == "6"
 
 
-def test_a_reply_with_attributes_becomes_one_error(world: World):
+def test_a_reply_with_attributes_becomes_one_error(world):
     primary, _ = formed(world, 2, sync_replication_timeout="100")
     client = Client(primary)
     client.call("HELLO 3")
@@ -196,7 +196,7 @@ def test_a_reply_with_attributes_becomes_one_error(world: World):
     assert client.call("SET k v", "DEBUG PROTOCOL attrib") == UNKNOWN * 2
 
 
-def test_a_subscriber_that_would_miss_messages_is_disconnected(world: World):
+def test_a_subscriber_that_would_miss_messages_is_disconnected(world):
     primary, _ = formed(world, 2, sync_replication_timeout="100")
     isolate(world, primary)
     Client(primary).send("SADD s a")
@@ -206,7 +206,7 @@ def test_a_subscriber_that_would_miss_messages_is_disconnected(world: World):
 
 
 @pytest.mark.parametrize("protocol", [2, 3])
-def test_a_client_that_has_just_unsubscribed_gets_no_error_for_a_message(world: World, protocol: int):
+def test_a_client_that_has_just_unsubscribed_gets_no_error_for_a_message(world, protocol: int):
     primary, _ = formed(world, 2, sync_replication_timeout="100")
     listener = Client(primary)
     listener.call(f"HELLO {protocol}", "SUBSCRIBE news")
@@ -218,7 +218,7 @@ def test_a_client_that_has_just_unsubscribed_gets_no_error_for_a_message(world: 
     assert listener.port.is_closed
 
 
-def test_clients_that_leave_while_they_wait_are_forgotten(world: World):
+def test_clients_that_leave_while_they_wait_are_forgotten(world):
     primary, _ = formed(world, 2, sync_replication_timeout="100")
     for cut in (set(), {(7001, 7002)}):
         world.cut = cut
@@ -229,7 +229,7 @@ def test_clients_that_leave_while_they_wait_are_forgotten(world: World):
         assert primary.info("sync_waiting_clients") == "0"
 
 
-def test_one_round_serves_many_clients(world: World):
+def test_one_round_serves_many_clients(world):
     primary, _ = formed(world, 2)
     world.run(0.1)
     begun = primary.replication.offset()
@@ -242,7 +242,7 @@ def test_one_round_serves_many_clients(world: World):
 
 
 @pytest.mark.parametrize("slow", [0, 1], ids=["primary", "replica"])
-def test_under_appendfsync_always_a_write_waits_for_the_disks(world: World, slow: int):
+def test_under_appendfsync_always_a_write_waits_for_the_disks(world, slow: int):
     servers = formed(world, 2, appendfsync="always")
     world.run(0.1)
     log = servers[slow].engine.replying.log_buffer
@@ -258,7 +258,7 @@ def test_under_appendfsync_always_a_write_waits_for_the_disks(world: World, slow
     assert all(b"SET" in each.files.log for each in servers)
 
 
-def test_under_appendfsync_always_a_replica_that_reports_only_when_asked_is_asked_again(world: World):
+def test_under_appendfsync_always_a_replica_that_reports_only_when_asked_is_asked_again(world):
     primary = Server(world, 7001, Files(), {"min_sync_replicas": "1", "appendfsync": "always"})
     Server(world, 7002, Files(primary=7001), {"appendfsync": "always"})
     world.run_until(primary.is_leading)
@@ -269,14 +269,14 @@ def test_under_appendfsync_always_a_replica_that_reports_only_when_asked_is_aske
     assert client.received() == b"+OK\r\n"
 
 
-def test_under_appendfsync_always_a_replica_without_a_log_does_not_count(world: World):
+def test_under_appendfsync_always_a_replica_without_a_log_does_not_count(world):
     primary = Server(world, 7001, Files(), {"min_sync_replicas": "1", "appendfsync": "always"})
     Server(world, 7002, Files(primary=7001), {"min_sync_replicas": "1"})
     world.run(3)
     assert primary.call("SET", "k", "v").startswith(b"-NOREPLICAS")
 
 
-def test_a_replica_reveals_a_write_only_after_its_commit(world: World):
+def test_a_replica_reveals_a_write_only_after_its_commit(world):
     primary, first, second = formed(world, 3, min_sync_replicas="2")
     isolate(world, second)
     Client(primary).send("SET k v")
@@ -291,7 +291,7 @@ def test_a_replica_reveals_a_write_only_after_its_commit(world: World):
     assert reader.send("GET k") == b"$1\r\nv\r\n"
 
 
-def test_a_replica_without_its_primary_serves_only_committed_data(world: World):
+def test_a_replica_without_its_primary_serves_only_committed_data(world):
     primary, first, second = formed(world, 3, min_sync_replicas="2")
     Client(primary).call("SET k old")
     world.run(0.1)
@@ -304,7 +304,7 @@ def test_a_replica_without_its_primary_serves_only_committed_data(world: World):
     assert second.call("GET", "k") == b"$3\r\nold\r\n"
 
 
-def test_it_can_be_turned_on_and_off_while_the_servers_run(world: World):
+def test_it_can_be_turned_on_and_off_while_the_servers_run(world):
     primary, replica = servers = formed(world, 2, min_sync_replicas="0")
     primary.call("SET", "k", "v")
     for each in (replica, primary):
@@ -320,7 +320,7 @@ def test_it_can_be_turned_on_and_off_while_the_servers_run(world: World):
     assert replica.info("sync_state") == "none"
 
 
-def test_a_replica_that_gets_the_directive_during_its_first_sync_becomes_a_member(world: World):
+def test_a_replica_that_gets_the_directive_during_its_first_sync_becomes_a_member(world):
     primary = Server(world, 7001, Files(), {"min_sync_replicas": "1", "repl_diskless_sync_delay": "2"})
     replica = Server(world, 7002, Files(primary=7001), {"min_sync_replicas": "0"})
     world.run_until(lambda: primary.info("connected_slaves") == "1")
@@ -331,7 +331,7 @@ def test_a_replica_that_gets_the_directive_during_its_first_sync_becomes_a_membe
     assert f"id={replica.info('sync_id')}," in primary.info("sync_member1")
 
 
-def test_replicas_join_and_leave_the_roster(world: World):
+def test_replicas_join_and_leave_the_roster(world):
     servers = formed(world, 2, repl_timeout="3", repl_ping_replica_period="1")
     servers.append(Server(world, 7003, Files(primary=7001), servers[0].options))
     world.run_until(lambda: is_settled(servers))
@@ -341,7 +341,7 @@ def test_replicas_join_and_leave_the_roster(world: World):
     assert [each.info("sync_members") for each in servers] == ["10.0.0.1:7001,10.0.0.1:7003"] * 2
 
 
-def test_a_new_history_stays_in_the_group(world: World):
+def test_a_new_history_stays_in_the_group(world):
     primary, replica = servers = formed(world, 2)
     primary.call("DEBUG", "CHANGE-REPL-ID")
     world.run_until(lambda: is_settled(servers))
@@ -350,7 +350,7 @@ def test_a_new_history_stays_in_the_group(world: World):
     assert replica.is_witness()
 
 
-def test_a_write_counts_only_when_a_restart_would_find_its_position(world: World):
+def test_a_write_counts_only_when_a_restart_would_find_its_position(world):
     primary, _ = servers = formed(world, 2, appendfsync="always")
     world.run(0.1)
     primary.replication.primary.is_paused = True  # no round begins, but the replica acknowledges every second
@@ -367,20 +367,20 @@ def test_a_write_counts_only_when_a_restart_would_find_its_position(world: World
     assert all(each.replication.durable_offset() < end for each in servers)
 
 
-def test_a_write_is_not_answered_while_the_primary_cannot_save_its_state(world: World):
+def test_a_write_is_not_answered_while_the_primary_cannot_save_its_state(world):
     primary, _ = formed(world, 2, appendfsync="always")
     primary.call("CONFIG", "SET", "appendfsync", "everysec")
     primary.storage.is_full = True  # the file still says that a restart may trust the log
     assert Client(primary).call("SET k v").startswith(b"-UNCONFIRMED")
 
 
-def test_a_higher_number_of_replicas_holds_for_the_next_write(world: World):
+def test_a_higher_number_of_replicas_holds_for_the_next_write(world):
     primary, _ = formed(world, 2)
     primary.call("CONFIG", "SET", "min-sync-replicas", 2)
     assert Client(primary).call("SET k v").startswith((b"-UNCONFIRMED", b"-NOREPLICAS"))
 
 
-def test_failover_answers_the_writes_that_wait_for_the_next_round(world: World):
+def test_failover_answers_the_writes_that_wait_for_the_next_round(world):
     primary, replica = formed(world, 2)
     replica.is_paused = True
     clients = [Client(primary), Client(primary)]

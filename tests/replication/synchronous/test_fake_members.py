@@ -8,7 +8,7 @@ from miniredis.replication.synchronous.terms import Reign
 from replication.fakes import FakeServer, stream_of
 from replication.synchronous.machines import Client, Files, Server, formed, is_settled
 from replication.test_fake_primary import sized
-from replication.world import World
+from replication.world import ServerNetwork
 
 IDENTITY = f"member {'1' * 16}:{'2' * 16}"
 OTHER_HISTORY = Reign(1, 5, 0).replication_id().decode()
@@ -104,7 +104,7 @@ def test_primary_yields_to_a_later_term_and_returns_if_nobody_takes_it(world, fe
 def offer(primary, term, offset):
     """Send an empty snapshot of a term that begins at offset 100."""
     link, name = primary.asked(), Reign(5, term, 100).replication_id()
-    link.write(b"+FULLRESYNC %b %d\r\n%b" % (name, offset, sized(World().add(1).start().save())))
+    link.write(b"+FULLRESYNC %b %d\r\n%b" % (name, offset, sized(ServerNetwork().add(1).start().save())))
     return link
 
 

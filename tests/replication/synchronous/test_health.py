@@ -6,15 +6,15 @@ import pytest
 
 from miniredis.replication.synchronous import peers
 from replication.synchronous.machines import HOST, Client, Files, Restart, Server, formed, is_settled, isolate, restart
-from replication.world import World
+from replication.world import ServerNetwork
 
 OK = b"+OK\r\n"
 QUICK = {"repl_timeout": "2", "repl_ping_replica_period": "1"}
 
 
 @pytest.fixture
-def world() -> World:
-    return World()
+def world() -> ServerNetwork:
+    return ServerNetwork()
 
 
 def health(server: Server) -> tuple[int, str]:
@@ -46,7 +46,7 @@ def attach(primary: Server, number: int = 7009) -> Server:
     return Server(primary.world, number, Files(primary=primary.number), primary.options)
 
 
-def with_foreign(world: World, **options: str) -> list[Server]:
+def with_foreign(world: ServerNetwork, **options: str) -> list[Server]:
     servers = [*formed(world, 2, **options), Server(world, 7003, Files(primary=7001), {})]
     world.run_until(lambda: is_settled(servers))
     return servers
@@ -57,7 +57,7 @@ def with_foreign(world: World, **options: str) -> list[Server]:
 
 @pytest.mark.parametrize("is_foreign", [False, True])
 @pytest.mark.parametrize("trouble", ["stall", "partition", "higher promise"])
-def test_a_former_primary_leaves_its_successor_alone(world: World, trouble: str, is_foreign: bool):
+def test_a_former_primary_leaves_its_successor_alone(world, trouble: str, is_foreign: bool):
     old, new, third = with_foreign(world) if is_foreign else formed(world, 3)
     files = old.end(Restart.STOP)
     fail_over([], new, third)
@@ -77,7 +77,7 @@ def test_a_former_primary_leaves_its_successor_alone(world: World, trouble: str,
     assert Client(old).call("GET k") == b"$1\r\nw\r\n"
 
 
-def test_a_restarted_primary_does_not_wait_until_its_replicas_notice_the_dead_connections(world: World):
+def test_a_restarted_primary_does_not_wait_until_its_replicas_notice_the_dead_connections(world):
     primary, *_ = formed(world, 3)
     for connection in world.connections:
         connection.is_broken = True
@@ -86,7 +86,7 @@ def test_a_restarted_primary_does_not_wait_until_its_replicas_notice_the_dead_co
 
 @pytest.mark.parametrize("serves_stale", ["yes", "no"])
 @pytest.mark.parametrize("has_restarted", [False, True])
-def test_a_foreign_replica_takes_no_write_while_its_data_is_fetched(world: World, serves_stale, has_restarted):
+def test_a_foreign_replica_takes_no_write_while_its_data_is_fetched(world, serves_stale, has_restarted):
     primary, heir, foreign = with_foreign(world, replica_serve_stale_data=serves_stale)
     heir.call("REPLICAOF", HOST, 0)
     assert Client(primary).call("SET k v") == OK
@@ -104,7 +104,7 @@ def test_a_foreign_replica_takes_no_write_while_its_data_is_fetched(world: World
 
 
 @pytest.mark.parametrize(("count", "number", "failures"), [(2, 1, 0), (3, 1, 1), (3, 2, 0), (4, 2, 1), (5, 2, 2)])
-def test_a_group_survives_the_failures_that_it_reports(world: World, count: int, number: int, failures: int):
+def test_a_group_survives_the_failures_that_it_reports(world, count: int, number: int, failures: int):
     servers = formed(world, count, min_sync_replicas=str(number))
     assert health(servers[0])[0] == 0  # nothing is tried yet
     world.run(1.5)
@@ -121,7 +121,7 @@ def test_a_group_survives_the_failures_that_it_reports(world: World, count: int,
         ("ACL SETUSER default -replconf", "ACL SETUSER default +replconf"),
     ],
 )
-def test_every_member_reports_a_login_that_only_a_takeover_needs(world: World, harm: str, cure: str):
+def test_every_member_reports_a_login_that_only_a_takeover_needs(world, harm: str, cure: str):
     servers = until_healthy(formed(world, 3))
     assert servers[2].call(*harm.split()) == OK
     until_warned(servers)
@@ -130,7 +130,7 @@ def test_every_member_reports_a_login_that_only_a_takeover_needs(world: World, h
     until_healthy(servers)
 
 
-def test_the_primary_reports_replicas_that_do_not_reach_each_other(world: World):
+def test_the_primary_reports_replicas_that_do_not_reach_each_other(world):
     world.cut = {(7002, 7003)}
     servers = formed(world, 3)
     until_warned(servers)
@@ -138,7 +138,7 @@ def test_the_primary_reports_replicas_that_do_not_reach_each_other(world: World)
 
 
 @pytest.mark.parametrize(("command", "status"), [("replicaof", "not-fenceable"), ("info", "login-refused")])
-def test_a_foreign_replica_counts_only_if_it_can_be_fenced(world: World, command: str, status: str):
+def test_a_foreign_replica_counts_only_if_it_can_be_fenced(world, command: str, status: str):
     *servers, foreign = with_foreign(world)
     foreign.call("ACL", "SETUSER", "default", f"-{command}")
     until_warned(servers)
@@ -149,7 +149,7 @@ def test_a_foreign_replica_counts_only_if_it_can_be_fenced(world: World, command
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("cure", ["forget", "return", "replace"])
-def test_a_group_that_has_shrunk_says_so_also_after_a_failover_and_a_restart(world: World, cure: str):
+def test_a_group_that_has_shrunk_says_so_also_after_a_failover_and_a_restart(world, cure: str):
     old, new, gone = formed(world, 3, **QUICK)
     files = gone.end(Restart.STOP)
     world.run(3.5)
@@ -168,7 +168,7 @@ def test_a_group_that_has_shrunk_says_so_also_after_a_failover_and_a_restart(wor
 
 
 @pytest.mark.parametrize("port", [7002, 7009])
-def test_a_pair_misses_nobody_after_its_replica_is_replaced(world: World, port: int):
+def test_a_pair_misses_nobody_after_its_replica_is_replaced(world, port: int):
     primary, dead = formed(world, 2)
     member_id = dead.info("sync_id")
     dead.crash()
@@ -183,7 +183,7 @@ def test_a_pair_misses_nobody_after_its_replica_is_replaced(world: World, port: 
 @pytest.mark.parametrize(
     "procedure", ["replace a dead replica", "replace a live replica", "replace the primary", "move", "failover", "add"]
 )
-def test_each_procedure_ends_with_a_group_that_can_fail_over(world: World, procedure: str):
+def test_each_procedure_ends_with_a_group_that_can_fail_over(world, procedure: str):
     first, second, third = formed(world, 3)
     if procedure == "replace a dead replica":
         third.crash()
@@ -207,7 +207,7 @@ def test_each_procedure_ends_with_a_group_that_can_fail_over(world: World, proce
     fail_over(servers[:1], *servers[1:])
 
 
-def test_members_of_a_release_without_trials_count(world: World, monkeypatch: pytest.MonkeyPatch):
+def test_members_of_a_release_without_trials_count(world, monkeypatch: pytest.MonkeyPatch):
     parse = peers.parse_testimony
     monkeypatch.setattr(peers, "parse_testimony", lambda text: parse(b" ".join(text.split()[:8])))
     servers = until_healthy(formed(world, 3))

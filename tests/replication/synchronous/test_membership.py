@@ -9,7 +9,7 @@ import pytest
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.replication.synchronous.members import parse_roster
 from replication.synchronous.machines import HOST, Client, Files, Restart, Server, formed, is_settled, isolate, restart
-from replication.world import World
+from replication.world import ServerNetwork
 
 OK = b"+OK\r\n"
 VALUE = b"$1\r\nv\r\n"
@@ -17,11 +17,11 @@ QUICK = {"repl_timeout": "3", "repl_ping_replica_period": "1"}
 
 
 @pytest.fixture
-def world() -> World:
-    return World()
+def world() -> ServerNetwork:
+    return ServerNetwork()
 
 
-def with_key(world: World, count: int, **options: str) -> list[Server]:
+def with_key(world: ServerNetwork, count: int, **options: str) -> list[Server]:
     servers = formed(world, count, **QUICK, **options)
     assert Client(servers[0]).call("SET k v") == OK
     world.run(0.2)
@@ -51,7 +51,7 @@ def full_syncs(*servers: Server) -> int:
 
 
 @pytest.mark.parametrize("count", [2, 3])
-def test_an_empty_primary_behind_another_address_gets_the_data_back(world: World, count: int):
+def test_an_empty_primary_behind_another_address_gets_the_data_back(world, count: int):
     primary = Server(world, 7001, Files(), {"min_sync_replicas": "1", "replica_announce_ip": "inside"})
     replicas = [Server(world, 7002 + at, Files(primary=7001), {"min_sync_replicas": "1"}) for at in range(count - 1)]
     world.run_until(primary.is_leading)
@@ -60,7 +60,7 @@ def test_an_empty_primary_behind_another_address_gets_the_data_back(world: World
     assert serves(restart(primary, Restart.WIPE), *replicas)
 
 
-def test_all_members_may_restart_at_new_addresses(world: World):
+def test_all_members_may_restart_at_new_addresses(world):
     old = with_key(world, 3)
     ids = [each.info("sync_id") for each in old]
     files = [each.end(Restart.STOP) for each in old]
@@ -72,7 +72,7 @@ def test_all_members_may_restart_at_new_addresses(world: World):
     assert full_syncs(*new) == 0
 
 
-def test_new_servers_at_the_addresses_of_members_do_not_stand_in_for_them(world: World):
+def test_new_servers_at_the_addresses_of_members_do_not_stand_in_for_them(world):
     old, *others = with_key(world, 3)
     world.cut = {(7001, 7012), (7001, 7013)}
     new, witness = (restart(each, Restart.STOP, each.number + 10) for each in others)
@@ -84,7 +84,7 @@ def test_new_servers_at_the_addresses_of_members_do_not_stand_in_for_them(world:
     assert "a server without this member's state answers there" in refusal(old)
 
 
-def test_a_copy_of_a_directory_becomes_a_member_of_its_own(world: World):
+def test_a_copy_of_a_directory_becomes_a_member_of_its_own(world):
     primary, replica = with_key(world, 2)
     copy = Server(world, 7003, Files(state=replica.storage.state, primary=7001), primary.options)
     assert serves(primary, replica, copy)
@@ -92,7 +92,7 @@ def test_a_copy_of_a_directory_becomes_a_member_of_its_own(world: World):
 
 
 @pytest.mark.parametrize("busy_s", [0, 2])
-def test_a_copy_of_the_primary_leaves_the_group_alone(world: World, busy_s: int):
+def test_a_copy_of_the_primary_leaves_the_group_alone(world, busy_s: int):
     primary, *replicas = with_key(world, 3)
     term = primary.info("sync_term")
     copy = Server(world, 7009, Files(state=primary.storage.state, snapshot=primary.save()), primary.options)
@@ -104,7 +104,7 @@ def test_a_copy_of_the_primary_leaves_the_group_alone(world: World, busy_s: int)
     assert (primary.info("sync_term"), copy.engine.keyspace.total_keys()) == (term, 1)
 
 
-def test_members_without_a_primary_bring_their_data_to_an_empty_one(world: World):
+def test_members_without_a_primary_bring_their_data_to_an_empty_one(world):
     dead, *replicas = with_key(world, 3)
     dead.crash()
     world.run(0.1)
@@ -115,7 +115,7 @@ def test_members_without_a_primary_bring_their_data_to_an_empty_one(world: World
 
 
 @pytest.mark.parametrize("has_replica", [False, True])
-def test_a_member_that_may_have_the_last_copy_gives_it_up_only_on_an_order(world: World, has_replica: bool):
+def test_a_member_that_may_have_the_last_copy_gives_it_up_only_on_an_order(world, has_replica: bool):
     dead, member = with_key(world, 2)
     dead.crash()
     other = Server(world, 7009, Files(), {})
@@ -138,20 +138,20 @@ def test_a_member_that_may_have_the_last_copy_gives_it_up_only_on_an_order(world
 
 @pytest.mark.parametrize(("count", "number"), [(2, "1"), (3, "1"), (3, "2")])
 @pytest.mark.parametrize("port", [7002, 7009], ids=["same address", "new address"])
-def test_a_dead_replica_is_replaced_without_an_order(world: World, count: int, number: str, port: int):
+def test_a_dead_replica_is_replaced_without_an_order(world, count: int, number: str, port: int):
     primary, dead, *others = with_key(world, count, min_sync_replicas=number)
     dead.crash()
     assert serves(primary, attach(primary, port), *others)
 
 
-def test_the_primary_of_a_pair_replaces_its_replica_after_a_restart_too(world: World):
+def test_the_primary_of_a_pair_replaces_its_replica_after_a_restart_too(world):
     primary, dead = with_key(world, 2)
     dead.crash()
     primary = restart(primary, Restart.STOP)
     assert serves(primary, attach(primary, 7009))
 
 
-def test_a_majority_replaces_a_dead_primary_and_the_old_one_answers_no_read(world: World):
+def test_a_majority_replaces_a_dead_primary_and_the_old_one_answers_no_read(world):
     old, new, replica = with_key(world, 3, min_sync_replicas="2", sync_replication_timeout="20000")
     world.cut = {(7001, 7002), (7001, 7003), (7001, 7009)}
     assert Client(new).call("REPLICAOF NO ONE") == OK
@@ -160,7 +160,7 @@ def test_a_majority_replaces_a_dead_primary_and_the_old_one_answers_no_read(worl
     assert serves(new, replica, attach(new, 7009))
 
 
-def test_only_one_half_of_a_divided_pair_goes_on_and_its_writes_stay(world: World):
+def test_only_one_half_of_a_divided_pair_goes_on_and_its_writes_stay(world):
     primary, replica = with_key(world, 2)
     world.cut = {(near, far) for near in (7001, 7003) for far in (7002, 7004)}
     assert Client(replica).call("REPLICAOF NO ONE") == OK
@@ -175,7 +175,7 @@ def test_only_one_half_of_a_divided_pair_goes_on_and_its_writes_stay(world: Worl
     assert Client(replica).call("GET later") == VALUE
 
 
-def test_a_primary_that_has_let_its_replica_take_over_has_no_casting_vote(world: World):
+def test_a_primary_that_has_let_its_replica_take_over_has_no_casting_vote(world):
     old, new = with_key(world, 2)
     assert Client(new).call("REPLICAOF NO ONE") == OK
     new.crash()
@@ -184,7 +184,7 @@ def test_a_primary_that_has_let_its_replica_take_over_has_no_casting_vote(world:
     assert "SYNCGROUP FORCE" in refusal(old)
 
 
-def test_a_forgotten_member_is_removed_at_once(world: World):
+def test_a_forgotten_member_is_removed_at_once(world):
     primary, replica, dead = formed(world, 3)
     assert b"is running" in primary.call("SYNCGROUP", "FORGET", dead.info("sync_id"))
     dead.crash()
@@ -193,7 +193,7 @@ def test_a_forgotten_member_is_removed_at_once(world: World):
     world.run_until(lambda: is_settled([primary, replica]), 1)
 
 
-def test_a_raised_number_lets_a_failover_miss_more_servers(world: World):
+def test_a_raised_number_lets_a_failover_miss_more_servers(world):
     servers = with_key(world, 5)
     for each in servers:
         each.call("CONFIG", "SET", "min-sync-replicas", 2)
@@ -206,7 +206,7 @@ def test_a_raised_number_lets_a_failover_miss_more_servers(world: World):
     assert serves(*servers[2:])
 
 
-def test_a_raised_number_holds_for_failovers_only_when_the_earlier_writes_are_on_enough_servers(world: World):
+def test_a_raised_number_holds_for_failovers_only_when_the_earlier_writes_are_on_enough_servers(world):
     primary, ahead, *behind = formed(world, 5)
     isolate(world, primary, ahead)
     assert Client(primary).call("SET k v") == OK
@@ -217,14 +217,14 @@ def test_a_raised_number_holds_for_failovers_only_when_the_earlier_writes_are_on
     assert Client(behind[0]).call("REPLICAOF NO ONE").startswith(b"-NOQUORUM")
 
 
-def test_the_number_is_lowered_even_while_a_replica_is_missing(world: World):
+def test_the_number_is_lowered_even_while_a_replica_is_missing(world):
     primary, replica, dead = with_key(world, 3, min_sync_replicas="2")
     dead.crash()
     primary.call("CONFIG", "SET", "min-sync-replicas", 1)
     assert serves(primary, replica)
 
 
-def test_the_number_may_be_raised_before_the_server_for_it_is_added(world: World):
+def test_the_number_may_be_raised_before_the_server_for_it_is_added(world):
     primary, replica = with_key(world, 2)
     primary.call("CONFIG", "SET", "min-sync-replicas", 2)
     assert "Attach a replica" in refusal(primary)
@@ -232,7 +232,7 @@ def test_the_number_may_be_raised_before_the_server_for_it_is_added(world: World
 
 
 @pytest.mark.parametrize("is_away", [False, True])
-def test_after_failover_the_other_members_find_the_new_primary(world: World, is_away: bool):
+def test_after_failover_the_other_members_find_the_new_primary(world, is_away: bool):
     old, new, third = with_key(world, 3)
     files = third.end(Restart.STOP) if is_away else None
     assert old.call("FAILOVER", "TO", HOST, 7002) == OK
@@ -244,7 +244,7 @@ def test_after_failover_the_other_members_find_the_new_primary(world: World, is_
     assert third.replication.primary_address() == (HOST, 7002)
 
 
-def test_a_replica_finds_the_successor_of_a_primary_that_is_gone(world: World):
+def test_a_replica_finds_the_successor_of_a_primary_that_is_gone(world):
     old, new, third = with_key(world, 3)
     old.crash()
     assert Client(new).call("REPLICAOF NO ONE") == OK
@@ -264,7 +264,7 @@ def test_a_damaged_roster_is_not_read(text: bytes):
     "options", [{}, {"appendonly": "yes"}, {"appendfsync": "always"}], ids=["rdb", "log", "always"]
 )
 @pytest.mark.parametrize("order", [[0], [1], [1, 0], [0, 1]], ids=str)
-def test_clean_restarts_need_no_full_synchronisation(world: World, options: dict[str, str], order: list[int]):
+def test_clean_restarts_need_no_full_synchronisation(world, options: dict[str, str], order: list[int]):
     servers = with_key(world, 2, **options)
     files = {}
     for at in order:
@@ -278,7 +278,7 @@ def test_clean_restarts_need_no_full_synchronisation(world: World, options: dict
     assert full_syncs(*servers) == before
 
 
-def test_processes_that_are_killed_with_a_log_recover_when_all_are_back(world: World):
+def test_processes_that_are_killed_with_a_log_recover_when_all_are_back(world):
     primary, ahead, behind = formed(world, 3, appendonly="yes")
     isolate(world, behind)
     assert Client(primary).call("SET k v") == OK
@@ -289,7 +289,7 @@ def test_processes_that_are_killed_with_a_log_recover_when_all_are_back(world: W
     assert serves(primary, Server(world, 7002, files, ahead.options), behind)
 
 
-def test_a_log_whose_base_was_finished_after_the_last_write_is_trusted_too(world: World):
+def test_a_log_whose_base_was_finished_after_the_last_write_is_trusted_too(world):
     primary, replica = formed(world, 2, appendonly="yes")
     logs = [each.engine.replying.log_buffer for each in (primary, replica)]
     for log in logs:
@@ -302,7 +302,7 @@ def test_a_log_whose_base_was_finished_after_the_last_write_is_trusted_too(world
     assert serves(*[restart(each, Restart.KILL) for each in (primary, replica)])
 
 
-def test_a_log_is_not_trusted_after_a_crash_of_the_machine_and_force_takes_the_newest_data(world: World):
+def test_a_log_is_not_trusted_after_a_crash_of_the_machine_and_force_takes_the_newest_data(world):
     primary, ahead, behind = with_key(world, 3, appendonly="yes")
     primary, ahead = restart(primary, Restart.CRASH), restart(ahead, Restart.CRASH)
     assert refusal(primary).endswith(
@@ -315,7 +315,7 @@ def test_a_log_is_not_trusted_after_a_crash_of_the_machine_and_force_takes_the_n
     assert serves(primary, ahead, behind)
 
 
-def test_a_primary_that_nobody_has_joined_may_restart(world: World):
+def test_a_primary_that_nobody_has_joined_may_restart(world):
     primary = restart(Server(world, 7001, Files(), {"min_sync_replicas": "1"}), Restart.STOP)
     attach(primary, 7002)
     world.run_until(primary.is_leading, 5)
@@ -325,7 +325,7 @@ def test_a_primary_that_nobody_has_joined_may_restart(world: World):
 
 
 @pytest.mark.parametrize("order", ["FORCE", "FORGET 10.0.0.1:7001"])
-def test_the_replica_of_a_pair_goes_on_after_an_order_and_the_old_primary_undoes_nothing(world: World, order: str):
+def test_the_replica_of_a_pair_goes_on_after_an_order_and_the_old_primary_undoes_nothing(world, order: str):
     old, new = with_key(world, 2)
     files = old.end(Restart.STOP)
     assert Client(new).call("REPLICAOF NO ONE") == OK
@@ -344,7 +344,7 @@ def test_the_replica_of_a_pair_goes_on_after_an_order_and_the_old_primary_undoes
 
 
 @pytest.mark.parametrize("orders", [["FORCE"], ["FORGET 10.0.0.1:7002", "FORGET 10.0.0.1:7003"]])
-def test_a_primary_without_a_majority_takes_new_replicas_only_on_an_order(world: World, orders: list[str]):
+def test_a_primary_without_a_majority_takes_new_replicas_only_on_an_order(world, orders: list[str]):
     primary, *replicas = with_key(world, 3)
     replicas = [restart(each, Restart.WIPE) for each in replicas]
     assert refusal(primary).startswith("-NOREPLICAS")
@@ -354,7 +354,7 @@ def test_a_primary_without_a_majority_takes_new_replicas_only_on_an_order(world:
     assert serves(primary, *replicas)
 
 
-def test_a_forced_primary_may_restart_before_its_replicas_are_back(world: World):
+def test_a_forced_primary_may_restart_before_its_replicas_are_back(world):
     primary, *replicas = with_key(world, 3)
     files = [each.end(Restart.STOP) for each in replicas]
     world.run(0.2)
@@ -363,7 +363,7 @@ def test_a_forced_primary_may_restart_before_its_replicas_are_back(world: World)
     assert serves(primary, *(Server(world, 7002 + at, files[at], primary.options) for at in range(2)))
 
 
-def test_a_lagging_member_does_not_take_the_former_groups_roster_into_a_forced_group(world: World):
+def test_a_lagging_member_does_not_take_the_former_groups_roster_into_a_forced_group(world):
     primary, lost, behind = with_key(world, 3)
     primary = restart(primary, Restart.STOP)  # its term is now above the first one of any group
     assert serves(primary, lost, behind)
@@ -380,7 +380,7 @@ def test_a_lagging_member_does_not_take_the_former_groups_roster_into_a_forced_g
     assert behind.replication.group.ledger.roster == primary.replication.group.ledger.roster
 
 
-def test_a_missing_password_is_named(world: World):
+def test_a_missing_password_is_named(world):
     primary, witness, candidate = with_key(world, 3)
     witness.call("CONFIG", "SET", "requirepass", "secret")
     primary.crash()
@@ -388,7 +388,7 @@ def test_a_missing_password_is_named(world: World):
     assert b"10.0.0.1:7001 (no answer); 10.0.0.1:7002 (refuses our masteruser and masterauth)" in reply
 
 
-def test_a_replica_says_why_it_has_no_primary(world: World):
+def test_a_replica_says_why_it_has_no_primary(world):
     primary, replica = with_key(world, 2)
     primary.call("CONFIG", "SET", "requirepass", "secret")
     replica.call("CLIENT", "KILL", "TYPE", "master")
@@ -398,13 +398,13 @@ def test_a_replica_says_why_it_has_no_primary(world: World):
     assert replica.info("sync_available") == "0"
 
 
-def test_replicas_without_a_log_are_named_under_appendfsync_always(world: World):
+def test_replicas_without_a_log_are_named_under_appendfsync_always(world):
     primary, replica = with_key(world, 2, appendfsync="always")
     Server(world, 7002, replica.end(Restart.STOP), {"min_sync_replicas": "1"})
     assert "10.0.0.1:7002 (has no append-only file, which appendfsync always requires)" in refusal(primary)
 
 
-def test_orders_that_make_no_sense_change_nothing(world: World):
+def test_orders_that_make_no_sense_change_nothing(world):
     primary, replica = with_key(world, 2)
     assert b"not stuck" in primary.call("SYNCGROUP", "FORCE")
     assert b"no replica" in primary.call("SYNCGROUP", "LEAVE")
@@ -415,7 +415,7 @@ def test_orders_that_make_no_sense_change_nothing(world: World):
     assert serves(primary, replica)
 
 
-def test_a_takeover_fetches_from_members_that_serve_no_stale_data(world: World):
+def test_a_takeover_fetches_from_members_that_serve_no_stale_data(world):
     primary, *replicas = with_key(world, 3)
     for each in replicas:
         each.call("CONFIG", "SET", "replica-serve-stale-data", "no")

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from replication.fakes import NO_PINGS, OK, CheckedWorld, problems_of
+from replication.fakes import NO_PINGS, OK, CheckedNetwork, problems_of
 from replication.synchronous.machines import HOST, Client, Files, Restart, Server, formed, is_settled, isolate, restart
 from replication.synchronous.test_health import attach, until_healthy, until_warned, with_foreign
 from replication.synchronous.test_takeovers import VALUE, read_when_leading, write_without
@@ -221,7 +221,7 @@ def test_promoted_replica_of_a_pair_answers_ping_and_serves_when_its_primary_ret
 
 @pytest.mark.parametrize("head_start_s", [0, 0.002, 0.005, 0.009])
 def test_replicas_that_are_promoted_together_lose_no_write(head_start_s):
-    world = CheckedWorld()
+    world = CheckedNetwork()
     world.delay = lambda: 0.001
     servers = primary, *replicas = formed(world, 3)
     assert Client(primary).call("SET k v") == OK

@@ -20,7 +20,7 @@ from miniredis.replication.synchronous.takeover import Motive, Phase, Takeover, 
 from miniredis.replication.synchronous.terms import TIE_BITS, Position, Reign, next_term, position_of
 from miniredis.resp.errors import ReplyError
 from replication.synchronous.machines import Files, Server
-from replication.world import World
+from replication.world import ServerNetwork
 
 GROUP, TERM = 9, 5
 HERE = Position(TERM, 100)
@@ -44,7 +44,7 @@ def roster(voters, needed=1, tolerated=0, others="", author="a"):
 
 @pytest.fixture
 def server():
-    return Server(World(), 1, Files(primary=2), {"min_sync_replicas": "1", "replica_announce_ip": "a"})
+    return Server(ServerNetwork(), 1, Files(primary=2), {"min_sync_replicas": "1", "replica_announce_ip": "a"})
 
 
 def member(server, of, position=HERE, **facts):

@@ -12,20 +12,20 @@ from pathlib import Path
 from miniredis.replication.synchronous.peers import parse_testimony
 from miniredis.replication.synchronous.terms import Position
 from replication.synchronous.machines import Client, Files, Server, is_settled
-from replication.world import World
+from replication.world import ServerNetwork
 
 FOLDER = Path(__file__).parent / "without_ids"
 GROUP, TERM = "2ed1e4", 323671300
 ROSTER = rb"[0-9]+,[0-9]+,1,\+10\.0\.0\.1:7001,\+10\.0\.0\.1:7002,\+10\.0\.0\.1:7003"
 
 
-def upgraded(world: World, number: int) -> Server:
+def upgraded(world: ServerNetwork, number: int) -> Server:
     state, snapshot = ((FOLDER / f"{number}.{ending}").read_bytes() for ending in ("state", "rdb"))
     return Server(world, number, Files(state, snapshot, primary=7001 * (number != 7001)), {"min_sync_replicas": "1"})
 
 
 def test_its_servers_stay_members_with_their_data_and_get_ids():
-    world = World()
+    world = ServerNetwork()
     servers = [upgraded(world, number) for number in (7001, 7002, 7003)]
     assert all(each.is_witness() for each in servers)
     world.run_until(lambda: is_settled(servers) and servers[2].replication.group.ledger.roster.has_ids())
@@ -36,14 +36,14 @@ def test_its_servers_stay_members_with_their_data_and_get_ids():
 
 
 def test_its_candidate_and_its_witness_are_understood():
-    reply = upgraded(World(), 7002).call("REPLCONF", "fence", f"{GROUP}:0")
+    reply = upgraded(ServerNetwork(), 7002).call("REPLCONF", "fence", f"{GROUP}:0")
     assert re.fullmatch(rb"\+%d %d:[0-9]+ [0-9]+ 0 %s\r\n" % (TERM, TERM, ROSTER), reply)
     found = parse_testimony(b"323671300 323671300:1159 1159 0 323671300,2,1,+10.0.0.1:7001,+10.0.0.1:7002")
     assert (found.position, found.member_id, len(found.roster.voters)) == (Position(TERM, 1159), b"", 2)
 
 
 def test_its_replica_counts_learns_the_roster_and_keeps_the_number_from_changing():
-    world = World()
+    world = ServerNetwork()
     primary, replica = upgraded(world, 7001), upgraded(world, 7002)
     world.run_until(primary.is_leading)
     earlier = Client(primary)

@@ -14,7 +14,7 @@ from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call, serving
 from persistence.harness import DiskServer
-from replication.world import Node, World
+from replication.world import Node, ServerNetwork
 
 DOCUMENTS = 100
 DEFINITIONS = (
@@ -213,8 +213,8 @@ def test_a_waiting_command_keeps_its_own_words_for_a_missing_index(text, monkeyp
     assert reply == call(client, text)
 
 
-def following(mode: str) -> tuple[World, Node, Node]:
-    world = World()
+def following(mode: str) -> tuple[ServerNetwork, Node, Node]:
+    world = ServerNetwork()
     primary, replica = world.add(7001).start(), world.add(7002, repl_diskless_load=mode).start()
     fill(primary.client)
     with_short_slices(replica.client)
