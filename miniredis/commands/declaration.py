@@ -163,6 +163,15 @@ def _not_runnable(ctx: Context, argv: list[bytes]) -> object:
 class Command:
     """A declared command and its statistics, which belong to one server: each server has a copy."""
 
+    # Without the compiled build, a dict for each copy would be a third of the time to build an engine.
+    __slots__ = (
+        "_latencies", "_quick_calls", "acl", "arity", "calls", "categories", "code", "complexity", "container",
+        "deprecated", "failed", "first_key", "flags", "footprint", "full_name", "group", "has_one_key", "id",
+        "is_finished", "is_shared", "key_access", "key_search", "key_specs", "key_step", "keys", "last_key",
+        "max_arguments", "min_arguments", "module", "name", "name_in_errors", "nanoseconds", "rejected", "reply", "run",
+        "since", "subcommands", "summary", "syntax", "tips",
+    )  # fmt: skip
+
     def __init__(
         self,
         name: str,
