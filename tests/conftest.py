@@ -11,9 +11,11 @@ import os
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
 from functools import cache
 from importlib import import_module
 from importlib.util import find_spec
+from pathlib import Path
 from pkgutil import walk_packages
 from typing import Any
 
@@ -39,8 +41,10 @@ settings.load_profile(os.environ.get("MINIREDIS_HYPOTHESIS", "default"))
 #: The counters that are always printed, in this order; others follow.
 ALWAYS = ("tests", "examples", "seeds", "kills", "inputs", "skips")
 COUNTS = pytest.StashKey[Counter[str]]()
-#: With more objects than this, a test has called `gc.unfreeze` or filled a cache, and few of them are garbage.
+#: With more objects than this, a test has filled a cache, and few of them are garbage.
 MANY_OBJECTS = 500_000
+#: Most engines of tests are garbage when the collector first sees them.  Each module begins with a full collection.
+GC_THRESHOLDS = (30_000, 10, 200)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -51,8 +55,6 @@ def pytest_configure(config: pytest.Config) -> None:
     if CHECKOUT and not config.getoption("--tier"):  # the processes of a tier run the installed wheel
         os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [CHECKOUT, os.environ.get("PYTHONPATH")]))
     config.stash[COUNTS] = Counter()
-    # Full collections are rare, since there is one after each module.
-    gc.set_threshold(*gc.get_threshold()[:2], 200)
 
 
 def pytest_sessionstart() -> None:
@@ -76,6 +78,32 @@ def pytest_collection() -> Iterator[object]:
     finally:
         gc.freeze()
         gc.enable()
+
+
+@contextmanager
+def one_worker_at_a_time(path: Path, config: pytest.Config) -> Iterator[None]:
+    if not hasattr(config, "workerinput") or sys.platform == "win32":
+        yield
+        return
+    import fcntl
+
+    with path.open() as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector) -> Iterator[object]:
+    """Rewriting assertions is half of a first collection.  One worker does it, and the others read its cache."""
+    with one_worker_at_a_time(collector.path, collector.config) if collector.path.is_file() else nullcontext():
+        return (yield)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection_modifyitems(config: pytest.Config) -> Iterator[None]:
+    """Hypothesis parses all modules for their constants here, and has a cache too."""
+    with one_worker_at_a_time(Path(__file__), config):
+        return (yield)
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
@@ -104,6 +132,7 @@ def _old_objects_are_not_examined() -> None:
 @pytest.fixture(autouse=True)
 def _process_stays_as_it_was() -> Iterator[None]:
     """A test that leaves the process changed fails, not a later one."""
+    gc.set_threshold(*GC_THRESHOLDS)  # a server sets its own
     before = process_state.read()
     yield
     changed = process_state.restore(before)

@@ -418,17 +418,12 @@ def test_identifiers_come_from_the_random_source_of_the_system(start: Start) -> 
 
 
 def test_objects_of_the_start_are_frozen_for_the_garbage_collector(start: Start) -> None:
-    gc.unfreeze()
-    before = gc.get_threshold()
     process = start("--port", "0")
-    try:
-        process.privilegedStartService()
-        process.startService()
-        assert gc.get_freeze_count() > 1000
-        assert gc.get_threshold() == GC_THRESHOLDS
-    finally:
-        gc.unfreeze()
-        gc.set_threshold(*before)
+    before = gc.get_freeze_count()
+    process.privilegedStartService()
+    process.startService()
+    assert gc.get_freeze_count() > before + 1000
+    assert gc.get_threshold() == GC_THRESHOLDS
 
 
 def test_an_unknown_unixsocketgroup_stops_the_start(start: Start) -> None:

@@ -93,7 +93,6 @@ def tracing() -> Iterator[None]:
     gc.freeze()  # collections then examine only what the test creates
     yield
     tracemalloc.stop()
-    gc.unfreeze()
 
 
 @pytest.mark.medium_after_first

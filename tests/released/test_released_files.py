@@ -9,15 +9,17 @@ import socket
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
+from itertools import count
 from pathlib import Path
 
 import hiredis
 import pytest
 
 import miniredis
+from miniredis.testing import MiniRedis
 from released import content, extensions, pages, pending, queries, segments, slots
 
-from oracle.servers import ServerProcess, free_port
+from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
 from system.nodes import free_node_port, until
 
@@ -25,26 +27,23 @@ pytestmark = pytest.mark.slow
 
 FILES = Path(__file__).resolve().parent / "files"
 RELEASES = sorted(path.name for path in FILES.iterdir())
-#: The releases that also stored indexes, vector sets and a mixed cluster.
-WITH_SEARCH = pytest.mark.parametrize(
-    "stored", [name for name in RELEASES if (FILES / name / "answers.json").exists()], indirect=True
-)
-#: The releases that also stored the extensions, folders of `open` and a synchronous group.
-WITH_EXTENSIONS = pytest.mark.parametrize(
-    "stored", [name for name in RELEASES if (FILES / name / "extensions").exists()], indirect=True
-)
-#: The releases that also stored segments and a cluster with moved slots.
-WITH_SEGMENTS = pytest.mark.parametrize(
-    "stored", [name for name in RELEASES if (FILES / name / "segments.zip").exists()], indirect=True
-)
-#: The releases that also stored pages, and a rewritten configuration with an included file.
-WITH_PAGES = pytest.mark.parametrize(
-    "stored", [name for name in RELEASES if (FILES / name / "pages.zip").exists()], indirect=True
-)
-#: The releases that also stored pages of pending entries.
-WITH_PENDING = pytest.mark.parametrize(
-    "stored", [name for name in RELEASES if (FILES / name / "pending.zip").exists()], indirect=True
-)
+
+
+def releases_with(name: str) -> pytest.MarkDecorator:
+    return pytest.mark.parametrize(
+        "stored", [each for each in RELEASES if (FILES / each / name).exists()], indirect=True
+    )
+
+
+#: Indexes, vector sets and a mixed cluster.
+WITH_SEARCH = releases_with("answers.json")
+#: The extensions, folders of `open` and a synchronous group.
+WITH_EXTENSIONS = releases_with("extensions")
+#: Segments, and a cluster with moved slots.
+WITH_SEGMENTS = releases_with("segments.zip")
+#: Pages, and a rewritten configuration with an included file.
+WITH_PAGES = releases_with("pages.zip")
+WITH_PENDING = releases_with("pending.zip")
 MODULES = [word for name in content.MODULES for word in ("--loadmodule", f"miniredis.modules.{name}")]
 
 Start = Callable[..., content.Call]
@@ -58,14 +57,28 @@ def stored(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
 
 @pytest.fixture
 def start(stored: Path) -> Iterator[Start]:
+    """Starts a server in a thread: a process would take longer for its imports than for the files."""
+    seeds = count()
+
+    def run(*words: str, folder: str = "") -> content.Call:
+        directives = {"dir": stored / folder, "cluster-config-file": stored / folder / "nodes.conf"}
+        directives |= {name.removeprefix("--"): value for name, value in zip(words[::2], words[1::2], strict=True)}
+        if "replicaof" in directives:
+            directives["replicaof"] = directives["replicaof"].split()
+        server = servers.enter_context(MiniRedis("thread", seed=next(seeds), **directives))
+        return content.caller(servers.enter_context(closing(SocketConnection((server.host, server.port)))))
+
+    with ExitStack() as servers:
+        yield run
+
+
+@pytest.fixture
+def start_program(stored: Path) -> Iterator[Start]:
     servers: list[ServerProcess] = []
 
-    def run(*words: str, program: str = "miniredis-server", port: str = "{port}", folder: str = "") -> content.Call:
-        command = [*interpreted(program), *words, "--port", port, "--dir", str(stored / folder)]
-        server = ServerProcess(command)
+    def run(*words: str, program: str = "miniredis-server", folder: str = "") -> content.Call:
+        server = ServerProcess([*interpreted(program), *words, "--port", "{port}", "--dir", str(stored / folder)])
         servers.append(server)
-        if port.isdigit():
-            server.port = int(port)
         server.wait_ready()
         return content.caller(server.connect())
 
@@ -96,13 +109,13 @@ def expected(stored: Path) -> dict[str, str]:
 
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 def test_released_snapshots_and_logs_are_loaded_completely(stored: Path, start: Start, appendonly: str) -> None:
-    call = start("--appendonly", appendonly, *MODULES)
+    call = start("--appendonly", appendonly)
     assert content.read(call) == expected(stored)
 
 
-def test_a_released_append_only_log_is_loaded_without_a_snapshot(stored: Path, start: Start) -> None:
+def test_a_released_append_only_log_is_loaded_without_a_snapshot(stored: Path, start_program: Start) -> None:
     (stored / "dump.rdb").unlink()
-    call = start("--appendonly", "yes", *MODULES)
+    call = start_program("--appendonly", "yes", *MODULES)
     assert content.read(call) == expected(stored)
 
 
@@ -132,7 +145,7 @@ def test_a_released_node_of_a_mixed_cluster_keeps_its_peers(stored: Path, start:
 
     text = (stored / "mixed-nodes.conf").read_text()
     (stored / "nodes.conf").write_text(re.sub(r":\d+@\d+", f":{dead_port}@{dead_port}", text))
-    call = start("--cluster-enabled", "yes", "--dbfilename", "none.rdb", "--save", "", port=str(free_node_port()))
+    call = start("--cluster-enabled", "yes", "--dbfilename", "none.rdb")
     assert nodes(call("CLUSTER", "NODES").decode()) == nodes(text)
     assert len(nodes(text)) == 3
 
@@ -179,16 +192,13 @@ def test_a_released_synchronous_group_serves_its_data_again(stored: Path, start:
         state.with_name(f"sync-{new}.state").write_text(text)
         state.unlink()
     words = ["--min-sync-replicas", "1", "--appendonly", "yes", "--repl-diskless-sync-delay", "0"]
-    with ExitStack() as servers:
-        for old, new in ports.items():
-            role = [] if old == old_primary else ["--replicaof", "127.0.0.1", ports[old_primary]]
-            place = ["--port", new, "--dir", str(group / old)]
-            server = ServerProcess([*interpreted("miniredis-server"), *words, *role, *place])
-            servers.callback(server.remove)
-        until(lambda: has_orders(int(ports[old_primary]), 100), "the primary serves")
-        with closing(SocketConnection(("127.0.0.1", int(ports[old_primary])))) as connection:
-            assert content.caller(connection)("RPUSH", "orders", 100) == 101
-        until(lambda: all(has_orders(int(port), 101) for port in ports.values()), "all members have the data")
+    for old, new in ports.items():
+        role = [] if old == old_primary else ["--replicaof", f"127.0.0.1 {ports[old_primary]}"]
+        start(*words, *role, "--port", new, folder=f"group/{old}")
+    until(lambda: has_orders(int(ports[old_primary]), 100), "the primary serves")
+    with closing(SocketConnection(("127.0.0.1", int(ports[old_primary])))) as connection:
+        assert content.caller(connection)("RPUSH", "orders", 100) == 101
+    until(lambda: all(has_orders(int(port), 101) for port in ports.values()), "all members have the data")
 
 
 @WITH_SEGMENTS
@@ -218,10 +228,10 @@ def test_released_pages_of_pending_entries_are_loaded(stored: Path, start: Start
 
 
 @WITH_PAGES
-def test_a_released_rewritten_configuration_keeps_its_users_and_loses_its_copies(stored: Path, start: Start) -> None:
+def test_a_released_rewritten_configuration_keeps_its_users_and_loses_its_copies(stored, start_program):
     file = stored / "rewritten" / "redis.conf"
     file.write_text(file.read_text().replace("include ", f"include {file.parent}/"))
-    call = start(str(file), folder="rewritten")
+    call = start_program(str(file), folder="rewritten")
     assert call("ACL", "DRYRUN", "till", "SET", "key", "value") == b"OK"
     assert b"kind=password_overridden,subject=user till" in call("INFO", "problems")
     assert call("CONFIG", "REWRITE") == b"OK"
@@ -243,7 +253,7 @@ def test_a_released_cluster_keeps_its_moved_and_moving_slots(stored: Path, start
         else:
             shutil.rmtree(file.with_name("appendonlydir"))
     source, target = (
-        start(*slots.SETTINGS, "--appendonly", appendonly, port=str(port), folder=name)
+        start(*slots.SETTINGS, "--appendonly", appendonly, "--port", str(port), folder=name)
         for name, port in zip(slots.NODES, ports.values(), strict=True)
     )
     slots.wait_until_up(source, target)
@@ -257,16 +267,16 @@ def test_a_released_cluster_keeps_its_moved_and_moving_slots(stored: Path, start
     assert source("MGET", "{b}1", "{b}2") == [b"{b}1", b"{b}2"]
 
 
-def has_orders(port: int, count: int) -> bool:
+def has_orders(port: int, total: int) -> bool:
     try:
         with closing(SocketConnection(("127.0.0.1", port))) as connection:
-            return content.caller(connection)("LRANGE", "orders", 0, -1) == [b"%d" % number for number in range(count)]
+            return content.caller(connection)("LRANGE", "orders", 0, -1) == [b"%d" % number for number in range(total)]
     except (OSError, hiredis.ReplyError):  # it starts, loads or takes over
         return False
 
 
 def test_users_of_a_released_acl_file_keep_their_rules(stored: Path, start: Start) -> None:
-    call = start("--aclfile", str(stored / "users.acl"), *MODULES)
+    call = start("--aclfile", str(stored / "users.acl"))
     assert call("ACL", "DRYRUN", "ann", "GET", "cached:1") == b"OK"
     assert call("ACL", "DRYRUN", "ann", "SET", "own:1", "value") == b"OK"
     assert call("ACL", "DRYRUN", "ann", "SET", "cached:1", "value") != b"OK"
@@ -276,19 +286,17 @@ def test_users_of_a_released_acl_file_keep_their_rules(stored: Path, start: Star
 
 def test_a_released_cluster_node_keeps_its_id_and_slots(stored: Path, start: Start) -> None:
     name = (stored / "nodes.conf").read_text().split()[0]
-    port = str(free_node_port())  # the bus port is 10,000 above it
-    call = start("--cluster-enabled", "yes", "--dbfilename", "none.rdb", "--save", "", port=port)
+    call = start("--cluster-enabled", "yes", "--dbfilename", "none.rdb")
     assert call("CLUSTER", "MYID") == name.encode()
     assert [part[:2] for part in call("CLUSTER", "SLOTS")] == [[0, 5000], [6000, 16383]]
 
 
-def test_a_released_sentinel_file_keeps_its_primaries(stored: Path, start: Start, dead_port: int) -> None:
-    port = free_port()
+def test_a_released_sentinel_file_keeps_its_primaries(stored: Path, start_program: Start, dead_port: int) -> None:
     file = stored / "sentinel.conf"
     lines = [line for line in file.read_text().splitlines() if not line.startswith(("dir", "port"))]
     file.write_text(re.sub(r"127\.0\.0\.1 \d+", f"127.0.0.1 {dead_port}", "\n".join(lines) + "\n"))
     name = next(line.split()[2] for line in lines if line.startswith("sentinel myid"))
-    call = start(str(file), program="miniredis-sentinel", port=str(port))
+    call = start_program(str(file), program="miniredis-sentinel")
     assert call("SENTINEL", "MYID") == name.encode()
     primaries = call("SENTINEL", "PRIMARIES")
     fields = dict(zip(primaries[0][::2], primaries[0][1::2], strict=True))
