@@ -45,6 +45,8 @@ COUNTS = pytest.StashKey[Counter[str]]()
 MANY_OBJECTS = 500_000
 #: Most engines of tests are garbage when the collector first sees them.  Each module begins with a full collection.
 GC_THRESHOLDS = (30_000, 10, 200)
+#: These test the installed package, or what the server of a folder inherits from its application.
+SPAWNING = ("tests/system/", "tests/embedded/test_processes.py", "tests/embedded/test_surroundings.py")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -118,6 +120,18 @@ def _inner_runs_stay_in_our_folder(tmp_path_factory: pytest.TempPathFactory) -> 
     """A pytest that a test starts would delete the folders of earlier runs at its exit, which can take minutes."""
     with pytest.MonkeyPatch.context() as patched:
         patched.setenv("PYTEST_DEBUG_TEMPROOT", str(tmp_path_factory.getbasetemp()))
+        yield
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _servers_of_folders_are_forked(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Not if the lines that servers run are recorded."""
+    is_measured = request.config.getoption("cov_source", None)
+    with pytest.MonkeyPatch.context() as patched:
+        if sys.platform == "linux" and not is_measured and not request.node.nodeid.startswith(SPAWNING):
+            patched.setattr(
+                "miniredis.operating_system.orphans._spawn", import_module("embedded.forked_servers").forker()
+            )
         yield
 
 
