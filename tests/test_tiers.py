@@ -88,7 +88,7 @@ def test_pytest_finds_every_file_with_tests() -> None:
     assert [path for path in paths if re.search(r"^(async )?def test_", path.read_text(), re.MULTILINE)] == []
 
 
-@pytest.mark.parametrize("place", [*tiers.COMPILED, *tiers.ONLY_COMPILED, *tiers.UNTRACED])
+@pytest.mark.parametrize("place", [*tiers.COMPILED, *tiers.LONG_ONES_COMPILED, *tiers.ONLY_COMPILED, *tiers.UNTRACED])
 def test_listed_places_exist(place: str) -> None:
     assert (tiers.TESTS / place.partition("::")[0]).exists()
 
@@ -96,7 +96,7 @@ def test_listed_places_exist(place: str) -> None:
 @pytest.mark.slow
 def test_tests_are_sorted_by_folder_fixture_and_marker(tmp_path: Path) -> None:
     files = ["app/test_a", "resp/test_a", "oracle/test_a", "modules/test_a"]
-    files += ["system/test_a", "system/test_simulations"]
+    files += ["client/test_replies", "client/test_a", "system/test_a", "system/test_simulations"]
     for name in files:
         path = tmp_path / "tests" / f"{name}.py"
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -112,6 +112,8 @@ def test_tests_are_sorted_by_folder_fixture_and_marker(tmp_path: Path) -> None:
     compiled = NAMES - {"interpreted"}
     assert found == {
         "app/test_a": {"quick": quick, "extended": NAMES - quick},
+        "client/test_a": {"quick": quick, "extended": NAMES - quick},
+        "client/test_replies": {"quick": quick, "extended": NAMES - quick, "compiled": NAMES - quick},
         "resp/test_a": {"quick": quick, "extended": NAMES - quick, "compiled": compiled},
         "oracle/test_a": {"extended": {"interpreted"}, "compiled": compiled},
         "modules/test_a": {"quick": quick, "extended": NAMES - quick - {"slow"}, "compiled": compiled},

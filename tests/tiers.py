@@ -40,6 +40,13 @@ MARKERS = {
 INNER = ("resp/", "config/", "datatypes/", "formats/", "keyspace/", "commands/", "dispatch/", "engine_commands/")
 #: These run on the compiled build too, which checks declared types at run time.
 COMPILED = (*INNER, "scripting/", "modules/", "oracle/")
+#: Of these only the extended tests do.  That halves their time, and they replace nothing in a compiled module.
+LONG_ONES_COMPILED = (
+    *(f"persistence/checkpoints/test_{name}.py" for name in ("cold_start", "full_queue", "limits", "random_histories")),
+    *(f"persistence/test_{name}.py" for name in ("crash_steps", "damage", "every_type", "faults")),
+    *("released/test_released_files.py", "released/test_released_folders.py", "client/test_replies.py"),
+    *("replication/test_simulation.py", "replication/synchronous/test_histories.py"),
+)
 #: The comparisons with real servers find most on the compiled build, and other tests cover their lines.
 ONLY_COMPILED = ("oracle/",)
 #: These run the same lines again and again, or processes that are not traced: coverage would only make them slow.
@@ -109,7 +116,8 @@ def tiers_of(item: pytest.Function) -> list[str]:
     is_slow = item.get_closest_marker("slow") or item.get_closest_marker("nightly")
     is_slow = is_slow or (is_medium(item) and not item.config.getoption("--medium-is-quick"))
     first = "extended" if is_slow or is_external(item) else "quick"
-    if item.get_closest_marker("interpreted") or not place.startswith(COMPILED):
+    compiled = COMPILED if first == "quick" else COMPILED + LONG_ONES_COMPILED
+    if item.get_closest_marker("interpreted") or not place.startswith(compiled):
         return [first]
     is_long_module_test = place.startswith("modules/") and first == "extended" and not is_external(item)
     return ["compiled"] if place.startswith(ONLY_COMPILED) or is_long_module_test else [first, "compiled"]
@@ -151,13 +159,13 @@ def hide_external_programs(config: pytest.Config) -> None:
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Do not import folders without a test of the tier: it takes time, and their packages may be missing."""
     tier = config.getoption("--tier")
-    if tier is None or collection_path.parent != TESTS:
+    if tier is None or TESTS not in collection_path.parents:
         return None
-    name = collection_path.name + "/"
+    name = collection_path.relative_to(TESTS).as_posix() + "/" * collection_path.is_dir()
     if tier in SYSTEM_TIERS:
-        return name != "system/" or None
+        return not name.startswith("system/") or None
     if tier == "compiled":
-        return name not in COMPILED or None
+        return not any(name.startswith(each) or each.startswith(name) for each in COMPILED + LONG_ONES_COMPILED) or None
     return name == "system/" or (tier == "quick" and name == "oracle/") or None
 
 
