@@ -16,12 +16,6 @@ def examples(usual: int) -> int:
     return usual * SOAK_FACTOR if os.environ.get("MINIREDIS_SOAK") else usual
 
 
-def first_is_quick(seeds: Iterable[int]) -> list[object]:
-    """For `parametrize`: `make test` runs the first seed, and the others are marked `slow`."""
-    first, *others = seeds
-    return [first, *(pytest.param(seed, marks=pytest.mark.slow) for seed in others)]
-
-
 def nightly_except(values: Iterable[object], *in_ci: object) -> list[object]:
     """For `parametrize`: CI runs the values of `in_ci`, and the others are marked `nightly`."""
     values = list(values)

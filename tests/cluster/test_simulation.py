@@ -1,4 +1,4 @@
-"""Simulated clusters with random faults, see simulation.py."""
+"""Simulated clusters with random faults, see simulation.py.  `make system` runs more seeds."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from budget import examples, first_is_quick
+from budget import examples, nightly_except
 
 from cluster.connected import ConnectedCluster, without_garbage_collection
 from cluster.simulation import SimulatedCluster, run_seed
@@ -19,7 +19,7 @@ SIZES = [10, 20] if examples(1) == 1 else [10, 20, 100, 1000]
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("first", first_is_quick(range(0, SEEDS, AT_ONCE)))
+@pytest.mark.parametrize("first", nightly_except(range(0, SEEDS, AT_ONCE), 0))
 def test_all_nodes_agree_after_random_faults(first: int, count: Callable[[str, int], None]) -> None:
     for seed in range(first, first + AT_ONCE):
         run_seed(seed)

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from budget import first_is_quick
+from budget import nightly_except
 from replication.simulation import simulate
 
 SEEDS_A_TEST = 5
@@ -15,7 +15,7 @@ SECONDS = 6
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("first", first_is_quick(range(0, 50, SEEDS_A_TEST)))
+@pytest.mark.parametrize("first", nightly_except(range(0, 50, SEEDS_A_TEST), 0))
 def test_replicas_hold_a_prefix_of_the_history_in_random_runs(first: int, count: Callable[[str, int], None]):
     for seed in range(first, first + SEEDS_A_TEST):
         outcome = simulate(seed, SECONDS)

@@ -1,10 +1,10 @@
-"""Fifty simulations with faults; tests/system runs more."""
+"""Simulations with faults; tests/system runs more seeds."""
 
 from __future__ import annotations
 
 import pytest
 
-from budget import first_is_quick
+from budget import nightly_except
 from sentinel.simulation import run
 
 SEEDS = 50
@@ -13,7 +13,7 @@ AT_ONCE = 10
 
 @pytest.mark.medium
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("first", first_is_quick(range(0, SEEDS, AT_ONCE)))
+@pytest.mark.parametrize("first", nightly_except(range(0, SEEDS, AT_ONCE), 0))
 def test_sentinels_agree_after_random_faults(first, count):
     elections = sum(len(run(seed).leaders) for seed in range(first, first + AT_ONCE))
     assert elections >= AT_ONCE / 2, "hardly anything was ever elected: the faults are too mild"

@@ -56,8 +56,8 @@ def check_counts(server):
 
 def seeds():
     yield pytest.param(0, 400)
-    yield from (pytest.param(seed, 1500, marks=pytest.mark.slow) for seed in range(1, 5))
-    yield from (pytest.param(seed, 3000, marks=pytest.mark.nightly) for seed in range(5, 60))
+    yield from (pytest.param(seed, 1500, marks=pytest.mark.slow) for seed in range(1, 3))
+    yield from (pytest.param(seed, 3000, marks=pytest.mark.nightly) for seed in range(3, 60))
 
 
 @pytest.mark.parametrize("has_pages", [False, True])

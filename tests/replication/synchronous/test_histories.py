@@ -16,7 +16,7 @@ from replication.synchronous.simulation import Simulation, run_seed, simulate
     ("elector", "seeds"),
     [
         (Operator, range(4)),
-        pytest.param(Operator, range(4, 40), marks=pytest.mark.slow),
+        pytest.param(Operator, range(4, 40), marks=pytest.mark.nightly),
         pytest.param(Sentinels, range(8), marks=pytest.mark.slow),
         pytest.param(ClusterNodes, range(8), marks=pytest.mark.slow),
     ],
