@@ -55,8 +55,8 @@ def test_mypy_infers_the_types_that_calls_return(tmp_path: Path) -> None:
     user = tmp_path / "user.py"
     user.write_text(FILE.format(lines="\n".join(f"    reveal_type({call})" for call in TYPES)))
     command = [sys.executable, "-m", "mypy", "--config-file", str(ROOT / "setup.cfg"), "--no-error-summary"]
-    command += ["--cache-dir", str(ROOT / ".mypy_cache"), "--follow-imports", "silent", str(user)]
-    done = subprocess.run(command, capture_output=True, text=True, cwd=ROOT, timeout=250)
+    # With another option than those of `make types`, mypy could not use its cache.
+    done = subprocess.run([*command, user], capture_output=True, text=True, cwd=ROOT, timeout=250)
     revealed = re.findall(r'Revealed type is "(.*)"', done.stdout)
     plain = [re.sub(r"builtins\.", "", each) for each in revealed]
     assert plain[: len(TYPES)] == list(TYPES.values()), done.stdout + done.stderr

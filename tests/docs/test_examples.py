@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -108,26 +109,32 @@ def test_the_module_keeps_histograms(monkeypatch: pytest.MonkeyPatch) -> None:
                 client.execute_command(name, "text", 50)
 
 
-@pytest.mark.parametrize("name", ["test_blocking_clients.py", "test_in_memory.py"])
-@pytest.mark.slow
-def test_examples_with_pytest_pass(name: str, tmp_path: Path) -> None:
-    assert " passed" in run(*pytest_words(tmp_path), str(EXAMPLES / "testing" / name))
-
-
-@pytest.mark.parametrize("name", ["test_cache.py", "test_job_queue.py", "test_rate_limiter.py"])
-@pytest.mark.slow
-def test_examples_with_plain_redis_py_pass(name: str, tmp_path: Path) -> None:
-    """conftest.py provides their client; tests/testing runs them on fakeredis, too."""
-    assert " passed" in run(*pytest_words(tmp_path), str(EXAMPLES / "testing" / name))
-
-
-@pytest.mark.slow
-def test_the_example_with_pytest_twisted_passes(tmp_path: Path) -> None:
-    path = EXAMPLES / "testing" / "test_with_pytest_twisted.py"
-    assert "2 passed" in run(*pytest_words(tmp_path), "-p", "pytest_twisted", str(path))
-
-
 @pytest.mark.slow
 def test_the_example_with_trial_passes(tmp_path: Path) -> None:
     path = EXAMPLES / "testing" / "test_with_trial.py"
     assert "PASSED (successes=1)" in run("-m", "twisted.trial", str(path), folder=tmp_path)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("names", "plugins"),
+    [
+        (
+            [
+                "test_blocking_clients.py",
+                "test_in_memory.py",
+                "test_cache.py",
+                "test_job_queue.py",
+                "test_rate_limiter.py",
+            ],
+            [],
+        ),
+        (["test_with_pytest_twisted.py"], ["-p", "pytest_twisted"]),
+    ],
+)
+def test_the_examples_with_pytest_pass(names, plugins, tmp_path):
+    paths = [EXAMPLES / "testing" / name for name in names]
+    shown = run(*pytest_words(tmp_path), *plugins, "--strict-markers", "-rA", *map(str, paths))
+    assert "SKIPPED" not in shown
+    for path in paths:
+        assert all(f"::{name}" in shown for name in re.findall(r"def (test_\w+)", path.read_text()))

@@ -37,6 +37,8 @@ RUN_TWISTD = (
 TWISTD = [sys.executable, "-c", RUN_TWISTD, "-n", "--pidfile=", "miniredis"]
 WORDS = ["--port", "{port}", "--bind", "127.0.0.1", "--dir", "{dir}", "--repl-diskless-sync-delay", "0"]
 CLIENTS = 2000
+#: Each turn of the reactor polls all clients, so they come in groups.
+AT_ONCE = 50
 
 pytestmark = pytest.mark.slow
 
@@ -84,10 +86,13 @@ def test_the_server_serves_many_clients_saves_rewrites_feeds_a_replica_and_stops
     assert client(b"SET", b"large", b"x" * 300_000) == b"+OK\r\n"
     assert FileLimit().raise_to(CLIENTS + 500) == ""
     with ExitStack() as stack:
-        for number in range(1, CLIENTS + 1):
-            other = stack.enter_context(socket.create_connection(("127.0.0.1", server.port), 60))
-            other.sendall(b"INCR visits\r\n")
-            assert other.recv(100) == b":%d\r\n" % number
+        for first in range(1, CLIENTS, AT_ONCE):
+            others = [
+                stack.enter_context(socket.create_connection(("127.0.0.1", server.port), 60)) for _ in range(AT_ONCE)
+            ]
+            for other in others:
+                other.sendall(b"INCR visits\r\n")
+            assert {other.recv(100) for other in others} == {b":%d\r\n" % (first + each) for each in range(AT_ONCE)}
 
         scripted.send(b'EVAL "while true do end" 0\r\n')
         while not client(b"PING").startswith(b"-BUSY"):
@@ -121,6 +126,7 @@ with MiniRedis("thread", appendonly="yes") as primary, MiniRedis("thread") as re
     clients = [socket.create_connection(("127.0.0.1", primary.port)) for _ in range({CLIENTS})]
     for client in clients:
         client.sendall(b"INCR visits\\r\\n")
+    for client in clients:
         client.recv(100)
     call, read = primary.client().execute_command, replica.client().execute_command
     call("CONFIG", "SET", "repl-diskless-sync-delay", 0)

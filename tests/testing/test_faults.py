@@ -257,9 +257,9 @@ def test_disk_full_is_refused_for_a_server_in_memory():
 
 @pytest.mark.slow
 def test_failover_promotes_a_replica(start: Start):
-    primary = start()
+    primary = start(repl_diskless_sync_delay=0)
     primary.db[0]["key"] = "v"
-    replica = start(replicaof=["127.0.0.1", primary.port])
+    replica = start(replicaof=["127.0.0.1", primary.port], repl_diskless_sync_delay=0)
     old, new = plain_client(primary), plain_client(replica)
     wait_for(lambda: new.info("replication")["master_link_status"] == "up")
     assert new.get("key") == b"v"
@@ -274,7 +274,7 @@ def test_failover_promotes_a_replica(start: Start):
 
 @pytest.mark.medium
 def test_failover_waits_until_a_new_replica_has_all_data(start: Start):
-    primary = start()
+    primary = start(repl_diskless_sync_delay=1)
     for number in range(100):
         primary.db[0][f"key{number}"] = "v"
     replica = start(replicaof=["127.0.0.1", primary.port])

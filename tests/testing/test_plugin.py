@@ -154,9 +154,8 @@ def test_the_server_uses_the_reactor_of_pytest_twisted(run: Run):
     assert "5 passed" in run(TWISTED, *pytest_words("pytest_twisted"))
 
 
-@pytest.mark.parametrize("kept_out", ["nothing_there", "pytest_twisted", "cacheprovider"])
-def test_a_disabled_plugin_is_not_mistaken_for_pytest_twisted(run: Run, kept_out: str):
-    assert "6 passed" in run(PLAIN, *pytest_words(), "-p", f"no:{kept_out}")
+def test_a_disabled_plugin_is_not_mistaken_for_pytest_twisted(run: Run):
+    assert "6 passed" in run(PLAIN, *pytest_words("no:nothing_there", "no:pytest_twisted", "no:cacheprovider"))
 
 
 def test_importing_pytest_twisted_without_its_plugin_starts_no_reactor(run: Run):
@@ -222,18 +221,3 @@ def test_loaders():
 def test_the_plugin_imports_the_server_on_first_use(run: Run):
     text = "import sys\ndef test_nothing():\n    assert 'miniredis.dispatch' not in sys.modules\n"
     assert "1 passed" in run(text, *pytest_words())
-
-
-@pytest.mark.parametrize(
-    ("name", "plugins", "passed"),
-    [("blocking_clients", [], 5), ("in_memory", [], 3), ("with_pytest_twisted", ["pytest_twisted"], 2)],
-)
-def test_the_examples_for_pytest_pass(run: Run, name: str, plugins: list[str], passed: int):
-    text = (ROOT / "examples" / "testing" / f"test_{name}.py").read_text()
-    assert f"{passed} passed" in run(text, *pytest_words(*plugins), "--strict-markers")
-
-
-def test_the_example_for_trial_passes(run: Run):
-    assert "PASSED" in run(
-        (ROOT / "examples" / "testing" / "test_with_trial.py").read_text(), "twisted.trial", "test_example"
-    )
