@@ -10,6 +10,7 @@ import gc
 import os
 import signal
 import sys
+from _signal import getsignal  # without the conversion to an enum, which would take longer than many tests
 from contextlib import suppress
 
 if sys.platform == "win32":
@@ -25,11 +26,12 @@ else:
         "limit of memory": resource.RLIMIT_AS,
         "limit of file sizes": resource.RLIMIT_FSIZE,
     }
+HANDLERS = {f"handler of signal {int(number)}": number for number in HANDLED}
 
 
 def read() -> dict[str, object]:
     """The state by name."""
-    state: dict[str, object] = {f"handler of signal {int(number)}": signal.getsignal(number) for number in HANDLED}
+    state: dict[str, object] = {name: getsignal(number) for name, number in HANDLERS.items()}
     state.update({name: resource.getrlimit(limit) for name, limit in LIMITS.items()})
     state["working folder"] = os.getcwd()
     state["garbage collection"] = gc.isenabled()

@@ -8,7 +8,7 @@ from miniredis.keyspace.write_record import Replay
 from miniredis.testing.memory import MemoryServer
 
 
-class _Log(LogSink):
+class Recorded(LogSink):
     """Receives the replicated commands; a separate class, because compiled classes allow only one base."""
 
     def __init__(self) -> None:
@@ -18,8 +18,7 @@ class _Log(LogSink):
         self.commands.append(list(argv))
 
     def append_block(self, commands: list[Replay]) -> None:
-        for each in commands:
-            self.append(each.db_index, each.argv, each.raw)
+        self.commands += [list(each.argv) for each in commands]
 
 
 class Witness(EventSink):
@@ -28,7 +27,7 @@ class Witness(EventSink):
     def __init__(self, server: MemoryServer) -> None:
         self._events: list[str] = []
         self._modified: list[bytes] = []
-        self._log = _Log()
+        self._log = Recorded()
         self._replayed = self._log.commands
         server.engine.delivery.event_sinks.append(self)
         server.engine.delivery.log_sinks.append(self._log)

@@ -10,10 +10,8 @@ from contextlib import suppress
 import pytest
 
 from miniredis.dispatch.log_buffer import LogBuffer
-from miniredis.dispatch.sinks import LogSink
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
-from miniredis.keyspace.write_record import Replay
 from miniredis.modules.vectors import filter as filter_module
 from miniredis.modules.vectors import search
 from miniredis.modules.vectors.elements import F32, MAX_FILTERS, Q8
@@ -25,6 +23,8 @@ from miniredis.resp.numbers import format_double
 from miniredis.testing.memory import MemoryClient
 from modules.servers import call, serving
 from native_build import build_native
+
+from commands.witness import Recorded
 
 
 @pytest.fixture
@@ -241,17 +241,6 @@ def test_memory_usage_includes_elements_and_attributes(client: MemoryClient) -> 
     before = int(call(client, "MEMORY USAGE k")[1:])
     client.call(b"VADD", b"k", b"VALUES", b"2", b"1", b"1", b"x" * 5000, b"SETATTR", b"y" * 5000)
     assert int(call(client, "MEMORY USAGE k")[1:]) > before + 10_000
-
-
-class Recorded(LogSink):
-    def __init__(self) -> None:
-        self.commands: list[list[bytes]] = []
-
-    def append(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
-        self.commands.append(argv)
-
-    def append_block(self, commands: list[Replay]) -> None:
-        self.commands += [each.argv for each in commands]
 
 
 def test_replicated_commands_create_the_same_vector_set() -> None:

@@ -1,3 +1,12 @@
-"""pytest does not collect the programs: the tests run them as users do."""
+import pytest
 
+from miniredis.testing import MiniRedis
+
+#: The tests run the programs as users do.
 collect_ignore = ["programs"]
+
+
+@pytest.fixture(scope="module")
+def server():
+    with MiniRedis("thread") as started:
+        yield started

@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.testing import MiniRedis
 from released.searches import COUNT, ONLY_STOP_WORDS, WITH_STOP_WORDS, result_of, table
 
 COMMITS = {"0.3": "3299fbaa", "0.4": "8f8a466b", "0.5": "d5e0b395", "0.6": "1ebbb7c0", "0.7": "541c549a"}
@@ -26,12 +25,6 @@ CHANGED = {"months", "season", "routes", "room", "country", "Labor Force"}
 SEEDS = [pytest.param(seed, marks=[pytest.mark.nightly] * (seed < COUNT - 22 or seed % 2)) for seed in range(COUNT)]
 
 pytestmark = pytest.mark.slow
-
-
-@pytest.fixture(scope="module")
-def server():
-    with MiniRedis("thread") as started:
-        yield started
 
 
 @pytest.mark.parametrize("seed", SEEDS)

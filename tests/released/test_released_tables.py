@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.testing import MiniRedis
 from released import layouts
 from released.tables import COUNT, Table, result_of
 
@@ -23,12 +22,6 @@ RESULTS = {
 LATEST, FINAL = "0.6", "0.7"
 #: These tables have each layout in each format twice; the others run at night.
 FIRST = 110
-
-
-@pytest.fixture(scope="module")
-def server():
-    with MiniRedis("thread") as started:
-        yield started
 
 
 @pytest.mark.slow

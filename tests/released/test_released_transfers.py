@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.testing import MiniRedis
 from released import transfers
 
 pytestmark = pytest.mark.slow
@@ -40,12 +39,6 @@ DIFFERENCES = {
 EXPORT_NOTES = tuple(f"With --like 0.3, {start}" for start in ("the records have no", "a .json", "the table has no"))
 #: Here the later release only stopped, so the earlier result holds.
 STOPPED = ("replace without IDs", "repeated id beside a unique sku")
-
-
-@pytest.fixture(scope="module")
-def server():
-    with MiniRedis("thread") as started:
-        yield started
 
 
 @pytest.mark.parametrize("name", transfers.CASES)

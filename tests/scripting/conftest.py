@@ -8,26 +8,10 @@ import pytest
 
 from native_build import build_native
 
-from commands.conftest import CommandClient, CommandServer
-from commands.recording import Record
+from commands.conftest import client, record, server  # noqa: F401
 
 
 @pytest.fixture(scope="session")
 def lua_bridge(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
     """The C module that connects Python and Lua."""
     return build_native("lua_bridge", tmp_path_factory.mktemp("native"))
-
-
-@pytest.fixture
-def server() -> CommandServer:
-    return CommandServer()
-
-
-@pytest.fixture
-def client(server: CommandServer) -> CommandClient:
-    return server.client()
-
-
-@pytest.fixture
-def record(server: CommandServer) -> Record:
-    return Record(server)

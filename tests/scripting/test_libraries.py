@@ -5,10 +5,7 @@ from __future__ import annotations
 import pytest
 
 from commands.conftest import CommandClient
-
-
-def bulk(text: bytes) -> bytes:
-    return b"$%d\r\n%b\r\n" % (len(text), text)
+from commands.replies import bulk
 
 
 @pytest.mark.parametrize(

@@ -17,14 +17,11 @@ from miniredis.scripting.scripts import MAX_EVALUATED
 
 from commands.conftest import CommandClient, CommandServer
 from commands.recording import Record
+from commands.replies import bulk
 
 
 def runner_of(server: CommandServer) -> ScriptRunner:
     return server.engine.parts.get(ScriptRunner)
-
-
-def bulk(text: bytes) -> bytes:
-    return b"$%d\r\n%b\r\n" % (len(text), text)
 
 
 def test_eval_passes_keys_and_arguments(client: CommandClient) -> None:

@@ -14,20 +14,8 @@ from miniredis.keyspace.expiry import ActiveExpiry
 from miniredis.testing.memory import START_MS
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
+from commands.replies import array, bulk
 from commands.witness import Witness
-
-
-@pytest.fixture
-def witness(server: CommandServer) -> Witness:
-    return Witness(server)
-
-
-def bulk(text: bytes) -> bytes:
-    return b"$%d\r\n%s\r\n" % (len(text), text)
-
-
-def array(*texts: bytes) -> bytes:
-    return b"*%d\r\n" % len(texts) + b"".join(map(bulk, texts))
 
 
 def test_hset_and_the_reading_commands_of_hashes(client: CommandClient) -> None:

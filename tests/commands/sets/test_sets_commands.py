@@ -7,21 +7,9 @@ from hypothesis import strategies as st
 from budget import examples
 
 from commands.conftest import CommandClient, CommandServer
+from commands.replies import array, bulk
 from commands.witness import Witness
 from oracle.normalise import unordered
-
-
-@pytest.fixture
-def witness(server: CommandServer) -> Witness:
-    return Witness(server)
-
-
-def bulk(text: bytes) -> bytes:
-    return b"$%d\r\n%s\r\n" % (len(text), text)
-
-
-def array(*texts: bytes) -> bytes:
-    return b"*%d\r\n" % len(texts) + b"".join(map(bulk, texts))
 
 
 def members(client: CommandClient, key: str) -> list[bytes]:

@@ -11,14 +11,9 @@ from miniredis.datatypes.streams.streams import StreamValue
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
 from commands.recorded_replay import Recorder, replay
+from commands.streams.test_streams import fill
 
 MOST = b"9223372036854775807"
-
-
-def fill(client: CommandClient, *commands: str) -> None:
-    """Run commands and check that none fails."""
-    for command in commands:
-        assert not client.run(command).startswith(b"-"), command
 
 
 def entry(entry_id: bytes, idle_ms: int = -1, deliveries: int = 0) -> bytes:

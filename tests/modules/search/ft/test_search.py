@@ -8,9 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from miniredis.datatypes.discarded import DISCARDED, LARGE
-from miniredis.dispatch.sinks import LogSink
 from miniredis.formats.errors import FormatError
-from miniredis.keyspace.write_record import Replay
 from miniredis.modules.loading import LoadedModules
 from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.definitions import definition_commands
@@ -20,6 +18,8 @@ from miniredis.resp.encoder import encode_reply
 from miniredis.resp.replies import MapReply
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call, serving
+
+from commands.witness import Recorded
 
 Ask = Callable[[str], list[bytes]]
 
@@ -42,17 +42,6 @@ def keys(client: MemoryClient, query: str, *options: str) -> list[bytes]:
     reply = client.call(*[word.encode() for word in words])
     assert reply.startswith(b"*"), reply
     return reply.split(b"\r\n")[3::2]
-
-
-class Recorded(LogSink):
-    def __init__(self) -> None:
-        self.commands: list[list[bytes]] = []
-
-    def append(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
-        self.commands.append(argv)
-
-    def append_block(self, commands: list[Replay]) -> None:
-        self.commands += [each.argv for each in commands]
 
 
 # -- updating an index

@@ -14,9 +14,10 @@ from miniredis.modules.search.ft.coordinator.convergence import convergence_of
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.resp.reply_parser import ReplyParser
 from miniredis.testing.faults import DELAY, ERROR, FaultRule
-from modules.search.ft.test_search import Recorded
 from modules.searching_cluster import SearchingCluster
 from modules.servers import call
+
+from commands.witness import Recorded
 
 
 @pytest.fixture(scope="module")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.dispatch.sinks import LogSink
-from miniredis.keyspace.write_record import Replay
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call, serving
+
+from commands.witness import Recorded
 
 
 @pytest.fixture
@@ -39,17 +39,6 @@ def test_ft_create_filter_selects_the_documents(client: MemoryClient) -> None:
     assert client.call(*create[:3], b"foo(", *create[4:]) == b"-SEARCH_INDEX_EXISTS Index already exists\r\n"
     create[1:4] = [b"j", b"FILTER", b"nosuch(1)"]
     assert client.call(*create) == b"-SEARCH_EXPR Unknown function name 'nosuch'\r\n"
-
-
-class Recorded(LogSink):
-    def __init__(self) -> None:
-        self.commands: list[list[bytes]] = []
-
-    def append(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
-        self.commands.append(argv)
-
-    def append_block(self, commands: list[Replay]) -> None:
-        self.commands += [each.argv for each in commands]
 
 
 def test_an_expired_temporary_index_deletes_its_documents(served: tuple[MemoryServer, MemoryClient]) -> None:
