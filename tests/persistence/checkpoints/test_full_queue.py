@@ -171,6 +171,18 @@ def test_at_a_limit_each_command_that_adds_data_is_refused_in_every_way(begin, t
     assert listed(server) == ["data_limit"]
 
 
+@pytest.mark.parametrize("line", ["SUBSCRIBE news", "SET k v"])
+@pytest.mark.parametrize("limit", ["maxmemory", "maxdisk", "disk"])
+def test_only_a_lack_of_memory_refuses_a_subscription(begin, limit, line):
+    store(server := begin(**PLAIN), range(60))
+    server.poll(2)
+    if limit == "disk":
+        server.persistence.checkpoints.room.on_write_error(OSError(errno.ENOSPC, "No space left on device"))
+    else:
+        assert run(server, f"CONFIG SET {limit} {1 if limit == 'maxmemory' else '100kb'}") == OK
+    assert server.client().run(line).startswith(b"-OOM" if limit == "maxmemory" or "SET" in line else b"*3")
+
+
 def test_a_script_that_adds_after_another_write_passes_the_limit_once(begin):
     client = (server := begin(maxdisk="100kb", **PLAIN)).client()
     client.call(b"MSET", *[word for number in range(6) for word in (b"%d" % number, VALUE)])
@@ -622,3 +634,26 @@ def test_a_saved_sorted_set_of_short_members_is_not_refused_for_its_size_in_memo
             server.checkpoint()
     server.checkpoint()
     assert reply.startswith(b"-OOM") and figure(server, "disk_data_bytes") > 0.95 * 300 * 1024
+
+
+def test_the_results_of_workers_do_not_fill_the_disk_and_the_reserve_returns(begin, tmp_path):
+    server = begin(disk=(disk := SmallDisk(tmp_path)), **PLAIN)
+    disk.room, reserve = 3 * MB, server.folder / "appendonlydir/appendonly.aof.reserve"
+    name_workers(server)
+    producer, worker, result = server.client(), worker_of(server), [b"SET", b"result", VALUE]
+    server.poll(2)
+    while b"OOM" not in (reply := send(server, producer, [[b"RPUSH", b"jobs", VALUE]])):
+        server.poll(0.01)
+    assert b"reserve for consumers" in reply and 250_000 <= reserve.stat().st_size <= 900_000
+    for _ in range(100):  # more than is free, so checkpoints must shorten the log
+        assert send(server, worker, [result]) == OK
+        server.poll(0.01)
+    assert figure(server, "disk_full") == 0 and not server.said("No space left")
+    disk.room = disk.used()  # another program has taken the rest
+    assert send(server, worker, [result]) == OK
+    server.poll(70)
+    assert figure(server, "disk_full") == 1 and not reserve.exists()
+    disk.room = 0
+    for _ in range(5):
+        server.poll(1)
+    assert figure(server, "disk_full") == 0 and reserve.exists()
