@@ -367,17 +367,6 @@ def test_a_log_cut_at_any_byte_loads_its_whole_records(start: Start, folder: Pat
             assert start(appendonly="yes").digest() == again.digest()
 
 
-def test_aof_load_truncated_no_refuses_an_incomplete_last_record(start: Start, folder: Path) -> None:
-    start(appendonly="yes").client().run("SET a 1")
-    text = increment(folder).read_bytes()
-    increment(folder).write_bytes(text + encode_command([b"SET", b"b", b"1"])[:-3])
-    with pytest.raises(LoadError, match="last whole record ends at offset"):
-        start(appendonly="yes", aof_load_truncated="no")
-    server = start(appendonly="yes")
-    assert server.said("Truncating the AOF appendonly.aof.1.incr.aof at offset")
-    assert increment(folder).read_bytes() == text
-
-
 def test_aof_load_corrupt_tail_max_size_allows_cutting_a_damaged_tail(start: Start, folder: Path) -> None:
     """Only up to the configured size, and never where a checksum proves damage to executed commands."""
     start(appendonly="yes").client().run("SET a 1")
@@ -607,19 +596,6 @@ def test_a_failure_at_any_step_of_a_rewrite_loses_nothing(start: Start, folder: 
         if done:
             break
     assert failing > 10
-
-
-def test_a_grown_log_is_rewritten_automatically(start: Start) -> None:
-    server = start(appendonly="yes", auto_aof_rewrite_min_size="1000", auto_aof_rewrite_percentage="100")
-    client = server.client()
-    for _ in range(40):
-        client.run("SET key value")
-    server.poll()
-    assert server.persistence.rewriter.is_running()
-    server.wait_for_child()
-    assert server.said("Starting automatic rewriting of AOF on")
-    server.poll()
-    assert not server.persistence.rewriter.is_running()
 
 
 def test_no_rewrite_starts_between_the_stop_and_the_exit(start: Start) -> None:

@@ -39,11 +39,14 @@ def test_an_incomplete_end_is_cut_off_and_kept(start, tmp_path, ending):
     run(server := start(**LOG), "SET a 1")
     assert server.persistence.stop(False)
     [path] = tmp_path.glob("*/*.incr.aof")
-    path.write_bytes(damaged := path.read_bytes() + ending)
-    with pytest.raises(LoadError, match="aof-load-truncated"):
+    whole = path.read_bytes()
+    path.write_bytes(damaged := whole + ending)
+    with pytest.raises(LoadError, match="(?s)last whole record ends at offset.*aof-load-truncated"):
         start(**LOG, aof_load_truncated="no")
     assert path.read_bytes() == damaged
-    assert run(start(**LOG), "APPEND a 2") == b":2\r\n"
+    server = start(**LOG)
+    assert server.said(f"Truncating the AOF {path.name} at offset") and path.read_bytes() == whole
+    assert run(server, "APPEND a 2") == b":2\r\n"
     assert not any(ending) or [each.read_bytes() for each in path.parent.glob("*.unread-*")] == [ending]
     assert run(start(**LOG), "GET a") == b"$2\r\n12\r\n"
 
@@ -108,6 +111,7 @@ def test_a_log_is_rewritten_when_it_has_doubled_since_the_start(start):
         run(server := start(**options), "SET a " + "x" * 8000)
         assert work(server).rewrites == 0
         run(server, "SET b " + "x" * 3500)
+        assert work(server).rewrites == 1 and server.said("Starting automatic rewriting of AOF on")
         assert work(server).rewrites == 1 and server.persistence.stop(False)
 
 

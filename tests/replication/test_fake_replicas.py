@@ -274,6 +274,7 @@ def test_stream_stands_still_during_a_failover_and_goes_on_after_its_failure(wor
         ("primary", "PSYNC ? -1 FAILOVER", "PSYNC FAILOVER can't be sent to a master"),
         ("replica", "FAILOVER", "FAILOVER is not valid when server is a replica"),
         ("replica", "WAIT 0 1", "WAIT cannot be used with replica instances"),
+        ("replica", "WAITAOF 0 0 0", "WAITAOF cannot be used with replica instances"),
         ("replica", f"PSYNC {'1' * 40} 1 FAILOVER", "PSYNC FAILOVER replid must match"),
         ("replica", "SYNCGROUP FORCE; SYNCGROUP LEAVE", "min-sync-replicas is off"),
     ],

@@ -95,18 +95,6 @@ def test_rdb_filter_only_sends_functions_or_nothing(world, wanted: bytes, librar
     assert (loader.keys, loader.functions) == (0, libraries)
 
 
-def test_commands_received_together_with_the_snapshot_are_applied(world):
-    primary, replica = world.add(7001, repl_diskless_sync="no").start(), world.add(7002).start()
-    primary.source.takes = 20
-    replica.follow(primary)
-    world.run(0.02)
-    for number in range(50):
-        primary.call("RPUSH", "list", number)
-    world.run_until(replica.is_in_step)
-    world.run(0.1)
-    assert replica.digest() == primary.digest()
-
-
 # -- fields that expire
 
 

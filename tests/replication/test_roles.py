@@ -177,26 +177,16 @@ def test_a_read_error_of_the_received_snapshot_is_logged(world):
     world.run_until(replica.is_in_step)
 
 
-def test_a_full_sync_counts_as_a_change_of_watched_keys(world):
+@pytest.mark.parametrize("change", ["deletes", "brings"])
+def test_a_full_sync_counts_as_a_change_of_watched_keys(world, change):
     primary, replica = world.add(7001).start(), world.add(7002).start()
+    (replica if change == "deletes" else primary).call("SET", "key", "v")
     client = replica.connect()
-    client.call(b"SET", b"key", b"v")
     client.call(b"WATCH", b"key")
     replica.follow(primary)
     world.run_until(replica.is_in_step)
     client.call(b"MULTI")
     client.call(b"PING")
-    assert client.call(b"EXEC") == b"*-1\r\n"
-
-
-def test_a_full_sync_that_brings_a_watched_key_counts_as_a_change(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
-    primary.call("SET", "key", "v")
-    client = replica.connect()
-    client.call(b"WATCH", b"key")
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
-    client.call(b"MULTI")
     assert client.call(b"EXEC") == b"*-1\r\n"
 
 
@@ -513,18 +503,12 @@ def test_a_replica_hides_expired_keys_until_its_primary_deletes_them(world):
     replica.engine.begin_turn()
     assert replica.call("GET", "k") == b"$-1\r\n"
     assert replica.call("DBSIZE") == b":2\r\n"
+    assert replica.engine.keyspace.databases[0].expire_policy == EXPIRE_HIDE
     primary.is_paused = False
     world.run(0.5)
     assert replica.call("DBSIZE") == b":1\r\n"
     replica.call("REPLICAOF", "NO", "ONE")
     assert replica.engine.keyspace.databases[0].expire_policy == EXPIRE_DELETE
-
-
-def test_a_replica_hides_expired_keys_again_after_applying_the_stream(world):
-    primary, replica = pair(world)
-    primary.call("SET", "k", "v")
-    world.run(0.1)
-    assert replica.engine.keyspace.databases[0].expire_policy == EXPIRE_HIDE
 
 
 # -- counters

@@ -157,10 +157,6 @@ def test_waitaof_checks_its_arguments(pair: tuple[Node, Node], words: str, reply
     assert pair[0].call("WAITAOF", *words.split()) == reply
 
 
-def test_waitaof_is_refused_on_a_replica(pair: tuple[Node, Node]):
-    assert pair[1].call("WAITAOF", 0, 0, 0).startswith(b"-ERR WAITAOF cannot be used with replica instances")
-
-
 # -- FAILOVER
 
 

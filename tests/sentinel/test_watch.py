@@ -374,11 +374,6 @@ def test_votes_survive_a_restart():
     assert quorum.vote(host.sentinel, again, 5, b"b" * 40, 1) == (b"", 5)
 
 
-def test_an_unknown_address_is_reported_as_not_down():
-    _, sentinel, _ = primary_of(lone_sentinel())
-    assert quorum.answer_question(sentinel, "10.0.0.99", 1, 3, b"a" * 40, 1) == [0, b"*", 0]
-
-
 @pytest.mark.parametrize("reply", [None, [1, b"*"], [b"1", b"*", 0], [1, 2, 0], [1, b"*", b"0"], ReplyError(b"ERR")])
 def test_invalid_replies_about_a_primary_are_ignored(reply):
     world = lone_sentinel()

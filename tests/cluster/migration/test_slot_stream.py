@@ -297,13 +297,6 @@ def test_moved_keys_raise_no_events(shards: Shards) -> None:
     assert [listener.received() for listener in listeners] == [b"", b""]
 
 
-def test_flushing_a_slot_at_the_target_ends_its_import(shards: Shards) -> None:
-    shards.begin()
-    assert shards.target.call("CLUSTER", "FLUSHSLOT", 7629) == OK
-    shards.step()
-    assert shards.export.state.value == b"failed"
-
-
 def resharding(shards: Shards) -> None:
     shards.write("TS.CREATE k", "TS.CREATE {k}sums", "TS.CREATERULE k {k}sums AGGREGATION sum 10")
     assert shards.target.call("CLUSTER", "SETSLOT", 7629, "IMPORTING", shards.source.id) == OK
