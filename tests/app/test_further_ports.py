@@ -16,6 +16,8 @@ from miniredis.app.ports.further_ports import EndpointFailed, FurtherPorts
 from miniredis.app.service import ListenFailed, MiniRedisService
 from miniredis.config.config import Config
 
+from oracle.servers import free_port
+
 Serve = Callable[..., MiniRedisService]
 
 
@@ -59,11 +61,6 @@ def ask(service: MiniRedisService, address: Any, *, words: bytes = b"PING", by: 
     raise AssertionError("no answer")
 
 
-def taken_port() -> socket.socket:
-    listening = socket.create_server(("127.0.0.1", 0))
-    return listening
-
-
 def port_of(service: MiniRedisService, number: int = 0) -> int:
     port: int = service.ports.further.ports[number].getHost().port
     return port
@@ -80,7 +77,7 @@ def test_clients_are_served_on_every_listen_endpoint(serve: Serve, tmp_path: Pat
 
 
 def test_a_listen_endpoint_in_use_stops_the_start(serve: Serve) -> None:
-    with taken_port() as taken:
+    with socket.create_server(("127.0.0.1", 0)) as taken:
         wanted = f"tcp:0:interface=127.0.0.1 tcp:{taken.getsockname()[1]}:interface=127.0.0.1"
         with pytest.raises(ListenFailed, match="listen-endpoint tcp:.*Couldn't listen"):
             serve(listen_endpoint=wanted.encode())
@@ -102,18 +99,12 @@ def test_stopping_the_server_closes_listen_endpoints(serve: Serve) -> None:
 
 
 def test_fast_endpoint_no_serves_clients_by_the_reactor(serve: Serve) -> None:
-    service = serve(fast_endpoint=b"no", port=b"%d" % free())
+    service = serve(fast_endpoint=b"no", port=b"%d" % free_port())
     answer = ask(service, ("127.0.0.1", service.tcp_port()), words=b"INFO server")
     assert b"endpoint:reactor" in answer
     assert service.factory.hub is None
-    fast = serve(port=b"%d" % free())
+    fast = serve(port=b"%d" % free_port())
     assert b"endpoint:hub" in ask(fast, ("127.0.0.1", fast.tcp_port()), words=b"INFO server")
-
-
-def free() -> int:
-    with taken_port() as taken:
-        number: int = taken.getsockname()[1]
-        return number
 
 
 class LateEndpoint:
@@ -141,12 +132,8 @@ def late(monkeypatch: pytest.MonkeyPatch) -> LateEndpoint:
     return endpoint
 
 
-def further_ports(warnings: list[str]) -> FurtherPorts:
-    return FurtherPorts(None, warnings.append)
-
-
 def test_an_endpoint_that_listens_late_is_added(late: LateEndpoint) -> None:
-    ports = further_ports([])
+    ports = FurtherPorts(None, [].append)
     ports.listen([b"slow"], None)
     listening = Listening()
     late.done.callback(listening)
@@ -156,7 +143,7 @@ def test_an_endpoint_that_listens_late_is_added(late: LateEndpoint) -> None:
 
 
 def test_an_endpoint_that_listens_after_the_stop_is_closed(late: LateEndpoint) -> None:
-    ports = further_ports([])
+    ports = FurtherPorts(None, [].append)
     ports.listen([b"slow"], None)
     ports.stop()
     listening = Listening()
@@ -167,14 +154,14 @@ def test_an_endpoint_that_listens_after_the_stop_is_closed(late: LateEndpoint) -
 
 def test_an_endpoint_that_fails_late_stops_the_server(late: LateEndpoint) -> None:
     warnings: list[str] = []
-    further_ports(warnings).listen([b"slow"], None)
+    FurtherPorts(None, warnings.append).listen([b"slow"], None)
     late.done.errback(CannotListenError("127.0.0.1", 1, OSError("taken")))
     assert len(warnings) == 1 and warnings[0].startswith("listen-endpoint slow: ")
 
 
 def test_an_endpoint_that_fails_after_the_stop_is_ignored(late: LateEndpoint) -> None:
     warnings: list[str] = []
-    ports = further_ports(warnings)
+    ports = FurtherPorts(None, warnings.append)
     ports.listen([b"slow"], None)
     ports.stop()
     late.done.errback(EndpointFailed("gone"))

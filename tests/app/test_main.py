@@ -10,7 +10,6 @@ import ssl
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -26,9 +25,16 @@ WORDS = ["--port", "{port}", "--bind", "127.0.0.1", "--save", "", "--dir", "{dir
 
 
 @pytest.fixture
-def running() -> Iterator[list[ServerProcess]]:
+def serve():
+    """`serve(command)` starts a server, and waits until it is ready."""
     started: list[ServerProcess] = []
-    yield started
+
+    def start(command: list[str]) -> ServerProcess:
+        started.append(server := ServerProcess(command, env=ENVIRONMENT))
+        server.wait_ready()
+        return server
+
+    yield start
     for server in started:
         server.remove()
 
@@ -42,10 +48,8 @@ def wait_for(path: Path, text: str) -> str:
     return path.read_text()
 
 
-def test_the_server_runs_in_the_foreground_until_sigterm(running: list[ServerProcess]) -> None:
-    server = ServerProcess([*SCRIPT, *WORDS, "--pidfile", "server.pid"], env=ENVIRONMENT)
-    running.append(server)
-    server.wait_ready()
+def test_the_server_runs_in_the_foreground_until_sigterm(serve) -> None:
+    server = serve([*SCRIPT, *WORDS, "--pidfile", "server.pid"])
     assert (server.folder / "server.pid").read_text() == f"{server.process.pid}\n"
     client = server.connect()
     assert client(b"CONFIG", b"GET", b"port") == b"*2\r\n$4\r\nport\r\n$5\r\n%d\r\n" % server.port
@@ -58,19 +62,15 @@ def test_the_server_runs_in_the_foreground_until_sigterm(running: list[ServerPro
 
 
 @pytest.mark.medium
-def test_python_runs_the_package_as_a_server(running: list[ServerProcess]) -> None:
-    server = ServerProcess([sys.executable, "-m", "miniredis", *WORDS, "--maxmemory", "1mb"], env=ENVIRONMENT)
-    running.append(server)
-    server.wait_ready()
+def test_python_runs_the_package_as_a_server(serve) -> None:
+    server = serve([sys.executable, "-m", "miniredis", *WORDS, "--maxmemory", "1mb"])
     assert server.connect()(b"CONFIG", b"GET", b"maxmemory").endswith(b"\r\n1048576\r\n")
     assert server.stop() == 0
 
 
 @pytest.mark.medium
-def test_the_server_imports_no_module_before_it_is_ready(running: list[ServerProcess]) -> None:
-    server = ServerProcess([*SCRIPT, *WORDS], env=ENVIRONMENT)
-    running.append(server)
-    server.wait_ready()
+def test_the_server_imports_no_module_before_it_is_ready(serve) -> None:
+    server = serve([*SCRIPT, *WORDS])
     assert server.stop() == 0
     start = server.output.partition("Ready to accept")[0]
     assert re.findall(r"Module '(\w+)' loaded", start) == []
@@ -83,10 +83,8 @@ def test_the_help_of_the_package_names_the_short_command() -> None:
 
 
 @pytest.mark.medium
-def test_sigusr1_reopens_a_rotated_log(running: list[ServerProcess]) -> None:
-    server = ServerProcess([*SCRIPT, *WORDS, "--logfile", "log", "--pidfile", "no/such/folder"], env=ENVIRONMENT)
-    running.append(server)
-    server.wait_ready()
+def test_sigusr1_reopens_a_rotated_log(serve) -> None:
+    server = serve([*SCRIPT, *WORDS, "--logfile", "log", "--pidfile", "no/such/folder"])
     (server.folder / "log").rename(server.folder / "log.1")
     server.process.send_signal(signal.SIGUSR1)
     wait_for(server.folder / "log", "Reopened the log file")
@@ -96,13 +94,11 @@ def test_sigusr1_reopens_a_rotated_log(running: list[ServerProcess]) -> None:
     assert server.output == ""
 
 
-def test_twistd_exits_with_status_0_after_sigterm(running: list[ServerProcess]) -> None:
+def test_twistd_exits_with_status_0_after_sigterm(serve) -> None:
     plugins = str(ROOT / "twisted" / "plugins")
     code = f"import twisted.plugins as p; p.__path__.append({plugins!r}); from twisted.scripts.twistd import run; run()"
     command = [sys.executable, "-c", code, "-n", "--pidfile=", "miniredis", *WORDS]
-    server = ServerProcess(command, env=ENVIRONMENT)
-    running.append(server)
-    server.wait_ready()
+    server = serve(command)
     assert server.stop() == 0
     assert server.output.splitlines()[0].startswith(f"{server.process.pid}:M ")
     assert "bye bye" in server.output
@@ -145,10 +141,8 @@ def test_a_unix_socket_that_cannot_be_opened_is_reported_in_one_line(tmp_path: P
 
 
 @pytest.mark.medium
-def test_a_failed_start_keeps_the_pid_file_of_a_running_server(running: list[ServerProcess], tmp_path: Path) -> None:
-    server = ServerProcess([*SCRIPT, *WORDS, "--pidfile", str(tmp_path / "pid")], env=ENVIRONMENT)
-    running.append(server)
-    server.wait_ready()
+def test_a_failed_start_keeps_the_pid_file_of_a_running_server(serve, tmp_path: Path) -> None:
+    server = serve([*SCRIPT, *WORDS, "--pidfile", str(tmp_path / "pid")])
     done = ended("--port", str(server.port), "--pidfile", str(tmp_path / "pid"), folder=tmp_path)
     assert done.returncode == 1 and "Address already in use" in done.stdout
     assert (tmp_path / "pid").read_text() == f"{server.process.pid}\n"
@@ -165,14 +159,12 @@ def test_an_interrupt_during_the_start_is_reported_in_one_line() -> None:
 
 
 @pytest.mark.medium
-def test_a_listen_endpoint_with_twisted_tls_is_served(running: list[ServerProcess], tmp_path: Path) -> None:
+def test_a_listen_endpoint_with_twisted_tls_is_served(serve, tmp_path: Path) -> None:
     make_all(CertificateOptions(tmp_path, ["localhost"], "client", 1))
     port = free_port()
     files = f"privateKey={tmp_path}/server.key:certKey={tmp_path}/server.crt"
     endpoint = f"ssl:{port}:interface=127.0.0.1:{files}"
-    server = ServerProcess([*SCRIPT, *WORDS, "--listen-endpoint", endpoint], env=ENVIRONMENT)
-    running.append(server)
-    server.wait_ready()
+    serve([*SCRIPT, *WORDS, "--listen-endpoint", endpoint])
     context = ssl.create_default_context(cafile=str(tmp_path / "ca.crt"))
     with context.wrap_socket(socket.create_connection(("127.0.0.1", port), 10), server_hostname="localhost") as client:
         client.sendall(b"PING\r\n")
@@ -180,12 +172,10 @@ def test_a_listen_endpoint_with_twisted_tls_is_served(running: list[ServerProces
 
 
 @pytest.mark.medium
-def test_the_soft_limit_of_open_files_is_raised_for_maxclients(running: list[ServerProcess]) -> None:
+def test_the_soft_limit_of_open_files_is_raised_for_maxclients(serve) -> None:
     limited = "import resource; resource.setrlimit(resource.RLIMIT_NOFILE, (64, resource.getrlimit(7)[1])); "
     script = [sys.executable, "-c", limited + "from miniredis.app.main import server; server()"]
-    server = ServerProcess([*script, *WORDS, "--maxclients", "100"], env=ENVIRONMENT)
-    running.append(server)
-    server.wait_ready()
+    server = serve([*script, *WORDS, "--maxclients", "100"])
     clients = [server.connect() for _ in range(100)]
     assert {client(b"PING") for client in clients} == {b"+PONG\r\n"}
     late = server.connect()
@@ -195,12 +185,10 @@ def test_the_soft_limit_of_open_files_is_raised_for_maxclients(running: list[Ser
 
 
 @pytest.mark.medium
-def test_closed_standard_descriptors_are_opened_as_dev_null(running: list[ServerProcess]) -> None:
+def test_closed_standard_descriptors_are_opened_as_dev_null(serve) -> None:
     closing = "import os; os.closerange(0, 3); "
     script = [sys.executable, "-c", closing + "from miniredis.app.main import server; server()"]
-    server = ServerProcess([*script, *WORDS], env=ENVIRONMENT)
-    running.append(server)
-    server.wait_ready()
+    server = serve([*script, *WORDS])
     links = [os.readlink(f"/proc/{server.process.pid}/fd/{number}") for number in range(3)]
     assert links == [os.devnull] * 3
 
@@ -214,10 +202,8 @@ def test_a_deleted_working_folder_is_reported_in_one_line(tmp_path: Path) -> Non
 
 
 @pytest.mark.medium
-def test_signals_blocked_at_startup_are_unblocked(running: list[ServerProcess]) -> None:
+def test_signals_blocked_at_startup_are_unblocked(serve) -> None:
     blocking = "import signal; signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals()); "
     script = [sys.executable, "-c", blocking + "from miniredis.app.main import server; server()"]
-    server = ServerProcess([*script, *WORDS], env=ENVIRONMENT)
-    running.append(server)
-    server.wait_ready()
+    server = serve([*script, *WORDS])
     assert server.stop() == 0

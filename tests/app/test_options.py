@@ -169,26 +169,11 @@ def under_twistd(*words: str, **given: Any) -> Options:
     return options
 
 
-def warnings_of(options: Options) -> list[str]:
-    assert options.start is not None
-    return options.start.warnings
-
-
-def pidfile_of(options: Options) -> object:
-    assert options.parent is not None
-    return options.parent["pidfile"]
-
-
-def log_path_of(options: Options) -> str:
-    assert options.start is not None
-    return options.start.log_path
-
-
 def test_options_after_the_plugin_name_are_directives() -> None:
     options = under_twistd("--port", "7", "--save", "1", "2")
     assert options.config.int("port") == 7
-    assert warnings_of(options) == []
-    assert log_path_of(options) == ""
+    assert options.start.warnings == []
+    assert options.start.log_path == ""
 
 
 def test_options_are_read_from_sys_argv_by_default(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -199,37 +184,37 @@ def test_options_are_read_from_sys_argv_by_default(monkeypatch: pytest.MonkeyPat
 
 
 def test_daemonize_has_no_effect_under_twistd() -> None:
-    assert "daemonize yes has no effect" in warnings_of(under_twistd("--daemonize", "yes"))[0]
-    assert "daemonize no has no effect" in warnings_of(under_twistd(nodaemon=0))[0]
-    assert warnings_of(under_twistd("--daemonize", "yes", nodaemon=0)) == []
+    assert "daemonize yes has no effect" in under_twistd("--daemonize", "yes").start.warnings[0]
+    assert "daemonize no has no effect" in under_twistd(nodaemon=0).start.warnings[0]
+    assert under_twistd("--daemonize", "yes", nodaemon=0).start.warnings == []
 
 
 def test_the_pidfile_of_twistd_takes_precedence(here: Path) -> None:
     (here / "data").mkdir()
     options = under_twistd("--dir", "data", "--pidfile", "redis.pid")
-    assert pidfile_of(options) == str(here / "data" / "redis.pid")
+    assert options.parent["pidfile"] == str(here / "data" / "redis.pid")
     options = under_twistd("--pidfile", "redis.pid", pidfile="own.pid")
-    assert pidfile_of(options) == str(here / "data" / "own.pid")
-    assert warnings_of(options) == ["pidfile redis.pid has no effect: twistd uses own.pid."]
-    assert pidfile_of(under_twistd("--pidfile", "redis.pid", pidfile="")) == ""
+    assert options.parent["pidfile"] == str(here / "data" / "own.pid")
+    assert options.start.warnings == ["pidfile redis.pid has no effect: twistd uses own.pid."]
+    assert under_twistd("--pidfile", "redis.pid", pidfile="").parent["pidfile"] == ""
 
 
 def test_paths_of_twistd_are_relative_to_its_starting_folder(here: Path) -> None:
     (here / "data").mkdir()
     options = under_twistd("--dir", "data", logfile="log", pidfile="own.pid")
-    assert pidfile_of(options) == str(here / "own.pid")
-    assert log_path_of(options) == str(here / "log")
+    assert options.parent["pidfile"] == str(here / "own.pid")
+    assert options.start.log_path == str(here / "log")
 
 
 def test_the_logfile_of_twistd_takes_precedence(here: Path) -> None:
     options = under_twistd("--logfile", "redis.log", logfile="own.log")
-    assert log_path_of(options) == str(here / "own.log")
-    assert warnings_of(options) == ["logfile redis.log has no effect: twistd uses own.log."]
+    assert options.start.log_path == str(here / "own.log")
+    assert options.start.warnings == ["logfile redis.log has no effect: twistd uses own.log."]
     options = under_twistd("--logfile", "redis.log", logfile="-")
-    assert log_path_of(options) == ""
-    assert len(warnings_of(options)) == 1
-    assert warnings_of(under_twistd("--logfile", "own.log", logfile="own.log")) == []
-    assert log_path_of(under_twistd("--logfile", "redis.log")) == "redis.log"
+    assert options.start.log_path == ""
+    assert len(options.start.warnings) == 1
+    assert under_twistd("--logfile", "own.log", logfile="own.log").start.warnings == []
+    assert under_twistd("--logfile", "redis.log").start.log_path == "redis.log"
 
 
 def test_an_option_with_an_equals_sign_is_refused_with_the_right_form(capsys: pytest.CaptureFixture[str]) -> None:

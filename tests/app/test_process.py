@@ -28,12 +28,13 @@ from miniredis.app.programs.options import start_or_exit
 from miniredis.app.service import GC_THRESHOLDS
 from miniredis.app.tap import Options, makeService
 from miniredis.config.config import SetFailed
-from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.hooks import ShutdownRequest
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.resp.errors import ReplyError
+
+from oracle.servers import free_port
 
 Start = Callable[..., ServerProcess]
 
@@ -67,19 +68,21 @@ def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Start]:
     def make(*words: str) -> ServerProcess:
         given = start_or_exit([*words, "--dir", str(tmp_path), "--logfile", "log", "--bind", "127.0.0.1"], "x")
         made.append(ServerProcess(given, Reactor()))
-        globalLogPublisher.addObserver(observer_of(made[-1]))
+        globalLogPublisher.addObserver(made[-1].log)
         return made[-1]
 
     yield make
     for each in made:
         if each.running:
             each.stopService()
-        globalLogPublisher.removeObserver(observer_of(each))
+        globalLogPublisher.removeObserver(each.log)
         each.log.close()
 
 
-def observer_of(process: ServerProcess) -> Any:
-    return process.log
+def running(process: ServerProcess) -> ServerProcess:
+    process.privilegedStartService()
+    process.startService()
+    return process
 
 
 def port_of(process: ServerProcess) -> str:
@@ -91,9 +94,7 @@ def log_of(process: ServerProcess) -> str:
 
 
 def test_the_server_chooses_a_free_port_and_writes_the_port_file(start: Start, tmp_path: Path) -> None:
-    process = start("--port-file", "port")
-    process.privilegedStartService()
-    process.startService()
+    process = running(start("--port-file", "port"))
     assert (tmp_path / "port").read_text() == f"{port_of(process)}\n"
     assert process.server.tcp_port() == int(port_of(process)) != 6379
     with socket.create_connection(("127.0.0.1", process.server.tcp_port())):
@@ -227,14 +228,6 @@ def test_a_restart_that_could_lose_something_is_refused(
     path.unlink()
     assert not restart(True, 0)
     assert "Can't restart: the configuration was not written" in log_of(process)
-
-
-def test_a_failed_write_keeps_the_old_file(tmp_path: Path) -> None:
-    target = tmp_path / "file"
-    target.mkdir()
-    with pytest.raises(OSError, match="Is a directory"):
-        Disk().replace(str(target), b"x")
-    assert [path.name for path in tmp_path.iterdir()] == ["file"]
 
 
 # Signals
@@ -514,17 +507,8 @@ def supervisor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[sock
         yield listener
 
 
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
-
-
 def test_config_set_changes_the_port(start: Start) -> None:
-    process = start("--port-file", "port")
-    process.privilegedStartService()
-    process.startService()
+    process = running(start("--port-file", "port"))
     first, second = process.server.tcp_port(), free_port()
     process.config.set_many([(b"port", b"%d" % second)])
     assert process.server.tcp_port() == second
@@ -537,9 +521,7 @@ def test_config_set_changes_the_port(start: Start) -> None:
 
 
 def test_config_set_refuses_a_port_in_use_and_keeps_the_old_one(start: Start) -> None:
-    process = start("--port-file", "port")
-    process.privilegedStartService()
-    process.startService()
+    process = running(start("--port-file", "port"))
     port = process.server.tcp_port()
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
@@ -553,9 +535,7 @@ def test_config_set_refuses_a_port_in_use_and_keeps_the_old_one(start: Start) ->
 
 
 def test_an_empty_bind_stops_listening_on_tcp(start: Start) -> None:
-    process = start("--port-file", "port")
-    process.privilegedStartService()
-    process.startService()
+    process = running(start("--port-file", "port"))
     process.config.set_many([(b"bind", b"")])
     assert process.server.ports.tcp == []
     process.config.set_many([(b"bind", b"127.0.0.1")])
@@ -574,9 +554,7 @@ def test_an_empty_bind_at_the_start_opens_only_the_unix_socket(start: Start) -> 
 
 
 def test_config_set_applies_hz_and_keepalive_immediately(start: Start) -> None:
-    process = start("--port-file", "port")
-    process.privilegedStartService()
-    process.startService()
+    process = running(start("--port-file", "port"))
     process.config.set_many([(b"hz", b"50"), (b"tcp-keepalive", b"7")])
     assert process.server.upkeep.loop.interval == 1 / 50
     assert process.server.factory.keepalive_s() == 7
@@ -719,9 +697,7 @@ def test_a_signal_after_an_aborted_shutdown_waits_for_replicas_again(start: Star
 
 
 def test_the_log_names_directives_without_effect_once(start: Start, tmp_path: Path) -> None:
-    process = start("--io-threads", "4", "--search-workers", "4", "--save", "")
-    process.privilegedStartService()
-    process.startService()
+    process = running(start("--io-threads", "4", "--search-workers", "4", "--save", ""))
     process.config.set_many([(b"search-workers", b"2"), (b"dynamic-hz", b"no")])
     lines = [line for line in (tmp_path / "log").read_text().splitlines() if "have no effect" in line]
     assert [line.rpartition(": ")[2] for line in lines] == ["io-threads, search-workers", "dynamic-hz"]

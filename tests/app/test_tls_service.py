@@ -6,21 +6,17 @@ import os
 import shutil
 import signal
 import socket
-from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from twisted.logger import globalLogPublisher
 
-from app.test_process import Reactor, log_of, observer_of
+from app.test_process import Start, log_of, running
+from app.test_process import start as make_process  # noqa: F401 (a fixture)
 from miniredis.app.process import ServerProcess
-from miniredis.app.programs.options import start_or_exit
 from miniredis.config.config import SetFailed
 from server.tls_edge import make_files
 
 from oracle.servers import free_port
-
-Start = Callable[..., ServerProcess]
 
 
 @pytest.fixture
@@ -29,33 +25,10 @@ def files(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def start(tmp_path: Path, files: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Start]:
+def start(make_process: Start, files: Path) -> Start:  # noqa: F811
     """`start("--tls-port", "7000")` makes a server process with certificates, and starts it."""
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(signal, "signal", lambda number, call: None)
-    made: list[ServerProcess] = []
-
-    def make(*words: str) -> ServerProcess:
-        given = start_or_exit(
-            [
-                "--dir", str(tmp_path), "--logfile", "log", "--bind", "127.0.0.1", "--tls-cert-file", "tls/redis.crt",
-                "--tls-key-file", "tls/redis.key", "--tls-ca-cert-file", "tls/ca.crt", *words,
-            ],
-            "x",
-        )  # fmt: skip
-        process = ServerProcess(given, Reactor())
-        made.append(process)
-        globalLogPublisher.addObserver(observer_of(process))
-        process.privilegedStartService()
-        process.startService()
-        return process
-
-    yield make
-    for each in made:
-        if each.running:
-            each.stopService()
-        globalLogPublisher.removeObserver(observer_of(each))
-        each.log.close()
+    given = ["--tls-cert-file", "tls/redis.crt", "--tls-key-file", "tls/redis.key", "--tls-ca-cert-file", "tls/ca.crt"]
+    return lambda *words: running(make_process(*given, *words))
 
 
 def ports_of(process: ServerProcess) -> tuple[int, int]:

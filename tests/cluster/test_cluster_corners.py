@@ -24,8 +24,7 @@ STRANGER = b"f" * 40
 
 def link_from(sender: MemoryNode, receiver: MemoryNode) -> MemoryLink:
     """The receiver's end of the link that the sender has opened."""
-    node = sender.view.find(receiver.id)
-    assert node is not None
+    node = sender.view.nodes[receiver.id]
     assert isinstance(node.link, MemoryLink)
     assert node.link.twin is not None
     return node.link.twin
@@ -55,8 +54,7 @@ def test_a_vote_is_refused_with_its_reason() -> None:
     assert "reqEpoch (1) < curEpoch" in second.logged()
     second.view.last_vote_epoch = second.view.current_epoch + 1
     assert "already voted for epoch" in refusal(second, sibling, **forced)
-    node = second.view.find(replica.id)
-    assert node is not None
+    node = second.view.nodes[replica.id]
     second.view.unfollow(node)
     third.view.last_vote_epoch = 0
     header = replace(replica.participant.header(), current_epoch=second.view.current_epoch + 1)
@@ -95,8 +93,7 @@ def test_a_changed_address_of_a_node_reaches_the_others() -> None:
     first.call("CONFIG", "SET", "cluster-announce-ip", "10.1.1.1")
     first.call("CONFIG", "SET", "cluster-announce-port", "9999")
     joined.run(2)
-    node = second.view.find(first.id)
-    assert node is not None
+    node = second.view.nodes[first.id]
     assert (node.ip, node.port) == (b"10.1.1.1", 9999)
     assert replica.replication.primary == ("10.1.1.1", 9999)
     assert first.view.myself.ip == b"10.1.1.1"
@@ -104,8 +101,7 @@ def test_a_changed_address_of_a_node_reaches_the_others() -> None:
 
 def test_gossip_updates_the_address_of_an_unreachable_node() -> None:
     first, second, third = nodes_of(formed(3))
-    node = first.view.find(third.id)
-    assert node is not None
+    node = first.view.nodes[third.id]
     node.flags |= PFAIL | NOADDR
     entry = Gossip(third.id, b"10.2.2.2", 7777, 0, 17777, PRIMARY, 100)
     first.participant.receive(link_from(second, first), Ping(second.participant.header(), PingKind.PING, [entry]))
@@ -181,8 +177,7 @@ def test_slots_given_up_by_their_owner_can_be_claimed_by_any_node() -> None:
     first, second, third = nodes_of(joined)
     third.call("CLUSTER", "DELSLOTS", 16383)
     joined.run(2)
-    node = first.view.find(third.id)
-    assert node is not None
+    node = first.view.nodes[third.id]
     assert first.view.owners[16383] is node
     assert first.view.unclaimed == {16383}
     third.call("CLUSTER", "ADDSLOTS", 16383)
@@ -200,10 +195,7 @@ def test_slots_given_up_by_their_owner_can_be_claimed_by_any_node() -> None:
 def test_a_replica_of_a_replica_follows_the_primary_directly() -> None:
     joined = formed(3, 1)
     first, second, _, replica, *_ = nodes_of(joined)
-    head = replica.view.find(first.id)
-    better = replica.view.find(second.id)
-    assert head is not None
-    assert better is not None
+    head, better = replica.view.nodes[first.id], replica.view.nodes[second.id]
     replica.view.make_replica(head, better)
     replica.view.take_claims(better, 9, better.ranges)
     assert replica.view.myself.primary is better
@@ -212,8 +204,7 @@ def test_a_replica_of_a_replica_follows_the_primary_directly() -> None:
 
 def test_a_link_to_a_node_that_has_one_already_is_closed() -> None:
     first, second, _ = nodes_of(formed(3))
-    node = first.view.find(second.id)
-    assert node is not None
+    node = first.view.nodes[second.id]
     late = MemoryLink(first, node, 0)
     first.participant.link_up(late)
     assert late.is_closed
@@ -238,8 +229,7 @@ def test_a_failed_primary_that_returns_is_accepted_after_a_while() -> None:
     first, second, third = nodes_of(joined)
     third.is_down = True
     joined.run(3.5)
-    node = first.view.find(third.id)
-    assert node is not None
+    node = first.view.nodes[third.id]
     assert node.flags & FAIL
     third.is_down = False
     joined.run(2.5)
@@ -292,8 +282,7 @@ def test_tls_replication_uses_the_tls_port_of_the_primary() -> None:
     joined = formed(3, 1)
     first, _, _, replica, *_ = nodes_of(joined)
     replica.engine.config.assign("tls-replication", b"yes")
-    node = replica.view.find(first.id)
-    assert node is not None
+    node = replica.view.nodes[first.id]
     node.tls_port = 7443
     replica.world.follow(node)
     assert replica.replication.primary == ("127.0.0.1", 7443)
@@ -302,8 +291,7 @@ def test_tls_replication_uses_the_tls_port_of_the_primary() -> None:
 def test_a_primary_with_only_a_tls_port_is_followed_there() -> None:
     joined = formed(3, 1)
     first, _, _, replica, *_ = nodes_of(joined)
-    node = replica.view.find(first.id)
-    assert node is not None
+    node = replica.view.nodes[first.id]
     node.port, node.tls_port = 0, 7443
     replica.engine.config.assign("tls-replication", b"yes")
     replica.world.keep_following(node)

@@ -234,6 +234,10 @@ class DiskServer(MemoryServer):
         return any(text in line for _, line in self.logged)
 
 
+#: The fixture `start`.
+Start = Callable[..., DiskServer]
+
+
 class DiskClient(MemoryClient):
     def run(self, text: str) -> bytes:
         return self.call(*text.encode().split())

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import subprocess
-from collections.abc import Callable
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -15,9 +14,7 @@ from miniredis.formats.aof import checksum_line, encode_command
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.manifest import HISTORY, ManifestEntry, parse_manifest
 from miniredis.persistence.loading import LoadError
-from persistence.harness import DiskServer, FaultyDisk, fill, only_the
-
-Start = Callable[..., DiskServer]
+from persistence.harness import DiskServer, FaultyDisk, Start, fill, only_the
 
 
 @pytest.fixture

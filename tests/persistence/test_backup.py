@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from miniredis.persistence.loading import LoadError
-from persistence.harness import DiskClient, DiskServer, FaultyDisk, fill
+from persistence.harness import DiskClient, DiskServer, FaultyDisk, Start, fill
 
 from oracle.grammar import parse
 
-Start = Callable[..., DiskServer]
 OK = b"+OK\r\n"
 
 

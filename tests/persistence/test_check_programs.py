@@ -6,7 +6,6 @@ import signal
 import subprocess
 import sys
 import tracemalloc
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -16,9 +15,7 @@ from miniredis.formats.aof import checksum_record, encode_command
 from miniredis.formats.crc64 import crc64
 from miniredis.persistence.checks import check_aof, check_rdb
 from miniredis.persistence.loading import LoadError
-from persistence.harness import DiskServer, fill
-
-Start = Callable[..., DiskServer]
+from persistence.harness import Start, fill
 
 
 def rdb(*words: str) -> tuple[int, str]:

@@ -16,10 +16,7 @@ from miniredis import operating_system
 from miniredis.operating_system.processes import CHILD_NICENESS
 from miniredis.persistence import child as child_module
 from miniredis.persistence import snapshots as snapshots_module
-from persistence.harness import DiskServer, FaultyDisk, fill
-
-Start = Callable[..., DiskServer]
-
+from persistence.harness import FaultyDisk, Start, fill
 
 Run = Callable[..., tuple[int, bytes]]
 

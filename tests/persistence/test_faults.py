@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from miniredis.persistence.loading import LoadError
-from persistence.harness import DiskServer, FaultyDisk
+from persistence.harness import DiskServer, FaultyDisk, only_the
 
 Fails = Callable[[int, str], bool]
 
@@ -21,10 +21,6 @@ class QuickDisk(FaultyDisk):
 
     def sync_folder(self, path: str) -> None:
         self._count("sync folder")
-
-
-def once(failing: int) -> Fails:
-    return lambda number, name: number == failing
 
 
 def from_then_on(failing: int) -> Fails:
@@ -79,7 +75,7 @@ def check_that_writes_go_on_within_a_second(run: Run) -> None:
     assert run.write() == b"+OK\r\n"
 
 
-@pytest.mark.parametrize("kind", [once, from_then_on])
+@pytest.mark.parametrize("kind", [only_the, from_then_on])
 @pytest.mark.parametrize(
     ("policy", "forks"),
     [

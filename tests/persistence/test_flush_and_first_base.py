@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from miniredis.dispatch.log_buffer import LogBuffer
-from persistence.harness import DiskServer, FaultyDisk, fill
-
-Start = Callable[..., DiskServer]
+from persistence.harness import DiskServer, FaultyDisk, Start, fill
 
 OK = b"+OK\r\n"
 

@@ -12,9 +12,8 @@ import pytest
 from miniredis.dispatch.forkless import MAX_LIMIT, MIN_LIMIT_BYTES, POLL_S
 from miniredis.dispatch.gates import GATE_SNAPSHOT
 from miniredis.persistence.service import has_other_threads
-from persistence.harness import DiskServer, FaultyDisk, fill
+from persistence.harness import DiskServer, FaultyDisk, Start, fill
 
-Start = Callable[..., DiskServer]
 FORKLESS = {"forkless_policy": "prefer-forkless"}
 KEYS = 2000
 VALUE = b"v" * 2000

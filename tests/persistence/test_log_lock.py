@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -12,9 +12,7 @@ from miniredis.data_folder.log_lock import LogInUse, LogLock, is_locked
 from miniredis.formats.aof import encode_command
 from miniredis.persistence.checks import check_aof
 from miniredis.persistence.loading import LoadError
-from persistence.harness import DiskServer
-
-Start = Callable[..., DiskServer]
+from persistence.harness import DiskServer, Start
 
 
 @pytest.fixture

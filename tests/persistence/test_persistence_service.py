@@ -15,9 +15,7 @@ from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.load_delay import LONGEST_S, LoadDelay
 from miniredis.persistence import service
 from miniredis.persistence.service import PersistenceService
-from persistence.harness import DiskServer, fill
-
-Start = Callable[..., DiskServer]
+from persistence.harness import DiskServer, Start, fill
 
 
 class ThreadClock(Clock):

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from miniredis.config.directives_data import SNAPSHOTS
 from miniredis.formats.rdb_versions import FORMS
-from persistence.harness import DiskServer, fill
-
-Start = Callable[..., DiskServer]
+from persistence.harness import Start, fill
 
 
 def test_rdb_format_accepts_every_known_format():

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from pathlib import Path
 
-from persistence.harness import DiskServer, fill
+from persistence.harness import DiskServer, Start, fill
 
-Start = Callable[..., DiskServer]
 LIBRARY = b"#!lua name=own\nredis.register_function('f', function() return 1 end)"
 
 

@@ -6,7 +6,6 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -19,9 +18,8 @@ from miniredis.persistence import writers as writers_module
 from miniredis.persistence.child import may_fork, start_child
 from miniredis.persistence.loading import LoadError
 from miniredis.resp.errors import ReplyError
-from persistence.harness import DiskServer, FaultyDisk, fill, only_the
-
-Start = Callable[..., DiskServer]
+from miniredis.testing.memory import MemoryServer
+from persistence.harness import DiskServer, FaultyDisk, Start, fill, only_the
 
 
 def test_a_snapshot_restores_all_data(start: Start, tmp_path: Path) -> None:
@@ -245,8 +243,6 @@ def test_may_fork_compares_the_process_with_free_memory(monkeypatch: pytest.Monk
 
 
 def test_a_killed_child_process_counts_as_failed() -> None:
-    import time
-
     before = signal.signal(signal.SIGTERM, lambda number, frame: None)
     try:
         child = start_child(lambda progress: time.sleep(60), 0)
@@ -291,8 +287,6 @@ def test_expired_and_empty_keys_of_a_snapshot_are_not_loaded(start: Start, tmp_p
     client.run("SET gone x PX 50")
     client.run("SET stays x PX 5000000")
     client.run("SAVE")
-    import time
-
     time.sleep(0.06)
     again = start()
     assert again.client().run("DBSIZE") == b":1\r\n"
@@ -515,15 +509,11 @@ def test_stopping_saves_only_when_configured_or_requested(start: Start, tmp_path
 
 
 def test_save_is_refused_by_a_server_without_files() -> None:
-    from miniredis.testing.memory import MemoryServer
-
     client = MemoryServer().connect()
     assert client.call(b"SAVE") == b"-ERR this server keeps nothing on disk\r\n"
 
 
 def test_debug_reload_works_on_a_server_without_files() -> None:
-    from miniredis.testing.memory import MemoryServer
-
     config = Config()
     config.assign("enable-debug-command", b"yes")
     client = MemoryServer(config).connect()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -11,9 +10,8 @@ import pytest
 from miniredis.config.config import Config
 from miniredis.persistence.loading import LoadError
 from miniredis.persistence.start_files import follow_folder
-from persistence.harness import DiskServer
+from persistence.harness import DiskServer, Start
 
-Start = Callable[..., DiskServer]
 LOG = {"appendonly": "yes"}
 
 

@@ -1,8 +1,9 @@
 import pytest
 
-from replication.fakes import CheckedNetwork
+from replication.world import ServerNetwork
 
 
 @pytest.fixture
-def world() -> CheckedNetwork:
-    return CheckedNetwork()
+def world() -> ServerNetwork:
+    """A module whose invariants must be checked after each event imports the slower `world` of fakes.py."""
+    return ServerNetwork()

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 
+import pytest
+
 from miniredis.replication.interfaces import ConnectionUser, OutgoingConnection
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
@@ -56,6 +58,11 @@ class CheckedNetwork(ServerNetwork):
         if port not in self.fakes:
             return super().connect(host, port, user, timeout_s)
         return FakeLink(self.fakes[port], user)
+
+
+@pytest.fixture
+def world() -> CheckedNetwork:
+    return CheckedNetwork()
 
 
 class FakeServer:

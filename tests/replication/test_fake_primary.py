@@ -7,6 +7,7 @@ import pytest
 from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE
 from miniredis.replication.primary_link import COMMANDS_AT_ONCE
 from replication.fakes import OK, FakeServer, problems_of, stream_of
+from replication.fakes import world as world
 from replication.world import ServerNetwork
 
 ID, OTHER_ID, MARK = "a" * 40, "b" * 40, b"0123456789" * 4

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from replication.fakes import NO_PINGS, OK, FakeServer, fake_replica, problems_of, stream_of
+from replication.fakes import world as world
 from replication.test_waiting_and_failover import open_log
 from replication.world import ServerNetwork
 
@@ -31,10 +32,7 @@ def ask(node, commands):
 
 
 def replica_of(primary, number):
-    replica = primary.world.add(number, **NO_PINGS).start()
-    replica.follow(primary)
-    primary.world.run_until(replica.is_in_step)
-    return replica
+    return primary.world.add_replica(primary, number, **NO_PINGS)
 
 
 # -- full syncs

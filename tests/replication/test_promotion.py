@@ -13,9 +13,8 @@ HALF = ["MULTI", "DECRBY ann 30", "XADD log 1-1 from ann", "SET bob 130 NEWOPTIO
 
 def pair(**options):
     world = ServerNetwork()
-    primary, replica = world.add(7001).start(), world.add(7002, **options).start()
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    primary = world.add(7001).start()
+    replica = world.add_replica(primary, 7002, **options)
     primary.write("MSET", "ann", 100, "bob", 100)
     world.run(0.1)
     return world, primary, replica
@@ -31,7 +30,8 @@ def behind_a_query(world, primary, replica):
         primary.write("HSET", number, "n", number)
     world.run(0.1)
     replica.engine.scheduler.budget_ns = -1
-    send(replica.connect(), "FT.SEARCH i * SORTBY n DESC LIMIT 0 1 NOCONTENT")
+    send(reader := replica.connect(), "FT.SEARCH i * SORTBY n DESC LIMIT 0 1 NOCONTENT")
+    return reader
 
 
 def behind_the_disk(world, primary, replica):
@@ -63,9 +63,7 @@ def test_promotion_applies_the_whole_transactions_that_wait(obstacle, lines):
 
 def test_replica_of_a_promoted_replica_gets_the_waiting_writes_once():
     world, primary, replica = pair()
-    below = world.add(7003).start()
-    below.follow(replica)
-    world.run_until(below.is_in_step)
+    below = world.add_replica(replica, 7003)
     behind_the_disk(world, primary, replica)
     receive(replica, ORDERS)
     send(replica.connect(), "MULTI", "REPLICAOF NO ONE", "EXEC")

@@ -13,12 +13,6 @@ from miniredis.resp.errors import ReplyError
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from replication.world import ServerNetwork
 
-
-@pytest.fixture
-def world() -> ServerNetwork:
-    return ServerNetwork()
-
-
 # -- SYNC and snapshots without a stream
 
 
@@ -228,9 +222,8 @@ def test_key_load_delay_slows_loading(world):
 
 @pytest.mark.medium
 def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    primary = world.add(7001).start()
+    replica = world.add_replica(primary, 7002)
     primary_link = replica.replication.primary_link
     piece = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$100\r\n" + b"x" * 100 + b"\r\n"
     replica.engine.scheduler.urgent_budget_ns = -1
@@ -242,9 +235,8 @@ def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world):
 
 
 def test_the_stream_waits_while_a_snapshot_of_the_replica_keeps_too_much(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    primary = world.add(7001).start()
+    replica = world.add_replica(primary, 7002)
     form = RdbForm(replica.engine.keyspace, [], [], 0, compress=False, checksum=False)
     snapshot = forkless_snapshots(replica.engine).begin(form)
     snapshot.resume_ns = snapshot.view.held.count = 1 << 62
@@ -322,8 +314,7 @@ def test_a_lost_link_discards_data_loaded_beside_the_old(world):
     world.run_until(lambda: replica.replication.primary_link.incoming is not None)
     world.run_until(lambda: (incoming := replica.replication.primary_link.incoming) is not None and incoming.keys() > 0)
     assert replica.call("GET", "old") == b"$1\r\n1\r\n"
-    for connection in list(world.connections):
-        connection.break_now()
+    world.break_connections()
     world.run(0.001)
     assert replica.call("GET", "old") == b"$1\r\n1\r\n"
     assert replica.is_whole()

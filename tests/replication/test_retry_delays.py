@@ -12,11 +12,6 @@ from miniredis.testing.memory import MemoryServer
 from replication.world import Node, ServerNetwork
 
 
-@pytest.fixture
-def world() -> ServerNetwork:
-    return ServerNetwork()
-
-
 def unreadable(primary: Node) -> None:
     """Let the primary send data of an unknown future version."""
     begin = primary.source.begin
@@ -120,12 +115,9 @@ def test_a_sync_without_memory_and_without_a_file_is_ended(world):
 
 
 def test_a_replica_stops_at_a_command_it_cannot_run_and_reports_it(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
-    below = world.add(7003).start()
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
-    below.follow(replica)
-    world.run_until(below.is_in_step)
+    primary = world.add(7001).start()
+    replica = world.add_replica(primary, 7002)
+    below = world.add_replica(replica, 7003)
     replica.engine.commands.rename(b"setrange", b"")
     replica.engine.commands.hidden.clear()  # now it is unknown to the stream too, as a command of a newer server
     primary.call("SET", "a", "1")
@@ -152,9 +144,8 @@ def test_a_replica_stops_at_a_command_it_cannot_run_and_reports_it(world):
 
 
 def test_a_replica_with_fewer_databases_stops_at_select(world):
-    primary, replica = world.add(7001).start(), world.add(7002, databases="2").start()
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    primary = world.add(7001).start()
+    replica = world.add_replica(primary, 7002, databases="2")
     primary.call("SELECT", 5)
     primary.call("SET", "a", "1")
     world.run(1)
@@ -173,9 +164,8 @@ def test_a_replica_that_could_not_read_its_disk_tries_again_soon(world):
     def fail(ctx, argv):
         raise UnreadableValue(b"ERR not now")
 
-    primary, replica = world.add(7001).start(), world.add(7002).start()
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    primary = world.add(7001).start()
+    replica = world.add_replica(primary, 7002)
     replica.engine.commands.find([b"INCR"]).run = fail
     primary.call("INCR", "a")
     world.run_until(lambda: replica.said("not now"))

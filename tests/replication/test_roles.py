@@ -11,11 +11,6 @@ from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from replication.world import Node, ServerNetwork
 
 
-@pytest.fixture
-def world() -> ServerNetwork:
-    return ServerNetwork()
-
-
 def pair(world: ServerNetwork, **options: str) -> tuple[Node, Node]:
     """A primary and its replica, in step."""
     primary, replica = world.add(7001, **options).start(), world.add(7002, **options).start()
@@ -146,8 +141,7 @@ def test_a_sync_interrupted_while_loading_leaves_no_partial_data(world):
     assert replica.engine.admission.gates & GATE_LOADING
     assert replica.call("GET", "key1").startswith(b"-LOADING")
     assert replica.info("master_sync_in_progress") == "1"
-    for connection in list(world.connections):
-        connection.break_now()
+    world.break_connections()
     world.run(0.01)
     assert replica.engine.keyspace.total_keys() == 0
     assert not replica.is_whole()
@@ -212,8 +206,7 @@ def test_a_full_sync_keeps_access_frequencies(world):
 
 def test_a_partial_sync_follows_a_lost_connection(world):
     primary, replica = pair(world)
-    for connection in list(world.connections):
-        connection.break_now()
+    world.break_connections()
     primary.call("SET", "meanwhile", "1")
     world.run_until(replica.is_in_step)
     world.run(0.1)
@@ -225,8 +218,7 @@ def test_a_partial_sync_follows_a_lost_connection(world):
 def test_a_backlog_that_is_too_short_leads_to_a_full_sync(world):
     primary, replica = pair(world, repl_backlog_size="16kb")
     world.cut = {(7001, 7002)}
-    for connection in list(world.connections):
-        connection.break_now()
+    world.break_connections()
     for _ in range(100):
         primary.call("SET", "meanwhile", "x" * 1000)
     world.run(1)
@@ -241,9 +233,7 @@ def test_a_backlog_that_is_too_short_leads_to_a_full_sync(world):
 
 def test_replicas_continue_with_a_promoted_replica_by_partial_sync(world):
     primary, replica = pair(world)
-    other = world.add(7003).start()
-    other.follow(primary)
-    world.run_until(other.is_in_step)
+    other = world.add_replica(primary, 7003)
     world.run(1.2)
     old_id = primary.info("master_replid")
     assert replica.call("REPLICAOF", "NO", "ONE") == b"+OK\r\n"
@@ -275,9 +265,7 @@ def test_an_old_primary_with_writes_of_its_own_needs_a_full_sync(world):
 
 def test_a_chain_of_replicas_shares_one_history(world):
     primary, middle = pair(world)
-    last = world.add(7003).start()
-    last.follow(middle)
-    world.run_until(last.is_in_step)
+    last = world.add_replica(middle, 7003)
     world.run(1.2)
     primary.call("SELECT", 5)
     primary.call("SET", "k", "1")
@@ -294,9 +282,7 @@ def test_a_chain_of_replicas_shares_one_history(world):
 def test_a_replica_keeps_its_writes_below_a_sibling_that_lags(world):
     """It waits until the sibling has caught up; the writes that it has acknowledged stay."""
     primary, lagging = pair(world)
-    ahead = world.add(7003).start()
-    ahead.follow(primary)
-    world.run_until(ahead.is_in_step)
+    ahead = world.add_replica(primary, 7003)
     world.run(1.2)
     world.cut = {(7001, 7002)}
     primary.call("SET", "acknowledged", "1")
@@ -315,9 +301,7 @@ def test_a_replica_keeps_its_writes_below_a_sibling_that_lags(world):
 
 def test_a_full_sync_of_a_replica_is_passed_on_to_its_replicas(world):
     primary, middle = pair(world)
-    last = world.add(7003).start()
-    last.follow(middle)
-    world.run_until(last.is_in_step)
+    last = world.add_replica(middle, 7003)
     other = world.add(7004).start()
     other.call("SET", "other", "1")
     middle.follow(other)

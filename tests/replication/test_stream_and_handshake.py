@@ -275,23 +275,22 @@ def test_an_invalid_snapshot_header_ends_the_link(header: bytes, reported: str):
 
 def test_a_protocol_error_in_the_stream_ends_the_link_and_the_replica_syncs_again():
     world = ServerNetwork()
-    primary, replica = world.add(7001).start(), world.add(7002).start()
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    primary = world.add(7001).start()
+    replica = world.add_replica(primary, 7002)
     replica.replication.primary_link.link_received(b"*1\r\n:5\r\n")
     assert replica.said("Protocol error in the stream of the MASTER")
     assert not replica.is_in_step()
     world.run_until(replica.is_in_step)
 
 
-def failing_replica() -> tuple[MemoryServer, PrimaryStream, list[str]]:
+def failing_replica(cause=SNAPSHOTS, error=b"MISCONF the disk fails") -> tuple[MemoryServer, PrimaryStream, list[str]]:
     server = MemoryServer()
     ended: list[str] = []
     server.engine.process.on_fatal = ended.append
     stream = PrimaryStream(
         server.engine, server.engine.own_session(ClientConnection()), 100, lambda data: None, lambda *request: None
     )
-    refuse_writes(server.engine.admission, SNAPSHOTS, b"MISCONF the disk fails")
+    refuse_writes(server.engine.admission, cause, error)
     return server, stream, ended
 
 
@@ -330,11 +329,7 @@ def test_replica_ignore_disk_write_errors_applies_writes_without_a_disk() -> Non
 
 
 def test_a_replica_applies_the_stream_when_its_own_writes_are_refused() -> None:
-    server = MemoryServer()
-    stream = PrimaryStream(
-        server.engine, server.engine.own_session(ClientConnection()), 0, lambda data: None, lambda *request: None
-    )
-    refuse_writes(server.engine.admission, "replicas", b"NOREPLICAS too few")
+    server, stream, _ = failing_replica("replicas", b"NOREPLICAS too few")
     stream.feed(encode_command([b"SET", b"k", b"v"]))
     stream.proceed(10)
     assert server.connect().call(b"GET", b"k") == b"$1\r\nv\r\n"

@@ -15,15 +15,9 @@ from replication.world import Node, ServerNetwork
 
 
 @pytest.fixture
-def world() -> ServerNetwork:
-    return ServerNetwork()
-
-
-@pytest.fixture
 def pair(world: ServerNetwork) -> tuple[Node, Node]:
-    primary, replica = world.add(7001).start(), world.add(7002).start()
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    primary = world.add(7001).start()
+    replica = world.add_replica(primary, 7002)
     world.run(1.2)
     return primary, replica
 
@@ -180,9 +174,7 @@ def test_failover_holds_writes_and_refuses_them_after_the_change_of_roles(world,
 
 def test_failover_reaches_a_replica_that_serves_no_stale_data(world, pair: tuple[Node, Node]):
     primary, replica = pair
-    other = world.add(7003).start()
-    other.follow(primary)
-    world.run_until(other.is_in_step)
+    other = world.add_replica(primary, 7003)
     replica.call("CONFIG", "SET", "replica-serve-stale-data", "no")
     assert primary.call("FAILOVER", "TO", "10.0.0.1", 7002) == b"+OK\r\n"
     world.run(3)
@@ -194,9 +186,7 @@ def test_failover_reaches_a_replica_that_serves_no_stale_data(world, pair: tuple
 
 def test_failover_to_promotes_the_named_replica(world, pair: tuple[Node, Node]):
     primary, _ = pair
-    other = world.add(7003).start()
-    other.follow(primary)
-    world.run_until(other.is_in_step)
+    other = world.add_replica(primary, 7003)
     world.run(1.2)
     assert primary.call("FAILOVER", "TO", "10.0.0.1", 7003) == b"+OK\r\n"
     world.run_until(lambda: other.info("role") == "master" and primary.is_in_step())
@@ -374,9 +364,7 @@ def test_replica_serve_stale_data_no_refuses_reads_without_a_link(world, pair: t
 
 def test_writes_made_on_a_replica_are_not_replicated(world, pair: tuple[Node, Node]):
     _, replica = pair
-    last = world.add(7003).start()
-    last.follow(replica)
-    world.run_until(last.is_in_step)
+    last = world.add_replica(replica, 7003)
     replica.call("CONFIG", "SET", "replica-read-only", "no")
     assert replica.call("SET", "local", "1") == b"+OK\r\n"
     world.run(0.2)
@@ -449,9 +437,7 @@ def test_role_and_info_show_the_offsets_of_both_sides(world, pair: tuple[Node, N
 
 def test_replica_announce_ip_and_port_are_shown_by_the_primary(world):
     primary = world.add(7001).start()
-    replica = world.add(7002, replica_announce_ip="db.example", replica_announce_port="9999").start()
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    world.add_replica(primary, 7002, replica_announce_ip="db.example", replica_announce_port="9999")
     world.run(1.2)
     assert primary.info("slave0").startswith("ip=db.example,port=9999,state=online")
 

@@ -8,22 +8,13 @@ from replication.world import Node, ServerNetwork
 
 
 @pytest.fixture
-def world() -> ServerNetwork:
-    return ServerNetwork()
-
-
-@pytest.fixture
 def primary(world: ServerNetwork) -> Node:
     return world.add(7001).start()
 
 
 @pytest.fixture
 def replica(world: ServerNetwork, primary: Node) -> Node:
-    replica = world.add(7002).start()
-    replica.call("CONFIG", "SET", "replica-read-only", "no")
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
-    return replica
+    return world.add_replica(primary, 7002, replica_read_only="no")
 
 
 @pytest.mark.parametrize(

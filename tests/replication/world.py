@@ -65,6 +65,17 @@ class ServerNetwork(Network):
         self.nodes["10.0.0.1", port] = node
         return node
 
+    def add_replica(self, primary: Node, port: int, **options: str) -> Node:
+        """Start a server, and run until it is in step with this primary."""
+        replica = self.add(port, **options).start()
+        replica.follow(primary)
+        self.run_until(replica.is_in_step)
+        return replica
+
+    def break_connections(self) -> None:
+        for connection in list(self.connections):
+            connection.break_now()
+
     def delay(self) -> float:
         return self.chance.uniform(0.0002, self.slowest_s) if self.slowest_s else 0.0
 

@@ -10,9 +10,11 @@ from random import Random
 from typing import Any
 
 import pytest
+from twisted.internet.address import IPv4Address
 from twisted.internet.defer import Deferred, fail, succeed
-from twisted.internet.error import DNSLookupError
+from twisted.internet.error import ConnectError, DNSLookupError
 from twisted.internet.testing import MemoryReactorClock, StringTransport
+from twisted.python.failure import Failure
 
 from miniredis.app.assembly import build_engine
 from miniredis.config.config import Config
@@ -83,6 +85,13 @@ def start(text: bytes = LINES, port: int = 26379) -> SentinelService:
 @pytest.fixture
 def edge() -> SentinelService:
     return start()
+
+
+@pytest.fixture
+def running(edge):
+    edge.startService()
+    yield edge
+    edge.stopService()
 
 
 @pytest.fixture
@@ -443,8 +452,7 @@ def test_a_file_that_cannot_be_written_is_reported(edge, client):
 
 def connected(edge: SentinelService, at: int) -> Wire:
     """Open the connection that the sentinel requested at this index."""
-    reactor: Any = edge.reactor
-    _, _, factory, _, _ = reactor.tcpClients[at]
+    _, _, factory, _, _ = edge.reactor.tcpClients[at]
     protocol = factory.buildProtocol(None)
     transport = Wire(protocol)
     protocol.makeConnection(transport)
@@ -463,13 +471,9 @@ class Wire(StringTransport):
         """Real transports have this method."""
 
     def getPeer(self) -> Any:
-        from twisted.internet.address import IPv4Address
-
         return IPv4Address("TCP", "10.0.0.1", 6379)
 
     def getHost(self) -> Any:
-        from twisted.internet.address import IPv4Address
-
         return IPv4Address("TCP", "10.0.9.9", 50000)
 
     def abortConnection(self) -> None:
@@ -494,101 +498,82 @@ def test_links_authenticate_set_their_name_and_send_info(edge):
     assert subscription.ended
 
 
-def test_links_process_replies_and_hello_messages(edge):
-    edge.startService()
-    commands, subscription = connected(edge, 0), connected(edge, 1)
+def test_links_process_replies_and_hello_messages(running):
+    commands, subscription = connected(running, 0), connected(running, 1)
     commands.answer(b"+OK\r\n+PONG\r\n")
-    edge.reactor.advance(0.1)
-    assert edge.sentinel.primaries["m"].link.unanswered_since_ms == 0
+    running.reactor.advance(0.1)
+    assert running.sentinel.primaries["m"].link.unanswered_since_ms == 0
     line = hello()
     subscription.answer(b"+OK\r\n*3\r\n$9\r\nsubscribe\r\n$18\r\n__sentinel__:hello\r\n:1\r\n")
     subscription.answer(b"*3\r\n$7\r\nmessage\r\n$18\r\n__sentinel__:hello\r\n$%d\r\n%s\r\n" % (len(line), line))
-    assert RUN_ID.decode() in edge.sentinel.primaries["m"].sentinels
-    edge.stopService()
+    assert RUN_ID.decode() in running.sentinel.primaries["m"].sentinels
 
 
 def test_links_to_sentinels_use_the_sentinel_credentials(edge):
     edge.sentinel.user, edge.sentinel.password = b"u", b"p"
     edge.startService()
-    reactor: Any = edge.reactor
-    place = next(at for at, each in enumerate(reactor.tcpClients) if each[0] == "10.0.1.2")
+    place = next(at for at, each in enumerate(edge.reactor.tcpClients) if each[0] == "10.0.1.2")
     assert connected(edge, place).value().startswith(encode_command([b"AUTH", b"u", b"p"]))
     edge.stopService()
 
 
-def test_a_failed_connection_is_retried(edge):
-    edge.startService()
-    reactor: Any = edge.reactor
-    from twisted.internet.error import ConnectError
-    from twisted.python.failure import Failure
-
-    tries = len(reactor.tcpClients)
-    reactor.tcpClients[0][2].clientConnectionFailed(None, Failure(ConnectError()))
-    assert edge.sentinel.primaries["m"].link.commands is None
-    reactor.pump([0.1] * 12)
-    assert len(reactor.tcpClients) > tries
-    edge.stopService()
+def test_a_failed_connection_is_retried(running):
+    tries = len(running.reactor.tcpClients)
+    running.reactor.tcpClients[0][2].clientConnectionFailed(None, Failure(ConnectError()))
+    assert running.sentinel.primaries["m"].link.commands is None
+    running.reactor.pump([0.1] * 12)
+    assert len(running.reactor.tcpClients) > tries
 
 
-def test_an_invalid_reply_closes_only_its_connection(edge):
-    edge.startService()
-    wire = connected(edge, 0)
+def test_an_invalid_reply_closes_only_its_connection(running):
+    wire = connected(running, 0)
     wire.answer(b"what is this\r\n")
     assert wire.ended
     wire.far.connectionLost()
-    assert edge.sentinel.primaries["m"].link.commands is None
-    edge.stopService()
+    assert running.sentinel.primaries["m"].link.commands is None
 
 
-def test_an_exception_in_a_callback_closes_only_its_connection(edge):
-    edge.startService()
-    wire = connected(edge, 0)
+def test_an_exception_in_a_callback_closes_only_its_connection(running):
+    wire = connected(running, 0)
 
     def defect(reply: object) -> None:
         raise ZeroDivisionError
 
-    edge.sentinel.primaries["m"].link.commands.send([b"PING"], defect)
+    running.sentinel.primaries["m"].link.commands.send([b"PING"], defect)
     wire.answer(b"+OK\r\n+PONG\r\n$0\r\n\r\n+PONG\r\n")
     assert wire.ended
-    assert any("ZeroDivisionError" in line for line in edge.logged)
-    edge.stopService()
+    assert any("ZeroDivisionError" in line for line in running.logged)
 
 
-def test_a_connection_that_opens_after_disconnecting_is_closed(edge):
-    edge.startService()
-    reactor: Any = edge.reactor
-    channel = edge.sentinel.primaries["m"].link.commands
+def test_a_connection_that_opens_after_disconnecting_is_closed(running):
+    channel = running.sentinel.primaries["m"].link.commands
     assert channel.local_host() == ""
-    edge.sentinel.disconnect(edge.sentinel.primaries["m"].link)
-    assert connected(edge, 0).ended
-    assert reactor.connectors[0].stoppedConnecting
-    edge.stopService()
+    running.sentinel.disconnect(running.sentinel.primaries["m"].link)
+    assert connected(running, 0).ended
+    assert running.reactor.connectors[0].stoppedConnecting
 
 
 def test_a_single_bind_address_is_used_for_outgoing_connections():
     edge = start(LINES + b"bind 127.0.0.7\n")
     edge.startService()
-    reactor: Any = edge.reactor
-    assert reactor.tcpClients[0][4] == ("127.0.0.7", 0)
+    assert edge.reactor.tcpClients[0][4] == ("127.0.0.7", 0)
     edge.stopService()
 
 
 # -- ticks
 
 
-def test_ticks_continue_after_an_exception(edge, monkeypatch):
-    edge.startService()
+def test_ticks_continue_after_an_exception(running, monkeypatch):
     monkeypatch.setattr(watch, "tick", broken)
-    edge.reactor.advance(0.1)
-    assert any("a tick of the sentinel failed" in line for line in edge.logged)
+    running.reactor.advance(0.1)
+    assert any("a tick of the sentinel failed" in line for line in running.logged)
     monkeypatch.undo()
-    before = edge.sentinel.ticked_ms
-    edge.reactor.advance(0.1)
-    assert edge.sentinel.ticked_ms > before
-    monkeypatch.setattr(edge, "_run_scripts", broken)
-    edge.reactor.advance(0.1)
-    assert any("the sentinel's scripts failed" in line for line in edge.logged)
-    edge.stopService()
+    before = running.sentinel.ticked_ms
+    running.reactor.advance(0.1)
+    assert running.sentinel.ticked_ms > before
+    monkeypatch.setattr(running, "_run_scripts", broken)
+    running.reactor.advance(0.1)
+    assert any("the sentinel's scripts failed" in line for line in running.logged)
 
 
 def broken(*words: object) -> None:
@@ -601,23 +586,19 @@ def ticks_again(edge: SentinelService) -> bool:
     return edge.sentinel.ticked_ms > before
 
 
-def test_a_loop_stopped_by_an_exception_is_restarted(edge, monkeypatch):
-    edge.startService()
-    monkeypatch.setattr(edge._loop, "f", broken)
-    edge.reactor.advance(0.1)
-    assert not edge._loop.running
-    assert any("loop has stopped" in line for line in edge.logged)
-    assert ticks_again(edge)
-    edge.stopService()
+def test_a_loop_stopped_by_an_exception_is_restarted(running, monkeypatch):
+    monkeypatch.setattr(running._loop, "f", broken)
+    running.reactor.advance(0.1)
+    assert not running._loop.running
+    assert any("loop has stopped" in line for line in running.logged)
+    assert ticks_again(running)
 
 
-def test_a_loop_that_waits_for_a_deferred_is_restarted(edge, monkeypatch):
-    edge.startService()
-    monkeypatch.setattr(edge._loop, "f", Deferred)
-    edge.reactor.advance(0.1)
-    assert ticks_again(edge)
-    assert any("started anew" in line for line in edge.logged)
-    edge.stopService()
+def test_a_loop_that_waits_for_a_deferred_is_restarted(running, monkeypatch):
+    monkeypatch.setattr(running._loop, "f", Deferred)
+    running.reactor.advance(0.1)
+    assert ticks_again(running)
+    assert any("started anew" in line for line in running.logged)
 
 
 def test_stop_cancels_all_delayed_calls(edge):

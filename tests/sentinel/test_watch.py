@@ -25,6 +25,26 @@ def primary_of(world: SentinelNetwork, number: int = 0):
     return host, host.sentinel, host.sentinel.primaries["m"]
 
 
+@pytest.fixture
+def world():
+    return lone_sentinel()
+
+
+@pytest.fixture
+def host(world):
+    return world.sentinels()[0]
+
+
+@pytest.fixture
+def sentinel(host):
+    return host.sentinel
+
+
+@pytest.fixture
+def primary(sentinel):
+    return sentinel.primaries["m"]
+
+
 # -- INFO
 
 
@@ -54,9 +74,7 @@ def test_invalid_values_in_info_are_ignored():
     assert (reported.role, reported.primary_port, reported.offset) == (None, 0, 0)
 
 
-def test_a_new_run_id_is_recognized_as_a_restart():
-    world = lone_sentinel()
-    host, _, primary = primary_of(world)
+def test_a_new_run_id_is_recognized_as_a_restart(world, host, primary):
     primary.settings.reboot_down_after_ms = 1
     world.data()[0].run_id = RUN_ID
     world.data()[0].reply = ReplyError(b"LOADING still at it")
@@ -68,9 +86,7 @@ def test_a_new_run_id_is_recognized_as_a_restart():
     assert not primary.is_down
 
 
-def test_a_primary_that_reports_to_be_a_replica_is_down_after_a_delay():
-    world = lone_sentinel()
-    _, _, primary = primary_of(world)
+def test_a_primary_that_reports_to_be_a_replica_is_down_after_a_delay(world, primary):
     world.data()[0].primary = "10.0.0.99"
     world.run(15)
     assert not primary.is_down
@@ -78,9 +94,7 @@ def test_a_primary_that_reports_to_be_a_replica_is_down_after_a_delay():
     assert primary.is_down
 
 
-def test_an_error_reply_to_info_is_ignored():
-    world = lone_sentinel()
-    _, sentinel, primary = primary_of(world)
+def test_an_error_reply_to_info_is_ignored(sentinel, primary):
     watch._Answers(sentinel, primary).take_information(ReplyError(b"NOAUTH"))
     assert primary.reported_role == "master"
 
@@ -94,9 +108,7 @@ def test_a_reply_of_a_removed_replica_is_ignored():
     assert not host.events_named("-role-change")
 
 
-def test_info_is_sent_again_after_a_lost_reply():
-    world = lone_sentinel()
-    _, sentinel, primary = primary_of(world)
+def test_info_is_sent_again_after_a_lost_reply(world, sentinel, primary):
     primary.info_ms = 0
     primary.asked_info_ms = world.now_ms()
     primary.link.pending = 1
@@ -109,9 +121,7 @@ def test_info_is_sent_again_after_a_lost_reply():
 # -- links
 
 
-def test_a_server_that_does_not_reply_is_down_until_it_replies():
-    world = lone_sentinel()
-    host, _, primary = primary_of(world)
+def test_a_server_that_does_not_reply_is_down_until_it_replies(world, host, primary):
     world.data()[0].reply = b""
     world.run(2.5)
     assert primary.is_down
@@ -122,9 +132,7 @@ def test_a_server_that_does_not_reply_is_down_until_it_replies():
     assert host.events_named("-sdown")
 
 
-def test_a_silent_subscription_is_reconnected():
-    world = lone_sentinel()
-    _, sentinel, primary = primary_of(world)
+def test_a_silent_subscription_is_reconnected(world, sentinel, primary):
     channel = primary.link.subscription
     sentinel.announce_host = ""
     primary.link.subscription_since_ms -= 60_000
@@ -136,9 +144,7 @@ def test_a_silent_subscription_is_reconnected():
     assert primary.link.subscription is not channel
 
 
-def test_broken_links_are_reconnected():
-    world = lone_sentinel()
-    _, _, primary = primary_of(world)
+def test_broken_links_are_reconnected(world, primary):
     primary.link.commands.break_off()
     primary.link.subscription.break_off()
     assert not primary.is_connected
@@ -147,9 +153,7 @@ def test_broken_links_are_reconnected():
     assert primary.is_connected
 
 
-def test_events_of_old_connections_are_ignored():
-    world = lone_sentinel()
-    host, sentinel, primary = primary_of(world)
+def test_events_of_old_connections_are_ignored(host, sentinel, primary):
     commands, subscription = watch._Commands(sentinel, primary), watch._Subscription(sentinel, primary)
     commands.opened("10.0.0.77")
     commands.lost()
@@ -160,26 +164,20 @@ def test_events_of_old_connections_are_ignored():
     assert not host.events_named("+sentinel")
 
 
-def test_no_command_is_sent_on_a_link_with_too_many_pending_replies():
-    world = lone_sentinel()
-    _, sentinel, primary = primary_of(world)
+def test_no_command_is_sent_on_a_link_with_too_many_pending_replies(world, sentinel, primary):
     primary.link.pending = 100
     primary.published_ms = 0
     watch.ask(sentinel, primary, world.now_ms())
     assert primary.published_ms == 0
 
 
-def test_nothing_is_sent_without_a_connection():
-    world = lone_sentinel()
-    _, sentinel, primary = primary_of(world)
+def test_nothing_is_sent_without_a_connection(world, sentinel, primary):
     sentinel.disconnect(primary.link)
     assert not sentinel.send(primary, [b"PING"], lambda reply: None)
     watch.publish(sentinel, primary, world.now_ms())
 
 
-def test_renamed_commands_are_sent_with_their_new_name():
-    world = lone_sentinel()
-    _, sentinel, primary = primary_of(world)
+def test_renamed_commands_are_sent_with_their_new_name(world, sentinel, primary):
     primary.settings.renamed[b"info"] = b"secret-info"
     seen: list[list[bytes]] = []
     answer = world.data()[0].answer
@@ -205,9 +203,7 @@ def test_replies_to_ping_are_classified(reply, code):
 # -- tilt
 
 
-def test_a_paused_sentinel_enters_tilt_mode_for_some_time():
-    world = lone_sentinel()
-    host, sentinel, primary = primary_of(world)
+def test_a_paused_sentinel_enters_tilt_mode_for_some_time(world, host, sentinel, primary):
     host.is_frozen = True
     world.run(5)
     world.data()[0].is_up = False
@@ -221,9 +217,7 @@ def test_a_paused_sentinel_enters_tilt_mode_for_some_time():
     assert primary.is_down
 
 
-def test_a_clock_that_goes_back_causes_tilt_mode():
-    world = lone_sentinel()
-    _, sentinel, _ = primary_of(world)
+def test_a_clock_that_goes_back_causes_tilt_mode(world, sentinel):
     watch.check_tilt(sentinel, world.now_ms() - 10_000)
     assert sentinel.in_tilt
 
@@ -276,33 +270,25 @@ def test_invalid_hello_messages_are_ignored(line):
     assert not primary.sentinels
 
 
-def test_a_hello_message_for_another_primary_is_ignored():
-    world = lone_sentinel()
-    _, sentinel, primary = primary_of(world)
+def test_a_hello_message_for_another_primary_is_ignored(world, sentinel, primary):
     assert take_hello(sentinel, hello(primary="other"), world.now_ms())
     assert not primary.sentinels
 
 
-def test_a_later_epoch_is_adopted_and_saved():
-    world = lone_sentinel()
-    host, sentinel, _ = primary_of(world)
+def test_a_later_epoch_is_adopted_and_saved(world, host, sentinel):
     take_hello(sentinel, hello(epoch=9), world.now_ms())
     assert sentinel.epoch == 9
     assert [b"current-epoch", b"9"] in host.disk
 
 
-def test_a_later_configuration_with_the_same_address_is_saved():
-    world = lone_sentinel()
-    host, sentinel, primary = primary_of(world)
+def test_a_later_configuration_with_the_same_address_is_saved(world, host, sentinel, primary):
     take_hello(sentinel, hello(epoch=9, config_epoch=8), world.now_ms())
     assert primary.config_epoch == 8
     assert [b"config-epoch", b"m", b"8"] in host.disk
     assert not host.events_named("+switch-master")
 
 
-def test_a_new_address_of_a_sentinel_is_adopted():
-    world = lone_sentinel()
-    host, sentinel, primary = primary_of(world)
+def test_a_new_address_of_a_sentinel_is_adopted(world, host, sentinel, primary):
     take_hello(sentinel, hello(), world.now_ms())
     primary.sentinels[RUN_ID.decode()].leader = b"x"
     take_hello(sentinel, hello(host="10.0.1.8"), world.now_ms())
@@ -312,9 +298,7 @@ def test_a_new_address_of_a_sentinel_is_adopted():
     assert len(primary.sentinels) == 1
 
 
-def test_an_address_taken_by_another_sentinel_is_removed_from_the_first():
-    world = lone_sentinel()
-    host, sentinel, primary = primary_of(world)
+def test_an_address_taken_by_another_sentinel_is_removed_from_the_first(world, host, sentinel, primary):
     take_hello(sentinel, hello(), world.now_ms())
     take_hello(sentinel, hello(b"e" * 40), world.now_ms())
     assert host.events_named("+sentinel-invalid-addr")
@@ -323,9 +307,7 @@ def test_an_address_taken_by_another_sentinel_is_removed_from_the_first():
     assert primary.sentinels[RUN_ID.decode()].link.commands is None
 
 
-def test_sentinels_of_two_primaries_share_one_link():
-    world = lone_sentinel()
-    _, sentinel, primary = primary_of(world)
+def test_sentinels_of_two_primaries_share_one_link(world, sentinel, primary):
     second = sentinel.add_primary("n", Address("10.0.0.50", 6379), 1, world.now_ms())
     take_hello(sentinel, hello(), world.now_ms())
     take_hello(sentinel, hello(primary="n", primary_host="10.0.0.50"), world.now_ms())
@@ -336,9 +318,7 @@ def test_sentinels_of_two_primaries_share_one_link():
     assert first.link.owners == [first]
 
 
-def test_announce_hostnames_shows_hostnames_in_events():
-    world = lone_sentinel()
-    _, sentinel, primary = primary_of(world)
+def test_announce_hostnames_shows_hostnames_in_events(sentinel, primary):
     primary.address = Address("db.example", 6379, "10.0.0.1")
     assert sentinel.describe(primary) == "master m 10.0.0.1 6379"
     sentinel.announces_hostnames = True
@@ -348,26 +328,20 @@ def test_announce_hostnames_shows_hostnames_in_events():
 # -- opinions and votes
 
 
-def test_a_sentinel_votes_once_per_epoch():
-    world = lone_sentinel()
-    host, sentinel, primary = primary_of(world)
+def test_a_sentinel_votes_once_per_epoch(host, sentinel, primary):
     assert quorum.vote(sentinel, primary, 5, b"a" * 40, 1) == (b"a" * 40, 5)
     assert quorum.vote(sentinel, primary, 5, b"b" * 40, 1) == (b"a" * 40, 5)
     assert quorum.vote(sentinel, primary, 4, b"b" * 40, 1) == (b"a" * 40, 5)
     assert [b"leader-epoch", b"m", b"5"] in host.disk
 
 
-def test_a_vote_that_cannot_be_saved_is_not_given():
-    world = lone_sentinel()
-    host, sentinel, primary = primary_of(world)
+def test_a_vote_that_cannot_be_saved_is_not_given(host, sentinel, primary):
     host.save_fails = True
     assert quorum.vote(sentinel, primary, 5, b"a" * 40, 1) == (b"", 0)
     assert any("could not be saved" in text for _, _, text in host.events)
 
 
-def test_votes_survive_a_restart():
-    world = lone_sentinel()
-    host, sentinel, primary = primary_of(world)
+def test_votes_survive_a_restart(host, sentinel, primary):
     quorum.vote(sentinel, primary, 5, b"a" * 40, 1)
     host.restart()
     again = host.sentinel.primaries["m"]
@@ -375,9 +349,7 @@ def test_votes_survive_a_restart():
 
 
 @pytest.mark.parametrize("reply", [None, [1, b"*"], [b"1", b"*", 0], [1, 2, 0], [1, b"*", b"0"], ReplyError(b"ERR")])
-def test_invalid_replies_about_a_primary_are_ignored(reply):
-    world = lone_sentinel()
-    _, sentinel, primary = primary_of(world)
+def test_invalid_replies_about_a_primary_are_ignored(world, sentinel, primary, reply):
     take_hello(sentinel, hello(), world.now_ms())
     other = primary.sentinels[RUN_ID.decode()]
     quorum._Opinion(sentinel, other, world.now_ms()).take(reply)

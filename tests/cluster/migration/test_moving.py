@@ -140,9 +140,12 @@ class Pair:
     def migrate(self, *rest: bytes, key: bytes = b"k") -> bytes:
         """Run MIGRATE and return its reply after the other server has answered."""
         assert self.call(b"MIGRATE", b"other", b"6379", key, b"0", b"1000", *rest) == b""
+        self.answer()
+        return self.client.received()
+
+    def answer(self) -> None:
         self.links.answer()
         self.server.run_woken()
-        return self.client.received()
 
 
 @pytest.fixture
@@ -218,8 +221,7 @@ def test_writes_to_a_migrating_key_wait_and_other_commands_do_not(pair: Pair) ->
     transaction.call(b"MULTI")
     transaction.call(b"APPEND", b"k", b"y")
     assert transaction.call(b"EXEC") == b""
-    pair.links.answer()
-    pair.server.run_woken()
+    pair.answer()
     assert pair.client.received() == OK
     assert other.received() == b":1\r\n"
     assert transaction.received() == b"*1\r\n:3\r\n"  # the write of the client that has left runs too
@@ -248,8 +250,7 @@ def test_an_indirect_write_to_a_migrating_key_is_not_lost(pair: Pair, before: li
         writer.call(*line.split())
     pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000")
     writer.call(*write.split())
-    pair.links.answer()
-    pair.server.run_woken()
+    pair.answer()
     assert pair.client.received() == OK
     assert pair.call(b"LRANGE", b"k", b"0", b"-1") == encode_command([b"new"])
     assert pair.there.call(b"LRANGE", b"k", b"0", b"-1") == encode_command([b"old"])
@@ -347,8 +348,7 @@ def test_overlapping_migrations_do_not_starve_a_script(pair: Pair) -> None:
     assert script.call(b"EVAL", b"return 1", b"0") == b""
     second.call(b"MIGRATE", b"other", b"6379", b"l", b"0", b"1000")
     for client, reply in ((script, b":1\r\n"), (second, OK)):
-        pair.links.answer()
-        pair.server.run_woken()
+        pair.answer()
         assert client.received() == reply
 
 
@@ -390,8 +390,7 @@ def test_a_key_locked_twice_is_free_after_both_releases(pair: Pair) -> None:
     held = pair.server.engine.held_keys
     held.hold(0, [b"k"])
     writer.call(b"APPEND", b"k", b"w")
-    pair.links.answer()
-    pair.server.run_woken()
+    pair.answer()
     assert writer.received() == b""
     held.release(0, [b"k"])
     pair.server.run_woken()
@@ -404,16 +403,13 @@ def test_migrate_of_a_locked_key_waits_for_the_migration_before_it(pair: Pair) -
     second = pair.server.connect()
     pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000")
     assert second.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000") == b""
-    pair.links.answer()
-    pair.server.run_woken()
+    pair.answer()
     assert second.received() == b"+NOKEY\r\n"
     pair.call(b"SET", b"k", b"v")
     pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000", b"COPY", b"REPLACE")
     second.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000", b"COPY", b"REPLACE")
-    pair.links.answer()
-    pair.server.run_woken()
-    pair.links.answer()
-    pair.server.run_woken()
+    pair.answer()
+    pair.answer()
     assert second.received() == OK
 
 
@@ -439,8 +435,7 @@ def test_migrate_replaces_a_broken_idle_connection(pair: Pair) -> None:
     pair.migrate(key=b"l")
     pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000")
     pair.links.asked.pop().fail()
-    pair.links.answer()
-    pair.server.run_woken()
+    pair.answer()
     assert pair.client.received() == OK
     assert pair.links.connected == 2
 
@@ -465,8 +460,7 @@ def test_a_key_that_expires_before_a_retry_is_not_sent_again(pair: Pair) -> None
     pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000")
     pair.server.advance(0.1)
     pair.links.asked.pop().fail()
-    pair.links.answer()
-    pair.server.run_woken()
+    pair.answer()
     assert pair.client.received() == OK
     assert pair.there.call(b"EXISTS", b"k") == b":0\r\n"
 
@@ -527,9 +521,8 @@ def test_migrate_within_a_cluster_moves_the_keys_of_a_migrating_slot() -> None:
 
 def migrating_primary() -> tuple[ServerNetwork, Pair, Node, Node]:
     world = ServerNetwork()
-    primary, replica = world.add(7001).start(), world.add(7002).start()
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    primary = world.add(7001).start()
+    replica = world.add_replica(primary, 7002)
     world.run(1.2)
     pair = Pair(primary)
     pair.call(b"SET", b"k", b"v")
@@ -627,8 +620,7 @@ def test_hashes_with_field_expiries_are_sent_in_the_format_of_the_target(
         pair.call(b"HSET", key, b"f", b"v")
         pair.call(b"HPEXPIRE", key, b"100000", b"FIELDS", b"1", b"f")
     assert pair.migrate() == b""
-    pair.links.answer()
-    pair.server.run_woken()
+    pair.answer()
     assert pair.client.received() == OK
     assert pair.migrate(key=b"other") == OK  # the version is known from the first migration
     assert [payload[0] for payload in server.payloads] == [code, code]

@@ -7,14 +7,8 @@ import pytest
 from miniredis.dispatch.clients.reply_barrier import UNCONFIRMED
 from miniredis.dispatch.gates import GATE_SYNC
 from replication.synchronous.machines import Client, Files, Server, formed, is_settled, isolate
-from replication.world import ServerNetwork
 
 UNKNOWN = b"-" + UNCONFIRMED + b"\r\n"
-
-
-@pytest.fixture
-def world() -> ServerNetwork:
-    return ServerNetwork()
 
 
 def test_it_is_off_by_default(world):

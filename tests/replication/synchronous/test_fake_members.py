@@ -6,6 +6,7 @@ import pytest
 
 from miniredis.replication.synchronous.terms import Reign
 from replication.fakes import FakeServer, stream_of
+from replication.fakes import world as world
 from replication.synchronous.machines import Client, Files, Server, formed, is_settled
 from replication.test_fake_primary import sized
 from replication.world import ServerNetwork

@@ -12,11 +12,6 @@ OK = b"+OK\r\n"
 QUICK = {"repl_timeout": "2", "repl_ping_replica_period": "1"}
 
 
-@pytest.fixture
-def world() -> ServerNetwork:
-    return ServerNetwork()
-
-
 def health(server: Server) -> tuple[int, str]:
     fields = dict(server.replication.group_fields())
     return fields["sync_survivable_failures"], fields["sync_problem"]

@@ -16,11 +16,6 @@ VALUE = b"$1\r\nv\r\n"
 QUICK = {"repl_timeout": "3", "repl_ping_replica_period": "1"}
 
 
-@pytest.fixture
-def world() -> ServerNetwork:
-    return ServerNetwork()
-
-
 def with_key(world: ServerNetwork, count: int, **options: str) -> list[Server]:
     servers = formed(world, count, **QUICK, **options)
     assert Client(servers[0]).call("SET k v") == OK

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from replication.fakes import NO_PINGS, OK, CheckedNetwork, problems_of
+from replication.fakes import world as world
 from replication.synchronous.machines import HOST, Client, Files, Restart, Server, formed, is_settled, isolate, restart
 from replication.synchronous.test_health import attach, until_healthy, until_warned, with_foreign
 from replication.synchronous.test_takeovers import VALUE, read_when_leading, write_without

@@ -11,6 +11,7 @@ from miniredis.replication.synchronous.ledger import Ledger
 from miniredis.replication.synchronous.members import Roster, parse_roster
 from miniredis.replication.synchronous.terms import Position
 from miniredis.testing.memory import MemoryServer
+from replication.fakes import world as world
 from replication.synchronous.machines import Restart, Server, formed
 from replication.world import MemoryStorage
 

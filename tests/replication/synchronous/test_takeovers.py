@@ -11,11 +11,6 @@ from replication.world import ServerNetwork
 VALUE = b"$1\r\nv\r\n"
 
 
-@pytest.fixture
-def world() -> ServerNetwork:
-    return ServerNetwork()
-
-
 def write_without(world: ServerNetwork, primary: Server, *absent: Server) -> None:
     """Commit SET k v while these replicas get nothing."""
     isolate(world, *absent)
