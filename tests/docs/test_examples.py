@@ -133,6 +133,7 @@ def test_the_example_with_trial_passes(tmp_path: Path) -> None:
     ],
 )
 def test_the_examples_with_pytest_pass(names, plugins, tmp_path):
+    """conftest.py provides the client of those with plain redis-py; tests/testing runs them on fakeredis, too."""
     paths = [EXAMPLES / "testing" / name for name in names]
     shown = run(*pytest_words(tmp_path), *plugins, "--strict-markers", "-rA", *map(str, paths))
     assert "SKIPPED" not in shown
