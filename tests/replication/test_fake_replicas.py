@@ -5,8 +5,9 @@ import re
 import pytest
 
 from replication.fakes import NO_PINGS, OK, FakeServer, fake_replica, problems_of, stream_of
+from replication.fakes import world as world
 from replication.test_waiting_and_failover import open_log
-from replication.world import World
+from replication.world import ServerNetwork
 
 GETACK = stream_of("REPLCONF GETACK *")
 #: The backlog may have so much more than its size.
@@ -31,10 +32,7 @@ def ask(node, commands):
 
 
 def replica_of(primary, number):
-    replica = primary.world.add(number, **NO_PINGS).start()
-    replica.follow(primary)
-    primary.world.run_until(replica.is_in_step)
-    return replica
+    return primary.world.add_replica(primary, number, **NO_PINGS)
 
 
 # -- full syncs
@@ -64,7 +62,7 @@ def test_clients_that_ask_a_busy_primary_together_each_get_their_own_kind_of_syn
         head = SNAPSHOT.match(client.received())
         assert (bool(head["mark"]), bool(head["offset"])) == ("eof" in options and diskless == "yes", "?" in request)
         size = head["rest"].index(head["mark"]) if head["mark"] else int(head["size"])
-        (copy := World().add(7002).start()).load(head["rest"][:size])
+        (copy := ServerNetwork().add(7002).start()).load(head["rest"][:size])
         stream = head["rest"][size + len(head["mark"] or b"") :]
         assert bool(stream) == (not head["mark"] and "rdb-only" not in options)
         if "functions" in options:
@@ -274,6 +272,7 @@ def test_stream_stands_still_during_a_failover_and_goes_on_after_its_failure(wor
         ("primary", "PSYNC ? -1 FAILOVER", "PSYNC FAILOVER can't be sent to a master"),
         ("replica", "FAILOVER", "FAILOVER is not valid when server is a replica"),
         ("replica", "WAIT 0 1", "WAIT cannot be used with replica instances"),
+        ("replica", "WAITAOF 0 0 0", "WAITAOF cannot be used with replica instances"),
         ("replica", f"PSYNC {'1' * 40} 1 FAILOVER", "PSYNC FAILOVER replid must match"),
         ("replica", "SYNCGROUP FORCE; SYNCGROUP LEAVE", "min-sync-replicas is off"),
     ],
