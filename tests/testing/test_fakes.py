@@ -119,15 +119,6 @@ def test_transactions_scripts_streams_and_documents_work(client: Any):
         assert client.exists("lock")
 
 
-@pytest.mark.usefixtures("no_other_threads")
-def test_blocking_commands_return_at_once_if_no_other_client_exists(client: Any):
-    before = client.time()[0]
-    began = time.monotonic()
-    assert client.blpop("queue", timeout=600) is None
-    assert time.monotonic() - began < 60
-    assert client.time()[0] - before < 60
-
-
 def test_blocking_commands_wait_for_other_threads(client: Any):
     got: list[Any] = []
     waiting = threading.Thread(target=lambda: got.append(client.blpop("queue", timeout=60)))

@@ -210,10 +210,6 @@ def test_lastsave_tells_the_time_of_the_last_save():
 # -- asyncio
 
 
-def test_the_main_task_skips_a_lone_wait():
-    assert asyncio.run(FakeAsyncRedis().blpop("queue", timeout=3600)) is None
-
-
 def test_a_timer_of_the_loop_can_end_a_wait():
     async def work() -> Any:
         server = FakeServer()
@@ -262,5 +258,6 @@ def test_a_miniredis_in_memory_keeps_its_virtual_time():
     with MiniRedis("memory") as server:
         before = server.time()
         assert server.client().blpop("queue", timeout=600) is None
+        assert server.time() - before == 600
         assert asyncio.run(server.async_client().blpop("queue", timeout=600)) is None
         assert server.time() - before == pytest.approx(1200)

@@ -124,14 +124,6 @@ def test_fast_forward_makes_a_running_script_busy_for_others(start: Start):
     assert "killed" in failed[0]
 
 
-def test_in_memory_a_blocking_timeout_advances_the_clock():
-    with MiniRedis("memory") as server:
-        client = server.client()
-        before = server.time()
-        assert client.blpop("queue", timeout=3600) is None
-        assert server.time() - before == 3600
-
-
 def test_in_memory_a_wait_that_nothing_can_end_raises_a_timeout_error():
     with MiniRedis("memory") as server:
         with pytest.raises(redis.TimeoutError):

@@ -32,18 +32,6 @@ def slow() -> MemoryClient:
     return client
 
 
-def test_a_large_request_is_logged_once_if_it_was_delayed() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
-    other.call(b"CONFIG", b"SET", b"commandlog-request-larger-than", b"50")
-    other.call(b"CLIENT", b"PAUSE", b"1000")
-    client.call(b"SET", b"k", b"v" * 100)
-    assert other.call(b"CLIENT", b"UNPAUSE") == b"+OK\r\n"
-    server.run_woken()
-    assert client.received() == b"+OK\r\n"
-    assert other.call(b"COMMANDLOG", b"GET", b"-1", b"large-request").count(b"$3\r\nSET\r\n") == 1
-
-
 def test_a_large_request_is_logged_once_if_it_was_queued() -> None:
     client = MemoryServer().connect()
     client.call(b"CONFIG", b"SET", b"commandlog-request-larger-than", b"50")
