@@ -58,6 +58,15 @@ class CommandServer(MemoryServer):
         return client
 
 
+def replay(server: CommandServer, commands: list[list[bytes]]) -> CommandClient:
+    """Run recorded commands on another server and check that none fails."""
+    client = server.client()
+    for command in commands:
+        reply = client(*command)
+        assert not reply.startswith(b"-"), (command, reply)
+    return client
+
+
 class ServerClock:
     """The clock of the server."""
 

@@ -13,12 +13,21 @@ class Recorded(LogSink):
 
     def __init__(self) -> None:
         self.commands: list[list[bytes]] = []
+        self.blocks: list[list[list[bytes]]] = []
 
     def append(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
         self.commands.append(list(argv))
 
     def append_block(self, commands: list[Replay]) -> None:
-        self.commands += [list(each.argv) for each in commands]
+        self.blocks.append([list(each.argv) for each in commands])
+        self.commands += self.blocks[-1]
+
+
+def attach_log(server, sink):
+    """Pass the replicated commands of a server to a sink from now on; returns the sink."""
+    server.engine.delivery.log_sinks.append(sink)
+    server.engine.delivery.refresh_listening()
+    return sink
 
 
 class Witness(EventSink):
@@ -27,11 +36,8 @@ class Witness(EventSink):
     def __init__(self, server: MemoryServer) -> None:
         self._events: list[str] = []
         self._modified: list[bytes] = []
-        self._log = Recorded()
-        self._replayed = self._log.commands
         server.engine.delivery.event_sinks.append(self)
-        server.engine.delivery.log_sinks.append(self._log)
-        server.engine.delivery.refresh_listening()
+        self.log = attach_log(server, Recorded())
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
         for event in effects.events:
@@ -53,8 +59,8 @@ class Witness(EventSink):
         return found
 
     def commands(self) -> list[list[bytes]]:
-        found = list(self._replayed)
-        self._replayed.clear()
+        found = list(self.log.commands)
+        self.log.commands.clear()
         return found
 
     def replayed(self) -> list[str]:

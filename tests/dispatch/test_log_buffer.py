@@ -8,6 +8,8 @@ from miniredis.formats.aof import encode_command
 from miniredis.keyspace.write_record import Replay
 from miniredis.testing.memory import MemoryServer
 
+from commands.witness import attach_log
+
 
 class UnheldLog(LogBuffer):
     """A log that holds no output."""
@@ -96,9 +98,7 @@ def test_long_and_short_commands_are_logged_in_order() -> None:
 
 def test_publish_is_not_logged() -> None:
     server = MemoryServer()
-    log = UnheldLog()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, UnheldLog())
     client = server.connect()
     for line in (b"PUBLISH c m", b"MULTI", b"SET k v", b"PUBLISH c m", b"EXEC"):
         client.call(*line.split())
@@ -107,9 +107,7 @@ def test_publish_is_not_logged() -> None:
 
 def test_serving_a_blocked_client_after_exec_logs_only_its_pop() -> None:
     server = MemoryServer()
-    log = UnheldLog()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, UnheldLog())
     waiting, client = server.connect(), server.connect()
     waiting.send(b"BLPOP l 0\r\n")
     for line in (b"MULTI", b"RPUSH l a", b"EXEC"):

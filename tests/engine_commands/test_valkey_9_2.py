@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
-import hiredis
 import pytest
 
 from miniredis.config.config import Config
@@ -13,13 +11,10 @@ from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.formats.aof import encode_command
 from miniredis.replication.handshake import introduce
 from miniredis.testing.memory import MemoryClient, MemoryServer
+from modules.search.ft.test_redis_8 import ask
 from persistence.harness import DiskServer
 
-
-def ask(client: MemoryClient, line: str) -> Any:
-    reader = hiredis.Reader(encoding="utf-8", replyError=str)
-    reader.feed(client.call(*line.encode().split()))
-    return reader.gets()
+from commands.witness import attach_log
 
 
 @pytest.fixture
@@ -48,9 +43,7 @@ def test_move_replace_is_replicated_in_commands_that_redis_knows() -> None:
     client = server.connect()
     for line in ("SET k old", "MOVE k 1", "SET k new"):
         ask(client, line)
-    log = LogBuffer()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, LogBuffer())
     ask(client, "MOVE k 1 REPLACE")
     lines = ["DEL k", "SELECT 0", "MOVE k 1", "EXEC"]
     assert log.take().endswith(b"".join(encode_command(line.encode().split()) for line in lines))

@@ -16,14 +16,13 @@ from miniredis.testing.memory import MemoryServer
 from modules.servers import call, serving, serving_code
 from modules.test_commands_of_modules import Recorded
 
+from commands.witness import attach_log
+
 CANNOT_WAIT = b"-ERR a command that waits is not allowed here\r\n"
 
 
 def recorded(server: MemoryServer) -> list[list[bytes]]:
-    sink = Recorded()
-    server.engine.delivery.log_sinks.append(sink)
-    server.engine.delivery.refresh_listening()
-    return sink.commands
+    return attach_log(server, Recorded()).commands
 
 
 def replayed(commands: list[list[bytes]], question: str) -> bytes:

@@ -7,6 +7,8 @@ from miniredis.keyspace.write_record import Replay
 from miniredis.modules.api import Context, server_of
 from modules.servers import call, serving
 
+from commands.witness import attach_log
+
 SAMPLE = b"modules.sample"
 
 
@@ -66,9 +68,7 @@ def test_a_module_command_can_block_on_keys():
 
 def test_commands_run_by_a_module_command_are_logged_as_one_transaction():
     server, client = serving(SAMPLE)
-    log = Recorded()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, Recorded())
     assert call(client, "TALLY.TWICE k 7") == b"*2\r\n:1\r\n:2\r\n"
     assert log.commands == [[b"MULTI"], [b"INCR", b"k"], [b"APPEND", b"k", b"7"], [b"EXEC"]]
     assert call(client, "GET k") == b"$2\r\n17\r\n"

@@ -13,9 +13,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from miniredis.dispatch.sinks import LogSink
 from miniredis.formats.errors import FormatError
-from miniredis.keyspace.write_record import Replay
 from miniredis.modules.api import call_commands
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries import ranges
@@ -25,6 +23,8 @@ from miniredis.modules.timeseries.series import Series
 from miniredis.testing.memory import MemoryClient
 from modules import released_values
 from modules.servers import call, serving
+
+from commands.witness import Recorded, attach_log
 
 TIMESERIES = b"miniredis.modules.timeseries"
 
@@ -377,24 +377,9 @@ def test_replies_have_resp3_types(client: MemoryClient):
     assert b"+rules\r\n%1\r\n$1\r\nu\r\n*3\r\n:10\r\n+AVG\r\n:0\r\n" in call(client, "TS.INFO t")
 
 
-class Recorded(LogSink):
-    def __init__(self) -> None:
-        self.commands: list[list[bytes]] = []
-        self.blocks: list[list[list[bytes]]] = []
-
-    def append(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
-        self.commands.append(argv)
-
-    def append_block(self, commands: list[Replay]) -> None:
-        self.blocks.append([each.argv for each in commands])
-        self.commands += self.blocks[-1]
-
-
 def test_replicated_commands_create_the_same_series():
     server, client = serving(TIMESERIES)
-    log = Recorded()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, Recorded())
     for words in (
         "TS.CREATE t LABELS a b", "TS.CREATE u", "TS.CREATERULE t u AGGREGATION twa 1000", "TS.ADD t * 1.1",
         "TS.MADD t 5 1 none 1 1 t 5 2", "TS.ADD t 5 9", "TS.INCRBY t 0.1", "TS.ADD new * 5 RETENTION 77",
@@ -416,9 +401,7 @@ def test_a_dead_rule_ends_in_one_transaction_with_the_command_that_finds_it(comm
     server, client = serving(TIMESERIES)
     for words in ("TS.ADD t 1 1", "TS.CREATE u", "TS.CREATE v", "TS.CREATERULE t u AGGREGATION sum 5", "DEL u"):
         call(client, words)
-    log = Recorded()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, Recorded())
     call(client, command)
     assert log.blocks == [[[b"TS.ALTER", b"t"], command.encode().split()]]
 

@@ -23,6 +23,8 @@ from modules.random_calls import CALLS
 from modules.servers import call, serving
 from native_build import build_native
 
+from commands.witness import attach_log
+
 pytestmark = pytest.mark.interpreted
 
 
@@ -42,9 +44,7 @@ def use_c(built: dict[str, ModuleType], monkeypatch: pytest.MonkeyPatch) -> None
 
 def outcomes(kind: str, seed: int) -> Iterator[tuple[str, bytes]]:
     server, client = serving()
-    log = LogBuffer()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, LogBuffer())
     call(client, f"HELLO {2 + seed % 2}")
     for text in CALLS[kind](Random(seed)):
         yield text, call(client, text)

@@ -24,7 +24,7 @@ from miniredis.testing.memory import MemoryClient
 from modules.servers import call, serving
 from native_build import build_native
 
-from commands.witness import Recorded
+from commands.witness import Recorded, attach_log
 
 
 @pytest.fixture
@@ -161,9 +161,7 @@ def test_copy_is_replicated_as_the_elements_of_the_set() -> None:
     The log gets it in the database of the copy.
     """
     server, client = serving()
-    log = LogBuffer()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, LogBuffer())
     call(client, "VADD k VALUES 2 1 0 a")
     call(client, "PEXPIREAT k 99999999999999")
     for copy, database in (("COPY k twin", 0), ("COPY k twin DB 3", 3)):
@@ -245,9 +243,7 @@ def test_memory_usage_includes_elements_and_attributes(client: MemoryClient) -> 
 
 def test_replicated_commands_create_the_same_vector_set() -> None:
     server, client = serving()
-    log = Recorded()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, Recorded())
     changes = [
         "VADD k REDUCE 2 VALUES 3 1 2 3 a NOQUANT",
         "VADD k REDUCE 2 VALUES 3 1 2 4 b NOQUANT CAS",

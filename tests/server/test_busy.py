@@ -17,7 +17,6 @@ from miniredis.commands.declaration import Command
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_BUSY
-from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.rules import Rule
 from miniredis.resp.errors import ReplyError
 from miniredis.server.busy import BusyTurns
@@ -26,6 +25,7 @@ from miniredis.server.protocol import SessionFactory
 from miniredis.server.tls_context import build_contexts
 from miniredis.server.tls_wrapping import TlsSessions, wrap_server
 from miniredis.testing.memory import MemoryServer
+from server.test_hub_loop import SlowLog
 from server.tls_edge import make_files, trusting
 
 BUSY = b"-BUSY a script runs\r\n"
@@ -278,17 +278,6 @@ def test_requests_scheduled_before_a_script_are_all_answered(edge: Edge) -> None
     answers = seen[0] + received(first) + received(last)
     assert answers.count(BUSY) + answers.count(b"$-1\r\n") == 6
     assert received(scripter) == b"$4\r\ndone\r\n"
-
-
-class SlowLog(LogBuffer):
-    """A log that reports data as synced only when the test says so."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.settled = 0
-
-    def settle(self) -> None:
-        self.settled += 1
 
 
 @pytest.mark.parametrize("kind", ["tcp", "unix"])

@@ -12,11 +12,11 @@ from twisted.internet.interfaces import IAddress
 from twisted.internet.testing import StringTransport
 from twisted.python.failure import Failure
 
-from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.resp.encoder import encode_command
 from miniredis.server.addresses import address_text
 from miniredis.server.protocol import COMMANDS_A_TURN, SessionFactory, SessionProtocol
 from miniredis.testing.memory import MemoryServer
+from server.test_hub_loop import SlowLog
 
 
 class SlowTransport(StringTransport):
@@ -150,13 +150,6 @@ def test_messages_reach_a_subscriber_in_the_next_turn(wire: Wire) -> None:
     publisher.dataReceived(b"PUBLISH c hi\r\n")
     wire.turn()
     assert transport.value() == b"*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$2\r\nhi\r\n"
-
-
-class SlowLog(LogBuffer):
-    settled = 0
-
-    def settle(self) -> None:
-        self.settled += 1
 
 
 def test_replies_wait_in_order_until_the_log_is_written(wire: Wire) -> None:

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from miniredis.dispatch.sinks import LogSink
-from miniredis.keyspace.write_record import Replay
 from miniredis.testing import MiniRedis, Scores
 from miniredis.testing.data import CommandFailed, Database, Direct
 from miniredis.testing.memory import MemoryServer
+
+from commands.witness import Recorded, attach_log
 
 
 @pytest.mark.parametrize(
@@ -163,20 +163,8 @@ def test_many_threads_use_one_server(start: Any):
 
 
 def test_direct_writes_and_later_commands_are_logged() -> None:
-    class Log(LogSink):
-        def __init__(self) -> None:
-            self.commands: list[list[bytes]] = []
-
-        def append(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
-            self.commands.append(argv)
-
-        def append_block(self, commands: list[Replay]) -> None:
-            self.commands += [command.argv for command in commands]
-
     server = MemoryServer()
-    log = Log()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, Recorded())
     database = Database(Direct(server.engine), 0, lambda work: work(), True)
     database["l"] = ["a"]
     server.connect().call(b"SET", b"after", b"1")

@@ -10,6 +10,7 @@ from miniredis.dispatch.sinks import LogSink
 from miniredis.keyspace.write_record import Replay
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
+from commands.witness import attach_log
 
 NULL_ARRAY = b"*-1\r\n"
 
@@ -29,10 +30,7 @@ class ReplayLog(LogSink):
 
 @pytest.fixture
 def log(server: CommandServer) -> ReplayLog:
-    made = ReplayLog()
-    server.engine.delivery.log_sinks.append(made)
-    server.engine.delivery.refresh_listening()
-    return made
+    return attach_log(server, ReplayLog())
 
 
 def test_a_sorted_set_without_members_is_deleted(client: CommandClient) -> None:

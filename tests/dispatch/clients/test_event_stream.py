@@ -9,6 +9,7 @@ from miniredis.dispatch.gates import GATE_CLUSTER
 from miniredis.dispatch.sinks import LogSink
 
 from commands.conftest import CommandServer
+from commands.witness import attach_log
 
 
 class Transactions(LogSink):
@@ -44,10 +45,7 @@ def client(server):
 
 @pytest.fixture
 def log(server):
-    sink = Transactions()
-    server.engine.delivery.log_sinks.append(sink)
-    server.engine.delivery.refresh_listening()
-    return sink
+    return attach_log(server, Transactions())
 
 
 def parsed(reply):

@@ -13,11 +13,11 @@ from fractions import Fraction
 from random import Random
 from typing import Any
 
-import hiredis
 import numpy
 import pytest
 
 from miniredis.testing.memory import MemoryClient
+from modules.search.ft.test_operators_with_options import ask
 from modules.servers import call, serving
 from native_build import build_native
 
@@ -30,14 +30,6 @@ NUMBERS: dict[str, Callable[[Random, int], float]] = {
 }
 SHARES = ["0", "0.001", "0.07", "0.5", "0.9", "0.99", "0.999", "1"]
 SIZES = [1000, pytest.param(100_000, marks=[pytest.mark.nightly, pytest.mark.timeout(900)])]
-
-
-def ask(client: MemoryClient, *arguments: object) -> Any:
-    reader = hiredis.Reader()
-    reader.feed(client.call(*[each if isinstance(each, bytes) else str(each).encode() for each in arguments]))
-    reply = reader.gets()
-    assert not isinstance(reply, Exception), reply
-    return reply
 
 
 def ask_in_batches(client: MemoryClient, command: str, items: list[Any]) -> list[Any]:

@@ -19,7 +19,7 @@ from miniredis.resp.replies import MapReply
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call, serving
 
-from commands.witness import Recorded
+from commands.witness import Recorded, attach_log
 
 Ask = Callable[[str], list[bytes]]
 
@@ -161,9 +161,7 @@ def test_ft_alter_indexes_a_new_field_of_existing_documents(client: MemoryClient
 
 def test_index_definitions_and_deletions_are_replicated(served: tuple[MemoryServer, MemoryClient]) -> None:
     server, client = served
-    log = Recorded()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, Recorded())
     call(client, "HSET d:1 t hello")
     call(client, "FT.ALIASADD a i")
     call(client, "FT.SEARCH a hello")

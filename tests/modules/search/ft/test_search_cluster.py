@@ -17,7 +17,7 @@ from miniredis.testing.faults import DELAY, ERROR, FaultRule
 from modules.searching_cluster import SearchingCluster
 from modules.servers import call
 
-from commands.witness import Recorded
+from commands.witness import Recorded, attach_log
 
 
 @pytest.fixture(scope="module")
@@ -95,10 +95,7 @@ def test_index_definitions_are_sent_to_all_primaries() -> None:
 
 def test_each_node_logs_definition_changes_and_deleted_documents() -> None:
     made = SearchingCluster()
-    sinks = [Recorded() for _ in made.nodes]
-    for node, sink in zip(made.nodes, sinks, strict=True):
-        node.engine.delivery.log_sinks.append(sink)
-        node.engine.delivery.refresh_listening()
+    sinks = [attach_log(node, Recorded()) for node in made.nodes]
     made.write(b"HSET", b"k", b"t", b"x")
     words = b"FT.CREATE i SCHEMA t TEXT".split()
     assert made.ask(*words, node=0) == b"+OK\r\n"

@@ -7,7 +7,7 @@ import pytest
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call, serving
 
-from commands.witness import Recorded
+from commands.witness import Recorded, attach_log
 
 
 @pytest.fixture
@@ -43,9 +43,7 @@ def test_ft_create_filter_selects_the_documents(client: MemoryClient) -> None:
 
 def test_an_expired_temporary_index_deletes_its_documents(served: tuple[MemoryServer, MemoryClient]) -> None:
     server, client = served
-    log = Recorded()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, Recorded())
     call(client, "FT.CREATE i TEMPORARY 10 PREFIX 1 d: SCHEMA t TEXT")
     call(client, "HSET d:1 t hello")
     call(client, "HSET e:1 t hello")
