@@ -7,15 +7,7 @@ import pytest
 from miniredis.client.cache import Cache
 from miniredis.client.errors import AddressError, WrongType
 
-from client.network import Network
 from client.test_client import outcome
-
-
-@pytest.fixture
-def network() -> Network:
-    network = Network()
-    network.serve()
-    return network
 
 
 def test_a_cached_reply_is_used_until_the_key_changes(network):

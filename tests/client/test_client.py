@@ -25,30 +25,25 @@ from miniredis.client.errors import (
 from client.network import Network, ScriptedServer
 
 
-@pytest.fixture
-def network() -> Network:
-    network = Network()
-    network.serve()
-    return network
-
-
 def outcome(deferred: Deferred[Any]) -> list[Any]:
     found: list[Any] = []
     deferred.addBoth(found.append)
     return found
 
 
-def test_a_call_returns_a_deferred_of_the_reply(network):
-    client = network.client()
+@pytest.fixture
+def client(network):
+    return network.client()
+
+
+def test_a_call_returns_a_deferred_of_the_reply(network, client):
     assert network.wait(client.set("key", "value")) == b"OK"
     assert network.wait(client.get("key")) == b"value"
     assert network.wait(client.incr("n")) == 1
     assert network.wait(client.get("missing")) is None
 
 
-def test_calls_can_be_awaited(network):
-    client = network.client()
-
+def test_calls_can_be_awaited(network, client):
     async def work() -> Any:
         await client.hset("h", {"a": 1, "b": 2})
         return await client.hgetall("h")
@@ -66,8 +61,7 @@ def test_decode_responses_returns_text(network):
     assert network.wait(raw.lindex("list", 2)) == b"\xff"
 
 
-def test_calls_of_one_reactor_turn_are_sent_in_one_write(network):
-    client = network.client()
+def test_calls_of_one_reactor_turn_are_sent_in_one_write(network, client):
     network.wait(client.ping())
     wire = network.alive()[0]
     before = len(wire.writes)
@@ -114,8 +108,7 @@ def test_a_password_is_sent_and_a_wrong_one_raises_an_error(network):
         network.wait(network.client().get("a"))
 
 
-def test_an_error_reply_raises_the_exception_of_its_code(network):
-    client = network.client()
+def test_an_error_reply_raises_the_exception_of_its_code(network, client):
     network.wait(client.set("text", "a"))
     with pytest.raises(WrongType, match="wrong kind"):
         network.wait(client.lpush("text", 1))
@@ -124,8 +117,7 @@ def test_an_error_reply_raises_the_exception_of_its_code(network):
     assert caught.value.code == "ERR"
 
 
-def test_commands_that_change_the_shared_connection_are_refused(network):
-    client = network.client()
+def test_commands_that_change_the_shared_connection_are_refused(network, client):
     for words in (["SUBSCRIBE", "a"], ["multi"], ["CLIENT", "REPLY", "OFF"], ["SELECT", 1]):
         with pytest.raises(UsageError):
             network.wait(client.execute(*words))
@@ -184,8 +176,7 @@ def test_most_waiting_limits_the_calls_that_wait_for_a_connection(network):
     assert found == [[b"PONG"], [b"PONG"]]
 
 
-def test_a_call_in_progress_fails_with_its_connection_and_is_not_repeated(network):
-    client = network.client()
+def test_a_call_in_progress_fails_with_its_connection_and_is_not_repeated(network, client):
     network.wait(client.ping())
     network.frozen.add(6379)
     found = outcome(client.incr("n"))
@@ -196,8 +187,7 @@ def test_a_call_in_progress_fails_with_its_connection_and_is_not_repeated(networ
     assert network.wait(client.get("n"), 1) == b"1"
 
 
-def test_a_call_not_yet_sent_moves_to_the_next_connection(network):
-    client = network.client()
+def test_a_call_not_yet_sent_moves_to_the_next_connection(network, client):
     network.wait(client.ping())
     found = outcome(client.incr("n"))
     network.cut()
@@ -205,8 +195,7 @@ def test_a_call_not_yet_sent_moves_to_the_next_connection(network):
     assert found == [1]
 
 
-def test_retry_repeats_a_call_after_a_lost_connection(network):
-    client = network.client()
+def test_retry_repeats_a_call_after_a_lost_connection(network, client):
     network.wait(client.ping())
     network.frozen.add(6379)
     found = [outcome(client.execute("SET", "a", 1, retry=True)), outcome(client.get("a"))]
@@ -292,8 +281,7 @@ def test_a_call_is_repeated_while_the_server_is_loading():
         network.wait(network.client(attempts=2).get("a"), 3)
 
 
-def test_a_cancelled_call_does_not_shift_the_replies_of_others(network):
-    client = network.client()
+def test_a_cancelled_call_does_not_shift_the_replies_of_others(network, client):
     network.wait(client.ping())
     network.frozen.add(6379)
     first, second = client.incr("n"), client.incr("n")
@@ -306,8 +294,7 @@ def test_a_cancelled_call_does_not_shift_the_replies_of_others(network):
     assert found[1] == [2]
 
 
-def test_a_call_cancelled_before_it_is_sent_is_not_sent(network):
-    client = network.client()
+def test_a_call_cancelled_before_it_is_sent_is_not_sent(network, client):
     network.wait(client.ping())
     client.incr("n").addErrback(lambda failure: failure.trap(CancelledError)).cancel()
     assert network.wait(client.incr("n")) == 1
@@ -391,8 +378,7 @@ def test_closing_while_connecting_fails_the_waiting_call(network):
 # Blocking commands.
 
 
-def test_a_blocking_command_does_not_delay_other_calls(network):
-    client = network.client()
+def test_a_blocking_command_does_not_delay_other_calls(network, client):
     popped = outcome(client.blpop("queue", timeout=0))
     network.pump()
     assert network.wait(client.ping()) == b"PONG"
@@ -403,8 +389,7 @@ def test_a_blocking_command_does_not_delay_other_calls(network):
     assert len(network.alive()) == 2  # the same connection again
 
 
-def test_a_cancelled_blocking_command_pops_nothing(network):
-    client = network.client()
+def test_a_cancelled_blocking_command_pops_nothing(network, client):
     blocked = client.blpop("queue", timeout=0)
     found = outcome(blocked)
     network.pump()
@@ -440,8 +425,7 @@ def test_a_blocking_command_retries_a_failed_connection(network):
         network.wait(client.blpop("a", timeout=0), 10)
 
 
-def test_a_broken_idle_connection_is_not_reused(network):
-    client = network.client()
+def test_a_broken_idle_connection_is_not_reused(network, client):
     network.wait(client.rpush("a", 1, 2))
     network.wait(client.blpop("a", timeout=0))
     network.cut()
@@ -451,9 +435,7 @@ def test_a_broken_idle_connection_is_not_reused(network):
 # Pipelines and transactions.
 
 
-def test_a_transaction_is_sent_in_one_write(network):
-    client = network.client()
-
+def test_a_transaction_is_sent_in_one_write(network, client):
     async def work() -> Any:
         async with client.transaction() as tx:
             tx.set("a", 1)
@@ -466,9 +448,7 @@ def test_a_transaction_is_sent_in_one_write(network):
     assert wire.writes[-1].startswith(b"*1\r\n$5\r\nMULTI") and wire.writes[-1].endswith(b"EXEC\r\n")
 
 
-def test_a_transaction_with_a_refused_command_changes_nothing(network):
-    client = network.client()
-
+def test_a_transaction_with_a_refused_command_changes_nothing(network, client):
     async def work() -> None:
         async with client.transaction() as tx:
             tx.set("a", 1)
@@ -479,9 +459,7 @@ def test_a_transaction_with_a_refused_command_changes_nothing(network):
     assert network.wait(client.get("a")) is None
 
 
-def test_an_error_within_a_transaction_is_raised_or_returned(network):
-    client = network.client()
-
+def test_an_error_within_a_transaction_is_raised_or_returned(network, client):
     async def work(raise_errors: bool) -> list[Any]:
         tx = client.transaction()
         tx.set("a", "text")
@@ -494,8 +472,7 @@ def test_an_error_within_a_transaction_is_raised_or_returned(network):
     assert isinstance(network.wait(work(False))[1], CommandError)
 
 
-def test_a_pipeline_whose_body_raises_sends_nothing(network):
-    client = network.client()
+def test_a_pipeline_whose_body_raises_sends_nothing(network, client):
     found: list[list[Any]] = []
 
     async def work() -> None:
@@ -509,8 +486,7 @@ def test_a_pipeline_whose_body_raises_sends_nothing(network):
     assert network.wait(client.get("a")) is None
 
 
-def test_a_pipeline_can_be_executed_only_once(network):
-    client = network.client()
+def test_a_pipeline_can_be_executed_only_once(network, client):
     pipe = client.pipeline()
     assert network.wait(pipe.execute_all()) == []
     pipe = client.pipeline()
@@ -526,9 +502,7 @@ def test_a_pipeline_can_be_executed_only_once(network):
             network.wait(pipe.execute_all())
 
 
-def test_a_watched_key_changed_by_others_raises_watch_error(network):
-    client = network.client()
-
+def test_a_watched_key_changed_by_others_raises_watch_error(network, client):
     async def work(interfere: bool) -> Any:
         async with client.watch("n") as tx:
             value = int(await tx.get("n") or 0)
@@ -546,9 +520,7 @@ def test_a_watched_key_changed_by_others_raises_watch_error(network):
     assert len(network.alive()) == 2
 
 
-def test_a_watch_ends_when_its_body_raises(network):
-    client = network.client()
-
+def test_a_watch_ends_when_its_body_raises(network, client):
     async def work() -> None:
         async with client.watch("n") as tx:
             tx.multi()
@@ -563,9 +535,7 @@ def test_a_watch_ends_when_its_body_raises(network):
         tx.get("n")
 
 
-def test_watch_without_multi_with_a_lost_connection_and_without_keys(network):
-    client = network.client()
-
+def test_watch_without_multi_with_a_lost_connection_and_without_keys(network, client):
     async def look() -> Any:
         async with client.watch("n") as tx:
             return await tx.get("n")
@@ -590,8 +560,7 @@ def test_watch_without_multi_with_a_lost_connection_and_without_keys(network):
         network.wait(refused(), 1)
 
 
-def test_transact_repeats_the_body_after_a_watch_error(network):
-    client = network.client()
+def test_transact_repeats_the_body_after_a_watch_error(network, client):
     tries = 0
 
     async def work(tx: Any) -> None:
@@ -613,8 +582,7 @@ def test_transact_repeats_the_body_after_a_watch_error(network):
 # Scripts and scans.
 
 
-def test_a_script_is_sent_by_its_sha_once_the_server_has_it(network):
-    client = network.client()
+def test_a_script_is_sent_by_its_sha_once_the_server_has_it(network, client):
     script = client.script("return {KEYS[1], ARGV[1]}")
     assert network.wait(script(["k"], ["a"])) == [b"k", b"a"]
     assert network.wait(script(["k"], ["b"])) == [b"k", b"b"]
@@ -624,9 +592,7 @@ def test_a_script_is_sent_by_its_sha_once_the_server_has_it(network):
     assert network.wait(script(["k"], ["c"])) == [b"k", b"c"]
 
 
-def test_a_script_within_a_transaction_is_sent_with_its_text(network):
-    client = network.client()
-
+def test_a_script_within_a_transaction_is_sent_with_its_text(network, client):
     async def work() -> Any:
         async with client.transaction() as tx:
             tx.set("n", 1)
@@ -654,9 +620,7 @@ def test_commands_in_pipelines_and_transactions_return_typed_values(network, pro
     assert network.wait(work()) == ([(b"a", 1.0)], [1, [(b"a", 1.0)], [b"a"]], 1.0, [1.0])
 
 
-def test_scan_iterators_return_every_element(network):
-    client = network.client()
-
+def test_scan_iterators_return_every_element(network, client):
     async def work() -> Any:
         for number in range(50):
             await client.set(f"key:{number}", 1)
@@ -672,8 +636,7 @@ def test_scan_iterators_return_every_element(network):
     assert network.wait(work()) == (50, {(b"a", b"1"), (b"b", b"2")}, {b"x"}, [(b"m", 1.5)])
 
 
-def test_an_exclusive_connection_is_reused_after_its_release(network):
-    client = network.client()
+def test_an_exclusive_connection_is_reused_after_its_release(network, client):
     connection = network.wait(client.exclusive())
     client.release(connection)
     assert network.wait(client.exclusive()) is connection

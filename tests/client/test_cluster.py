@@ -166,6 +166,11 @@ def three_nodes() -> ThreeNodes:
 KEYS = {7000: "b", 7001: "c", 7002: "a"}
 
 
+@pytest.fixture
+def cluster(three_nodes):
+    return three_nodes.network.cluster()
+
+
 def test_the_test_keys_belong_to_the_expected_nodes(three_nodes):
     assert {port: three_nodes.owners[key_slot(key.encode())] for port, key in KEYS.items()} == {p: p for p in KEYS}
     assert key_slot(b"123456789") == 0x31C3
@@ -173,8 +178,7 @@ def test_the_test_keys_belong_to_the_expected_nodes(three_nodes):
     assert key_slot(b"a{}b") != key_slot(b"")
 
 
-def test_commands_are_sent_to_the_node_of_their_key(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_commands_are_sent_to_the_node_of_their_key(three_nodes, cluster):
     for key in KEYS.values():
         assert three_nodes.network.wait(cluster.set(key, "x")) == b"OK"
     for port, node in three_nodes.nodes.items():
@@ -183,8 +187,7 @@ def test_commands_are_sent_to_the_node_of_their_key(three_nodes):
     assert three_nodes.network.wait(cluster.ping()) in (b"PONG", {"127.0.0.1:7000": b"PONG"}, b"PONG")
 
 
-def test_commands_with_keys_of_several_slots_are_split(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_commands_with_keys_of_several_slots_are_split(three_nodes, cluster):
     wait = three_nodes.network.wait
     assert wait(cluster.mset({"a": 1, "b": 2, "c": 3})) == b"OK"
     assert wait(cluster.mget("c", "x", "a", "b")) == [b"3", None, b"1", b"2"]
@@ -199,8 +202,7 @@ def test_commands_with_keys_of_several_slots_are_split(three_nodes):
         wait(cluster.execute("MSET", "a", 1, "b"))
 
 
-def test_commands_about_the_whole_keyspace_are_sent_to_every_node(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_commands_about_the_whole_keyspace_are_sent_to_every_node(three_nodes, cluster):
     wait = three_nodes.network.wait
     wait(cluster.mset({"a": 1, "b": 2, "c": 3}))
     assert wait(cluster.dbsize()) == 3
@@ -236,8 +238,7 @@ def test_replies_of_several_nodes_are_combined_by_response_policy():
         combine("all_succeeded", {a: b"OK", b: failure})
 
 
-def test_a_moved_redirection_updates_the_slot_map(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_a_moved_redirection_updates_the_slot_map(three_nodes, cluster):
     wait = three_nodes.network.wait
     wait(cluster.set("a", 1))
     three_nodes.owners[key_slot(b"a")] = 7000
@@ -248,8 +249,7 @@ def test_a_moved_redirection_updates_the_slot_map(three_nodes):
     assert three_nodes.nodes[7000].names().count(b"SET") == 2
 
 
-def test_an_ask_redirection_is_followed_once(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_an_ask_redirection_is_followed_once(three_nodes, cluster):
     wait = three_nodes.network.wait
     three_nodes.moving[key_slot(b"a")] = 7001
     assert wait(cluster.set("a", 1)) == b"OK"
@@ -261,8 +261,7 @@ def test_an_ask_redirection_is_followed_once(three_nodes):
     assert wait(cluster.get("a")) is None
 
 
-def test_tryagain_and_clusterdown_are_retried_until_the_timeout(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_tryagain_and_clusterdown_are_retried_until_the_timeout(three_nodes, cluster):
     three_nodes.nodes[7002].refusals = []
     three_nodes.network.wait(cluster.get("a"))
     three_nodes.nodes[7002].refusals = [b"-TRYAGAIN later\r\n", b"-CLUSTERDOWN the cluster is down\r\n"]
@@ -272,8 +271,7 @@ def test_tryagain_and_clusterdown_are_retried_until_the_timeout(three_nodes):
         three_nodes.network.wait(three_nodes.network.cluster(failover_timeout=2.0).set("a", 1), 20)
 
 
-def test_a_redirection_loop_ends_with_an_error(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_a_redirection_loop_ends_with_an_error(three_nodes, cluster):
     three_nodes.network.wait(cluster.get("a"))
     for node in three_nodes.nodes.values():
         node.refusals = [b"-MOVED %d :7001\r\n" % key_slot(b"a")] * 100
@@ -289,8 +287,7 @@ def test_a_cluster_without_slots_raises_cluster_down():
             network.wait(call(network.cluster(failover_timeout=0.5)), 20)
 
 
-def test_calls_wait_until_another_node_serves_the_slots_of_a_failed_one(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_calls_wait_until_another_node_serves_the_slots_of_a_failed_one(three_nodes, cluster):
     wait = three_nodes.network.wait
     wait(cluster.mset({"a": 1, "b": 2, "c": 3}))
     three_nodes.network.down.add(7002)
@@ -309,8 +306,7 @@ def test_calls_wait_until_another_node_serves_the_slots_of_a_failed_one(three_no
         wait(cluster.get("a"), 100)
 
 
-def test_a_call_in_progress_fails_with_its_node_unless_retry_is_set(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_a_call_in_progress_fails_with_its_node_unless_retry_is_set(three_nodes, cluster):
     three_nodes.network.wait(cluster.set("a", 1))
     three_nodes.network.frozen.add(7002)
     found = [outcome(cluster.incr("a")), outcome(cluster.execute("SET", "a", 7, retry=True))]
@@ -328,8 +324,7 @@ def test_the_slot_map_is_read_from_the_next_node_when_one_is_silent(three_nodes)
     assert three_nodes.network.wait(cluster.set("a", 1), 10) == b"OK"
 
 
-def test_replies_of_all_nodes_are_keyed_by_address(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_replies_of_all_nodes_are_keyed_by_address(three_nodes, cluster):
     replies = three_nodes.network.wait(cluster.function_stats())
     assert set(replies) == {f"127.0.0.1:{port}" for port in three_nodes.nodes}
     assert all(b"engines" in each for each in replies.values())
@@ -342,8 +337,7 @@ def test_replies_of_all_nodes_are_keyed_by_address(three_nodes):
     assert three_nodes.network.wait(pipe()) == replies
 
 
-def test_pipelines_span_nodes_and_transactions_use_one(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_pipelines_span_nodes_and_transactions_use_one(three_nodes, cluster):
     wait = three_nodes.network.wait
 
     async def pipe() -> Any:
@@ -373,9 +367,7 @@ def test_pipelines_span_nodes_and_transactions_use_one(three_nodes):
         wait(transaction("a", "b"))
 
 
-def test_watch_uses_the_node_of_its_keys(three_nodes):
-    cluster = three_nodes.network.cluster()
-
+def test_watch_uses_the_node_of_its_keys(three_nodes, cluster):
     async def work(tx: Any) -> None:
         value = int(await tx.get("a") or 0)
         tx.multi()
@@ -394,8 +386,7 @@ def test_watch_uses_the_node_of_its_keys(three_nodes):
         three_nodes.network.wait(cluster.transact(spoilt, "a", attempts=2))
 
 
-def test_subscribers_use_any_node_and_shard_subscribers_that_of_the_channel(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_subscribers_use_any_node_and_shard_subscribers_that_of_the_channel(three_nodes, cluster):
     wait = three_nodes.network.wait
     news = cluster.subscriber()
     wait(news.subscribe("news"))
@@ -413,9 +404,7 @@ def test_subscribers_use_any_node_and_shard_subscribers_that_of_the_channel(thre
     assert wait(cluster.spublish("a", "y")) == 1
 
 
-def test_closing_the_client_closes_all_connections(three_nodes):
-    cluster = three_nodes.network.cluster()
-
+def test_closing_the_client_closes_all_connections(three_nodes, cluster):
     async def work() -> None:
         async with cluster:
             await cluster.subscriber().subscribe("a")
@@ -430,8 +419,7 @@ def test_closing_the_client_closes_all_connections(three_nodes):
         three_nodes.network.wait(cluster.refresh(), 1)
 
 
-def test_connections_to_removed_nodes_are_closed_and_calls_share_one_slot_map(three_nodes):
-    cluster = three_nodes.network.cluster()
+def test_connections_to_removed_nodes_are_closed_and_calls_share_one_slot_map(three_nodes, cluster):
     wait = three_nodes.network.wait
     assert wait(gatherResults([cluster.get(key) for key in ("a", "b", "c")])) == [None, None, None]
     assert sum(node.names().count(b"CLUSTER") for node in three_nodes.nodes.values()) == 1

@@ -10,15 +10,7 @@ from twisted.internet.defer import CancelledError
 from miniredis.client.errors import ClientClosed
 from miniredis.client.subscriber import Message
 
-from client.network import Network
 from client.test_client import outcome
-
-
-@pytest.fixture
-def network() -> Network:
-    network = Network()
-    network.serve()
-    return network
 
 
 @pytest.fixture(params=[2, 3])

@@ -9,7 +9,6 @@ from miniredis.dispatch import gates
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.rules import Rule
 from miniredis.resp.errors import ReplyError
-from miniredis.testing.memory import MemoryServer
 
 
 class Refusal(Rule):
@@ -38,33 +37,26 @@ class Redirection(Rule):
         (gates.GATE_NO_AUTH, b"GET k", b"-NOAUTH ", b"QUIT"),
     ],
 )
-def test_each_gate_refuses_only_its_commands(gate: int, stopped: bytes, reply: bytes, passing: bytes) -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_each_gate_refuses_only_its_commands(gate, stopped, reply, passing, server, client):
     server.engine.admission.gates |= gate
     assert client.call(*stopped.split()).startswith(reply)
     assert not client.call(*passing.split()).startswith(reply)
 
 
 @pytest.mark.parametrize("gate", [gates.GATE_ACL, gates.GATE_BUSY, gates.GATE_WRITES_REFUSED])
-def test_the_rule_of_a_set_gate_can_refuse_a_command(gate: int) -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_the_rule_of_a_set_gate_can_refuse_a_command(gate, server, client):
     server.engine.admission.rules[gate] = server.engine.admission.acl_rule = Refusal(b"NOPE not today")
     server.engine.admission.gates |= gate
     assert client.call(b"SET", b"k", b"v") == b"-NOPE not today\r\n"
 
 
-def test_a_rule_without_a_reply_lets_the_command_run() -> None:
-    server = MemoryServer()
+def test_a_rule_without_a_reply_lets_the_command_run(server):
     server.engine.admission.acl_rule = Rule()
     server.engine.admission.gates |= gates.GATE_ACL
     assert server.connect().call(b"PING") == b"+PONG\r\n"
 
 
-def test_the_cluster_rule_can_reply_instead_of_the_command() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_the_cluster_rule_can_reply_instead_of_the_command(server, client):
     for rule, reply in ((Redirection(), b"-MOVED 1 127.0.0.1:7000\r\n"), (Rule(), b"$-1\r\n")):
         server.engine.admission.rules[gates.GATE_CLUSTER] = server.engine.admission.slot_rule = rule
         server.engine.admission.gates |= gates.GATE_CLUSTER
@@ -75,24 +67,20 @@ def test_the_cluster_rule_can_reply_instead_of_the_command() -> None:
         server.engine.admission.gates &= ~gates.GATE_REPLICA
 
 
-def test_writes_from_the_primary_pass_the_replica_gate() -> None:
-    server = MemoryServer()
+def test_writes_from_the_primary_pass_the_replica_gate(server):
     link = server.connect()
     link.session.gates |= gates.GATE_PRIMARY_LINK
     server.engine.admission.gates |= gates.GATE_REPLICA
     assert link.call(b"SET", b"k", b"v") == b"+OK\r\n"
 
 
-def test_a_command_forbidden_in_transactions_aborts_exec() -> None:
-    client = MemoryServer().connect()
+def test_a_command_forbidden_in_transactions_aborts_exec(client):
     client.call(b"MULTI")
     assert client.call(b"CLIENT", b"REPLY", b"ON") == b"-ERR Command not allowed inside a transaction\r\n"
     assert client.call(b"EXEC").startswith(b"-EXECABORT")
 
 
-def test_exec_is_refused_when_a_queued_command_would_be() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_exec_is_refused_when_a_queued_command_would_be(server, client):
     client.call(b"MULTI")
     client.call(b"SET", b"k", b"v")
     client.call(b"GET", b"k")
@@ -100,9 +88,7 @@ def test_exec_is_refused_when_a_queued_command_would_be() -> None:
     assert client.call(b"EXEC").startswith(b"-EXECABORT Transaction discarded because of: READONLY ")
 
 
-def test_the_cluster_rule_can_reply_instead_of_a_queued_command() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_the_cluster_rule_can_reply_instead_of_a_queued_command(server, client):
     client.call(b"MULTI")
     client.call(b"GET", b"k")
     server.engine.admission.rules[gates.GATE_CLUSTER] = Redirection()
@@ -121,9 +107,7 @@ POLICIES = [
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("policy", POLICIES)
-def test_eviction_keeps_memory_below_maxmemory_under_every_policy(policy: str) -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_eviction_keeps_memory_below_maxmemory_under_every_policy(policy, server, client):
     client.call(b"CONFIG", b"SET", b"maxmemory", b"50kb", b"maxmemory-policy", policy.encode())
     for number in range(1000):
         assert client.call(b"SET", b"k%d" % number, b"x" * 100, b"EX", b"1000") == b"+OK\r\n"
@@ -135,9 +119,7 @@ def test_eviction_keeps_memory_below_maxmemory_under_every_policy(policy: str) -
 
 
 @pytest.mark.parametrize("policy", [b"allkeys-lrm", b"volatile-lrm"])
-def test_lrm_policies_evict_by_last_modification_not_by_last_read(policy: bytes) -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_lrm_policies_evict_by_last_modification_not_by_last_read(policy, server, client):
     client.call(b"CONFIG", b"SET", b"maxmemory-policy", policy, b"maxmemory-samples", b"64")
     for number in range(8):
         client.call(b"RPUSH", b"k%d" % number, b"x" * 1000)
@@ -156,9 +138,7 @@ def test_lrm_policies_evict_by_last_modification_not_by_last_read(policy: bytes)
     assert client.call(b"EXISTS", b"k0") == b":0\r\n"
 
 
-def test_leaving_an_lrm_policy_counts_reads_as_use_again() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_leaving_an_lrm_policy_counts_reads_as_use_again(server, client):
     client.call(b"CONFIG", b"SET", b"maxmemory-policy", b"allkeys-lrm")
     client.call(b"SET", b"k", b"v")
     client.call(b"CONFIG", b"SET", b"maxmemory-policy", b"allkeys-lru")
@@ -168,10 +148,8 @@ def test_leaving_an_lrm_policy_counts_reads_as_use_again() -> None:
     assert not server.engine.delivery.write_listeners
 
 
-def test_nothing_is_evicted_while_data_is_loaded() -> None:
+def test_nothing_is_evicted_while_data_is_loaded(server, client):
     """The rest of the append-only file may change any key, and deletes those that were evicted at that time."""
-    server = MemoryServer()
-    client = server.connect()
     client.call(b"CONFIG", b"SET", b"maxmemory", b"1kb", b"maxmemory-policy", b"allkeys-lru")
     server.engine.admission.gates |= gates.GATE_LOADING
     server.engine.keyspace.databases[0].put(b"k", b"x" * 5000)
@@ -181,9 +159,7 @@ def test_nothing_is_evicted_while_data_is_loaded() -> None:
     assert b"evicted_keys:1\r\n" in client.call(b"INFO", b"stats")
 
 
-def test_noeviction_refuses_writes_and_allows_reads() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_noeviction_refuses_writes_and_allows_reads(client):
     client.call(b"RPUSH", b"l", b"x" * 5000)
     client.call(b"CONFIG", b"SET", b"maxmemory", b"5kb")
     assert client.call(b"SET", b"k", b"v").startswith(b"-OOM ")
@@ -192,9 +168,7 @@ def test_noeviction_refuses_writes_and_allows_reads() -> None:
     assert client.call(b"SET", b"k", b"v") == b"+OK\r\n"
 
 
-def test_exec_is_refused_without_memory_for_a_queued_write() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_exec_is_refused_without_memory_for_a_queued_write(server, client):
     client.call(b"MULTI")
     client.call(b"SET", b"k", b"v")
     other = server.connect()
@@ -203,9 +177,7 @@ def test_exec_is_refused_without_memory_for_a_queued_write() -> None:
     assert client.call(b"EXEC").startswith(b"-EXECABORT Transaction discarded because of: OOM ")
 
 
-def test_one_command_evicts_a_limited_number_of_keys() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_one_command_evicts_a_limited_number_of_keys(server, client):
     for number in range(500):
         client.call(b"SET", b"k%d" % number, b"x" * 100)
     client.call(b"CONFIG", b"SET", b"maxmemory-policy", b"allkeys-random", b"maxmemory", b"1kb")
@@ -214,9 +186,7 @@ def test_one_command_evicts_a_limited_number_of_keys() -> None:
     assert before - server.engine.keyspace.databases[0].size() == 128
 
 
-def test_the_memory_count_follows_values_changed_in_place() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_the_memory_count_follows_values_changed_in_place(server, client):
     client.call(b"CONFIG", b"SET", b"maxmemory", b"100mb")
     client.call(b"RPUSH", b"l", b"x")
     before = server.engine.keyspace.keys_memory()
@@ -227,15 +197,13 @@ def test_the_memory_count_follows_values_changed_in_place() -> None:
 
 
 @pytest.mark.parametrize("command", [b"DEBUG SLEEP 0", b"MODULE LOAD x", b"MODULE LOADEX x", b"MODULE UNLOAD x"])
-def test_commands_that_a_directive_forbids_abort_exec(command: bytes) -> None:
-    client = MemoryServer().connect()
+def test_commands_that_a_directive_forbids_abort_exec(command, client):
     client.call(b"MULTI")
     assert b" command not allowed. If the enable-" in client.call(*command.split())
     assert client.call(b"EXEC") == b"-EXECABORT Transaction discarded because of previous errors.\r\n"
 
 
-def test_commands_that_a_directive_forbids_are_refused_before_authentication() -> None:
-    server = MemoryServer()
+def test_commands_that_a_directive_forbids_are_refused_before_authentication(server):
     server.connect().call(b"CONFIG", b"SET", b"requirepass", b"secret")
     client = server.connect()
     assert client.call(b"DEBUG", b"SLEEP", b"0").startswith(b"-ERR DEBUG command not allowed. ")
@@ -244,8 +212,7 @@ def test_commands_that_a_directive_forbids_are_refused_before_authentication() -
 
 
 @pytest.mark.parametrize("command", [b"GET k", b"SET k v", b"DBSIZE", b"PUBLISH c x", b"EVAL x 0", b"FUNCTION FLUSH"])
-def test_clients_that_use_monitor_cannot_use_keys_and_channels(command: bytes) -> None:
-    client = MemoryServer().connect()
+def test_clients_that_use_monitor_cannot_use_keys_and_channels(command, client):
     client.call(b"MONITOR")
     assert client.call(*command.split()) == b"-ERR Replica can't interact with the keyspace\r\n"
     assert client.call(b"PING").startswith(b"+PONG\r\n")
@@ -253,9 +220,7 @@ def test_clients_that_use_monitor_cannot_use_keys_and_channels(command: bytes) -
     assert client.call(b"GET", b"k") == b"$-1\r\n"
 
 
-def test_a_change_of_a_consumer_group_is_a_modification_under_an_lrm_policy() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_a_change_of_a_consumer_group_is_a_modification_under_an_lrm_policy(server, client):
     client.call(b"CONFIG", b"SET", b"maxmemory-policy", b"allkeys-lrm")
     client.call(b"XADD", b"s", b"1-1", b"f", b"v")
     client.call(b"XGROUP", b"CREATE", b"s", b"g", b"0")

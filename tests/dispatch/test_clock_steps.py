@@ -3,12 +3,10 @@
 import pytest
 
 from miniredis.dispatch.environment import SteadyClock
-from miniredis.testing.memory import MemoryServer
 
 
 @pytest.mark.parametrize("step_s", [-600, 600])
-def test_ages_and_the_timeout_of_idle_clients_ignore_a_step(step_s):
-    server = MemoryServer()
+def test_ages_and_the_timeout_of_idle_clients_ignore_a_step(step_s, server):
     client, clock = server.connect(), SteadyClock(server.engine.time)
     began_ms = clock.now_ms()
     assert client.call(b"CONFIG", b"SET", b"timeout", b"60") == b"+OK\r\n"

@@ -26,7 +26,7 @@ def with_debug() -> MemoryServer:
 
 
 @pytest.fixture
-def client() -> MemoryClient:
+def debugger() -> MemoryClient:
     return with_debug().connect()
 
 
@@ -36,10 +36,7 @@ def replace_code(server: MemoryServer, name: bytes, code: object) -> None:
 
 
 @pytest.mark.interpreted
-def test_an_exception_in_a_command_is_replied_as_internal_error_and_logged() -> None:
-    server = MemoryServer()
-    client = server.connect()
-
+def test_an_exception_in_a_command_is_replied_as_internal_error_and_logged(server, client):
     def broken(ctx: Context, argv: list[bytes]) -> object:
         raise ValueError("oh dear")
 
@@ -51,9 +48,7 @@ def test_an_exception_in_a_command_is_replied_as_internal_error_and_logged() -> 
 
 
 @pytest.mark.interpreted
-def test_log_event_receives_the_client_id_and_the_exception() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_log_event_receives_the_client_id_and_the_exception(server, client):
     events: list[tuple[str, str, int, BaseException | None]] = []
     server.engine.log.write_event = lambda *event: events.append(event)
     defect = ValueError("oh dear")
@@ -70,8 +65,7 @@ def test_log_event_receives_the_client_id_and_the_exception() -> None:
 
 
 @pytest.mark.interpreted
-def test_an_asynchronous_reply_can_fail_or_arrive_after_the_client_left() -> None:
-    server = MemoryServer()
+def test_an_asynchronous_reply_can_fail_or_arrive_after_the_client_left(server):
     later: list[Deferred[object]] = []
 
     def waits(ctx: Context, argv: list[bytes]) -> object:
@@ -95,10 +89,7 @@ def test_an_asynchronous_reply_can_fail_or_arrive_after_the_client_left() -> Non
 
 
 @pytest.mark.interpreted
-def test_an_exception_while_serving_a_blocked_client_ends_its_wait() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
-
+def test_an_exception_while_serving_a_blocked_client_ends_its_wait(server, client, other):
     def waits(ctx: Context, argv: list[bytes]) -> object:
         def serve(ctx: Context, key: bytes) -> object:
             raise ValueError("oh dear")
@@ -111,9 +102,7 @@ def test_an_exception_while_serving_a_blocked_client_ends_its_wait() -> None:
     assert client.received() == b"-ERR internal error\r\n"
 
 
-def test_a_disconnected_client_no_longer_waits_or_watches() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_a_disconnected_client_no_longer_waits_or_watches(server, client, other):
     client.call(b"WATCH", b"w")
     client.call(b"BLPOP", b"l", b"5")
     client.disconnect()
@@ -124,9 +113,7 @@ def test_a_disconnected_client_no_longer_waits_or_watches() -> None:
     assert other.call(b"LLEN", b"l") == b":1\r\n"
 
 
-def test_releasing_a_waiter_twice_replies_once() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_releasing_a_waiter_twice_replies_once(server, client):
     client.call(b"BLPOP", b"l", b"0")
     waiter = server.engine.clients.waiting.waiters[1]
     server.engine.blocking.release(waiter, None)
@@ -135,9 +122,7 @@ def test_releasing_a_waiter_twice_replies_once() -> None:
     assert client.received() == b"$-1\r\n"
 
 
-def test_a_paused_blocking_command_can_block_afterwards() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_a_paused_blocking_command_can_block_afterwards(server, client, other):
     other.call(b"CLIENT", b"PAUSE", b"1000")
     assert client.call(b"BLPOP", b"l", b"0") == b""
     other.call(b"CLIENT", b"UNPAUSE")
@@ -148,9 +133,7 @@ def test_a_paused_blocking_command_can_block_afterwards() -> None:
 
 
 @pytest.mark.parametrize("mode", [b"OFF", b"SKIP"])
-def test_a_paused_subscription_is_confirmed_without_replies(mode: bytes) -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_a_paused_subscription_is_confirmed_without_replies(mode, server, client, other):
     other.call(b"CLIENT", b"PAUSE", b"1000")
     assert client.call(b"CLIENT", b"REPLY", mode) == b""
     assert client.call(b"SUBSCRIBE", b"c") == b""
@@ -158,8 +141,7 @@ def test_a_paused_subscription_is_confirmed_without_replies(mode: bytes) -> None
     assert client.received() == b"*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n"
 
 
-def test_the_wait_for_the_end_of_a_pause_does_not_count_as_time_of_the_command() -> None:
-    server = MemoryServer()
+def test_the_wait_for_the_end_of_a_pause_does_not_count_as_time_of_the_command(server):
     engine = server.engine
     engine.time.call_later = server.clock.callLater  # as the reactor does, which starts no turn of the engine
     client, other = server.connect(), server.connect()
@@ -172,9 +154,7 @@ def test_the_wait_for_the_end_of_a_pause_does_not_count_as_time_of_the_command()
     assert other.call(b"TTL", b"k") == b":100\r\n"
 
 
-def test_a_paused_command_of_a_client_with_no_touch_leaves_other_clients_as_they_are() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_a_paused_command_of_a_client_with_no_touch_leaves_other_clients_as_they_are(server, client, other):
     other.call(b"SET", b"k", b"v")
     client.call(b"CLIENT", b"NO-TOUCH", b"ON")
     other.call(b"OBJECT", b"IDLETIME", b"k")  # records the use of keys from now on
@@ -187,8 +167,7 @@ def test_a_paused_command_of_a_client_with_no_touch_leaves_other_clients_as_they
     assert other.call(b"OBJECT", b"IDLETIME", b"k") == b":0\r\n"
 
 
-def test_reset_ends_readonly_and_no_evict() -> None:
-    client = MemoryServer().connect()
+def test_reset_ends_readonly_and_no_evict(client):
     session = client.session
     read_from_replica(session, True)
     client.call(b"CLIENT", b"NO-EVICT", b"ON")
@@ -196,8 +175,7 @@ def test_reset_ends_readonly_and_no_evict() -> None:
     assert not session.no_evict and not session.reads_replica and not session.gates & GATE_SLOT_READS
 
 
-def test_client_pause_extends_earlier_pauses_and_spares_replicas() -> None:
-    server = MemoryServer()
+def test_client_pause_extends_earlier_pauses_and_spares_replicas(server):
     client, other, gone = server.connect(), server.connect(), server.connect()
     replica = server.connect()
     replica.session.is_replica = True
@@ -234,9 +212,7 @@ def test_rename_command_refuses_an_unknown_command() -> None:
     assert caught.value.reason == b"No such command in rename-command"
 
 
-def test_shutdown_passes_its_options_on() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_shutdown_passes_its_options_on(server, client):
     assert client.call(b"SHUTDOWN") == b"-ERR Errors trying to SHUTDOWN. Check logs.\r\n"
     asked: list[object] = []
     server.engine.process.shutdown = asked.append
@@ -251,9 +227,7 @@ def test_shutdown_passes_its_options_on() -> None:
     assert client.call(b"SHUTDOWN", b"ABORT") == b"+OK\r\n"
 
 
-def test_config_rewrite_reports_errors() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_config_rewrite_reports_errors(server, client):
     assert client.call(b"CONFIG", b"REWRITE") == b"-ERR The server is running without a config file\r\n"
     server.engine.process.rewrite_config = lambda: None
     assert client.call(b"CONFIG", b"REWRITE") == b"+OK\r\n"
@@ -313,38 +287,36 @@ def test_config_rewrite_reports_errors() -> None:
         (b"INFO server keyspace", b"$"),
     ],
 )
-def test_replies_of_memory_object_and_debug_subcommands(client: MemoryClient, words: bytes, reply: bytes) -> None:
-    client.call(b"SET", b"k", b"v")
-    client.call(b"SET", b"e", b"v", b"EX", b"100")
-    client.call(b"RPUSH", b"l", b"a")
-    assert client.call(*words.split()).startswith(reply)
+def test_replies_of_memory_object_and_debug_subcommands(debugger: MemoryClient, words: bytes, reply: bytes) -> None:
+    debugger.call(b"SET", b"k", b"v")
+    debugger.call(b"SET", b"e", b"v", b"EX", b"100")
+    debugger.call(b"RPUSH", b"l", b"a")
+    assert debugger.call(*words.split()).startswith(reply)
 
 
-def test_memory_doctor_and_info_show_maxmemory(client: MemoryClient) -> None:
-    client.call(b"CONFIG", b"SET", b"maxmemory", b"1mb")
-    assert b"The limit is 1048576 bytes" in client.call(b"MEMORY", b"DOCTOR")
-    assert b"maxmemory:1048576" in client.call(b"INFO", b"memory")
+def test_memory_doctor_and_info_show_maxmemory(debugger: MemoryClient) -> None:
+    debugger.call(b"CONFIG", b"SET", b"maxmemory", b"1mb")
+    assert b"The limit is 1048576 bytes" in debugger.call(b"MEMORY", b"DOCTOR")
+    assert b"maxmemory:1048576" in debugger.call(b"INFO", b"memory")
 
 
-def test_debug_populate_keeps_existing_keys_and_pads_values(client: MemoryClient) -> None:
-    client.call(b"SET", b"key:1", b"mine")
-    client.call(b"DEBUG", b"POPULATE", b"3", b"key", b"10")
-    assert client.call(b"GET", b"key:1") == b"$4\r\nmine\r\n"
-    assert client.call(b"GET", b"key:2") == b"$10\r\nvalue:2\x00\x00\x00\r\n"
+def test_debug_populate_keeps_existing_keys_and_pads_values(debugger: MemoryClient) -> None:
+    debugger.call(b"SET", b"key:1", b"mine")
+    debugger.call(b"DEBUG", b"POPULATE", b"3", b"key", b"10")
+    assert debugger.call(b"GET", b"key:1") == b"$4\r\nmine\r\n"
+    assert debugger.call(b"GET", b"key:2") == b"$10\r\nvalue:2\x00\x00\x00\r\n"
 
 
-def test_debug_digest_differs_for_different_data(client: MemoryClient) -> None:
-    assert client.call(b"DEBUG", b"DIGEST") == b"+" + b"0" * 40 + b"\r\n"
-    client.call(b"SET", b"k", b"v")
-    first = client.call(b"DEBUG", b"DIGEST")
-    client.call(b"EXPIRE", b"k", b"100")
-    assert client.call(b"DEBUG", b"DIGEST") != first
-    assert client.call(b"DEBUG", b"DIGEST-VALUE", b"k", b"none").endswith(b"+" + b"0" * 40 + b"\r\n")
+def test_debug_digest_differs_for_different_data(debugger: MemoryClient) -> None:
+    assert debugger.call(b"DEBUG", b"DIGEST") == b"+" + b"0" * 40 + b"\r\n"
+    debugger.call(b"SET", b"k", b"v")
+    first = debugger.call(b"DEBUG", b"DIGEST")
+    debugger.call(b"EXPIRE", b"k", b"100")
+    assert debugger.call(b"DEBUG", b"DIGEST") != first
+    assert debugger.call(b"DEBUG", b"DIGEST-VALUE", b"k", b"none").endswith(b"+" + b"0" * 40 + b"\r\n")
 
 
-def test_enable_debug_command_restricts_debug_to_local_clients() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_enable_debug_command_restricts_debug_to_local_clients(server, client):
     assert client.call(b"DEBUG", b"DIGEST").startswith(b"-ERR DEBUG command not allowed")
     server.engine.config.assign("enable-debug-command", b"local")
     assert client.call(b"DEBUG", b"DIGEST").startswith(b"+")
@@ -384,8 +356,7 @@ def test_replies_of_the_command_subcommands(words: bytes, reply: bytes) -> None:
     assert MemoryServer().connect().call(b"COMMAND", *words.split()).startswith(reply)
 
 
-def test_command_shows_every_kind_of_key_specification() -> None:
-    client = MemoryServer().connect()
+def test_command_shows_every_kind_of_key_specification(client):
     every = client.call(b"COMMAND")
     for word in (b"keyword", b"keynum", b"unknown", b"range"):
         assert word in every
@@ -398,8 +369,7 @@ def test_sizes_are_shown_with_units(size: int, text: str) -> None:
     assert human(size) == text
 
 
-def test_client_list_flags_show_the_state_of_a_client() -> None:
-    server = MemoryServer()
+def test_client_list_flags_show_the_state_of_a_client(server):
     client, looker = server.connect(), server.connect()
     session = client.session
 
@@ -433,8 +403,7 @@ def test_client_list_flags_show_the_state_of_a_client() -> None:
     assert flags() == b"PtcU"
 
 
-def test_client_list_and_kill_filter_by_type_and_by_negation() -> None:
-    server = MemoryServer()
+def test_client_list_and_kill_filter_by_type_and_by_negation(server):
     normal, listener, replica, primary = (server.connect() for _ in range(4))
     listener.call(b"SUBSCRIBE", b"c")
     replica.session.is_replica = True
@@ -449,22 +418,19 @@ def test_client_list_and_kill_filter_by_type_and_by_negation() -> None:
     assert normal.is_closed
 
 
-def test_client_kill_with_only_an_address_closes_that_client() -> None:
-    server = MemoryServer()
+def test_client_kill_with_only_an_address_closes_that_client(server):
     killer, victim = server.connect(), server.connect()
     killer.session.connection.peer = b"127.0.0.1:1"
     assert killer.call(b"CLIENT", b"KILL", b"127.0.0.1:50000") == b"+OK\r\n"
     assert victim.is_closed
 
 
-def test_import_source_on_is_refused_outside_import_mode() -> None:
-    client = MemoryServer().connect()
+def test_import_source_on_is_refused_outside_import_mode(client):
     assert client.call(b"CLIENT", b"IMPORT-SOURCE", b"OFF") == b"+OK\r\n"
     assert client.call(b"CLIENT", b"IMPORT-SOURCE", b"ON") == b"-ERR Server is not in import mode\r\n"
 
 
-def test_client_reply_skip_does_not_end_reply_off() -> None:
-    client = MemoryServer().connect()
+def test_client_reply_skip_does_not_end_reply_off(client):
     client.call(b"CLIENT", b"REPLY", b"OFF")
     client.call(b"CLIENT", b"REPLY", b"SKIP")
     assert client.call(b"PING") == b""
@@ -472,14 +438,11 @@ def test_client_reply_skip_does_not_end_reply_off() -> None:
     assert client.call(b"CLIENT", b"UNBLOCK", b"1", b"ERROR", b"x") == b""
 
 
-def test_the_base_rule_lets_commands_run() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_the_base_rule_lets_commands_run(server, client):
     assert Rule().apply(client.session, server.engine.commands.by_name[b"get"], [b"GET"]) is None
 
 
-def test_reset_ends_monitor_and_transactions_refuse_it() -> None:
-    server = MemoryServer()
+def test_reset_ends_monitor_and_transactions_refuse_it(server):
     watcher, client = server.connect(), server.connect()
     watcher.call(b"MONITOR")
     watcher.call(b"RESET")
@@ -490,8 +453,7 @@ def test_reset_ends_monitor_and_transactions_refuse_it() -> None:
     assert client.call(b"EXEC").startswith(b"*1\r\n-ERR MONITOR isn't allowed")
 
 
-def test_publish_reaches_subscribers_of_both_protocols_and_on_publish() -> None:
-    server = MemoryServer()
+def test_publish_reaches_subscribers_of_both_protocols_and_on_publish(server):
     listeners = [server.connect() for _ in range(4)]
     for number, listener in enumerate(listeners):
         if number % 2:
@@ -508,9 +470,7 @@ def test_publish_reaches_subscribers_of_both_protocols_and_on_publish() -> None:
     assert carried == [(b"c", b"m", False), (b"c", b"m", True)]
 
 
-def test_a_change_between_two_watches_aborts_exec() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_a_change_between_two_watches_aborts_exec(client, other):
     client.call(b"WATCH", b"k", b"k")
     other.call(b"SET", b"k", b"v")
     client.call(b"WATCH", b"more")
@@ -518,16 +478,13 @@ def test_a_change_between_two_watches_aborts_exec() -> None:
     assert client.call(b"EXEC") == b"*-1\r\n"
 
 
-def test_build_engine_uses_the_configuration() -> None:
-    server = MemoryServer()
+def test_build_engine_uses_the_configuration(server):
     engine = build_engine(Config(), server.engine.time, server.engine.random, server.engine.log)
     assert len(engine.keyspace.databases) == 16
     assert engine.role.name() == b"master"
 
 
-def test_replies_and_flags_of_further_client_subcommands() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_replies_and_flags_of_further_client_subcommands(server, client, other):
     assert client.call(b"CLIENT", b"SETINFO", b"LIB-VER", b"a b").startswith(b"-ERR LIB-VER cannot contain spaces")
     other.call(b"BLPOP", b"l", b"0")
     assert b"flags=b " in client.call(b"CLIENT", b"LIST", b"ID", b"2")
@@ -549,8 +506,7 @@ def test_replies_and_flags_of_further_client_subcommands() -> None:
     assert b"# Commandstats" not in client.call(b"INFO")
 
 
-def test_nested_blocks_end_with_the_outermost() -> None:
-    server = MemoryServer()
+def test_nested_blocks_end_with_the_outermost(server):
     engine = server.engine
     engine.effects.replaying = True
     engine.delivery.begin_block()
@@ -560,8 +516,7 @@ def test_nested_blocks_end_with_the_outermost() -> None:
     assert server.connect().call(b"PING") == b"+PONG\r\n"
 
 
-def test_a_transaction_with_one_write_is_logged_without_multi() -> None:
-    server = MemoryServer()
+def test_a_transaction_with_one_write_is_logged_without_multi(server):
     record = Record(server)
     client = server.connect()
     client.call(b"MULTI")
@@ -570,8 +525,7 @@ def test_a_transaction_with_one_write_is_logged_without_multi() -> None:
     assert record.replayed() == ["SET k v"]
 
 
-def test_an_empty_command_name_is_unknown_after_any_command() -> None:
-    client = MemoryServer().connect()
+def test_an_empty_command_name_is_unknown_after_any_command(client):
     unknown = b"-ERR unknown command '', with args beginning with: 'return 2' '0' \r\n"
     assert client.call(b"", b"return 2", b"0") == unknown
     assert client.call(b"EVAL", b"return 1", b"0") == b":1\r\n"
@@ -592,16 +546,14 @@ def test_debug_set_allow_access_expired_shows_expired_keys() -> None:
     assert client.call(b"GET", b"k") == b"$-1\r\n"
 
 
-def test_the_keys_of_upcoming_requests_are_prefetched_once(client: MemoryClient) -> None:
-    decoder = client.session.decoder
+def test_the_keys_of_upcoming_requests_are_prefetched_once(debugger: MemoryClient) -> None:
+    decoder = debugger.session.decoder
     decoder.has_upcoming = True
-    assert client.call(b"GET", b"k") == b"$-1\r\n"
+    assert debugger.call(b"GET", b"k") == b"$-1\r\n"
     assert not decoder.has_upcoming
 
 
-def test_a_late_reply_that_cannot_be_encoded_ends_the_connection() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_a_late_reply_that_cannot_be_encoded_ends_the_connection(server, client):
     client.call(b"BLPOP", b"k", b"0")
     server.engine.blocking.release(server.engine.clients.waiting.waiters[client.session.id], object())
     server.run_woken()

@@ -283,9 +283,7 @@ def test_a_change_that_was_not_logged_leads_to_a_full_sync_and_a_rewrite(tmp_pat
 
 
 @pytest.mark.interpreted
-def test_a_refusal_keeps_no_value_alive() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_a_refusal_keeps_no_value_alive(server, client):
     client.call(b"RPUSH", b"list", bytes(10_000))
     value = server.engine.keyspace.databases[0].lookup(b"list")
     references = sys.getrefcount(value)

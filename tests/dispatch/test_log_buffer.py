@@ -6,7 +6,6 @@ from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.formats.aof import encode_command
 from miniredis.keyspace.write_record import Replay
-from miniredis.testing.memory import MemoryServer
 
 from commands.witness import attach_log
 
@@ -96,8 +95,7 @@ def test_long_and_short_commands_are_logged_in_order() -> None:
     assert log.gathered_bytes() == 0
 
 
-def test_publish_is_not_logged() -> None:
-    server = MemoryServer()
+def test_publish_is_not_logged(server):
     log = attach_log(server, UnheldLog())
     client = server.connect()
     for line in (b"PUBLISH c m", b"MULTI", b"SET k v", b"PUBLISH c m", b"EXEC"):
@@ -105,8 +103,7 @@ def test_publish_is_not_logged() -> None:
     assert log.take() == b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n"
 
 
-def test_serving_a_blocked_client_after_exec_logs_only_its_pop() -> None:
-    server = MemoryServer()
+def test_serving_a_blocked_client_after_exec_logs_only_its_pop(server):
     log = attach_log(server, UnheldLog())
     waiting, client = server.connect(), server.connect()
     waiting.send(b"BLPOP l 0\r\n")

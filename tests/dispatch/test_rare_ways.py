@@ -23,18 +23,14 @@ from miniredis.testing.memory import MemoryServer
 from cluster.harness import formed, nodes_of
 
 
-def test_a_large_random_reply_reaches_a_client_with_no_touch():
-    server = MemoryServer()
-    client = server.connect()
+def test_a_large_random_reply_reaches_a_client_with_no_touch(client):
     client.call(b"SADD", b"s", b"a", b"b")
     client.call(b"CLIENT", b"NO-TOUCH", b"ON")
     assert client.call(b"SRANDMEMBER", b"s", b"-300000").count(b"\r\n") == 1 + 2 * 300_000
     assert client.call(b"PING") == b"+PONG\r\n"
 
 
-def test_acl_check_cmd_in_a_script_does_not_write_to_the_acl_log():
-    server = MemoryServer()
-    client = server.connect()
+def test_acl_check_cmd_in_a_script_does_not_write_to_the_acl_log(server, client):
     client.call(b"ACL", b"SETUSER", b"few", b"on", b"nopass", b"~*", b"+eval", b"+get")
     few = server.connect()
     few.call(b"AUTH", b"few", b"x")
@@ -43,9 +39,7 @@ def test_acl_check_cmd_in_a_script_does_not_write_to_the_acl_log():
     assert client.call(b"ACL", b"LOG") == b"*0\r\n"
 
 
-def test_clients_below_maxmemory_clients_are_not_evicted():
-    server = MemoryServer()
-    client = server.connect()
+def test_clients_below_maxmemory_clients_are_not_evicted(server, client):
     assert client.call(b"CONFIG", b"SET", b"maxmemory-clients", b"100mb") == b"+OK\r\n"
     server.engine.client_limits.check_clients()
     assert client.call(b"PING") == b"+PONG\r\n"
@@ -67,17 +61,13 @@ class Busy(Rule):
         raise ReplyError(b"BUSY a script runs")
 
 
-def test_shutdown_with_saving_is_refused_while_a_script_runs():
-    server = MemoryServer()
-    client = server.connect()
+def test_shutdown_with_saving_is_refused_while_a_script_runs(server, client):
     server.engine.admission.rules[GATE_BUSY] = Busy()
     server.engine.admission.gates |= GATE_BUSY
     assert client.call(b"SHUTDOWN").startswith(b"-BUSY ")
 
 
-def test_shutdown_can_reply_later_with_an_error():
-    server = MemoryServer()
-    client = server.connect()
+def test_shutdown_can_reply_later_with_an_error(server, client):
     waiting: Deferred[object] = Deferred()
     server.engine.process.shutdown = lambda request: waiting
     assert client.call(b"SHUTDOWN", b"NOSAVE") == b""
@@ -146,8 +136,7 @@ def test_idle_clients_are_checked_in_parts_and_all_within_a_second():
     assert left == [1599, 1198, 797, 396, 0]
 
 
-def test_a_client_that_disconnects_between_two_rounds_is_skipped():
-    server = MemoryServer()
+def test_a_client_that_disconnects_between_two_rounds_is_skipped(server):
     clients = [server.connect() for _ in range(600)]
     limits = server.engine.client_limits
     assert clients[0].call(b"CONFIG", b"SET", b"timeout", b"10") == b"+OK\r\n"
@@ -161,9 +150,7 @@ def test_a_client_that_disconnects_between_two_rounds_is_skipped():
     assert said.count("Closing idle client") == 599
 
 
-def test_rates_are_sampled_at_most_ten_times_a_second():
-    server = MemoryServer()
-    client = server.connect()
+def test_rates_are_sampled_at_most_ten_times_a_second(server, client):
     for number in range(500):
         if number % 50 == 0:
             client.call(b"PING")
@@ -172,8 +159,7 @@ def test_rates_are_sampled_at_most_ten_times_a_second():
     assert 8 < server.engine.stats.rates.commands.per_second() < 12
 
 
-def test_rates_are_sampled_less_often_with_thousands_of_clients():
-    server = MemoryServer()
+def test_rates_are_sampled_less_often_with_thousands_of_clients(server):
     clients = [server.connect() for _ in range(3000)]
     server.engine.stats.sample_rates()
     for _ in range(30):
@@ -206,8 +192,7 @@ def test_copies_of_a_command_table_are_renamed_and_counted_separately():
     assert other.find([b"CLIENT", b"ID"]).calls == 0
 
 
-def test_a_write_that_waits_for_a_held_key_is_dropped_if_its_client_was_killed():
-    server = MemoryServer()
+def test_a_write_that_waits_for_a_held_key_is_dropped_if_its_client_was_killed(server):
     killed, staying = server.connect(), server.connect()
     server.engine.held_keys.hold(0, [b"k"])
     assert killed.call(b"INCRBY", b"k", b"10") == staying.call(b"INCR", b"k") == b""
@@ -217,8 +202,7 @@ def test_a_write_that_waits_for_a_held_key_is_dropped_if_its_client_was_killed()
     assert staying.received() == b":1\r\n"
 
 
-def test_blocked_clients_stay_ready_if_a_delivery_has_nobody_to_serve_them():
-    server = MemoryServer()
+def test_blocked_clients_stay_ready_if_a_delivery_has_nobody_to_serve_them(server):
     engine, blocked = server.engine, server.connect()
     waiting = engine.clients.waiting
     blocked.call(b"BLPOP", b"k", b"0")

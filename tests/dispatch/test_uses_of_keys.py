@@ -10,7 +10,6 @@ from typing import Final
 import pytest
 
 from miniredis.commands.declaration import WRITE
-from miniredis.testing.memory import MemoryServer
 from modules.servers import call
 
 from commands.witness import Witness
@@ -24,8 +23,7 @@ NO_USE: Final = (
 LEFT_OUT: Final = ("EVAL", "FCALL", "MIGRATE", "LTRIM", "PFCOUNT")
 
 
-def test_every_call_that_succeeds_uses_a_key_and_counts_what_it_changes() -> None:
-    server = MemoryServer()
+def test_every_call_that_succeeds_uses_a_key_and_counts_what_it_changes(server):
     client, witness = server.connect(), Witness(server)
     call(client, "CONFIG SET maxmemory-policy allkeys-lru")
     database, effects = server.engine.keyspace.databases[0], server.engine.keyspace.effects
@@ -61,9 +59,7 @@ def test_every_call_that_succeeds_uses_a_key_and_counts_what_it_changes() -> Non
 
 
 @pytest.mark.parametrize("query", ["TS.MGET", "TS.MRANGE - +", "TS.MREVRANGE - +"])
-def test_reading_series_by_their_labels_is_a_use_of_them(query: str) -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_reading_series_by_their_labels_is_a_use_of_them(query, server, client):
     for line in ("CONFIG SET maxmemory-policy allkeys-lru", "TS.ADD a 1 1 LABELS n 1", "TS.ADD b 1 1 LABELS n 2"):
         call(client, line)
     server.advance(5)

@@ -2,11 +2,9 @@
 
 from miniredis.dispatch.gates import GATE_WRITES_REFUSED
 from miniredis.dispatch.write_refusals import refuse_writes
-from miniredis.testing.memory import MemoryServer
 
 
-def test_writes_are_refused_until_every_reason_is_withdrawn() -> None:
-    server = MemoryServer()
+def test_writes_are_refused_until_every_reason_is_withdrawn(server):
     call = server.connect().call
     refuse_writes(server.engine.admission, "replicas", b"")
     assert call(b"SET", b"a", b"1") == b"+OK\r\n"

@@ -47,8 +47,7 @@ def test_wrong_arguments_of_auth_and_hello_are_errors(words: bytes, error: bytes
     assert MemoryServer().connect().call(*words.split(b" ")).startswith(error)
 
 
-def test_hello_without_arguments_keeps_the_protocol() -> None:
-    client = MemoryServer().connect()
+def test_hello_without_arguments_keeps_the_protocol(client):
     assert b"$5\r\nproto\r\n:2\r\n" in client.call(b"HELLO")
 
 
@@ -59,8 +58,7 @@ def test_an_unauthenticated_client_may_not_send_large_requests() -> None:
     assert client.is_closed
 
 
-def test_hello_in_a_transaction_changes_the_protocol_of_later_replies_only() -> None:
-    client = MemoryServer().connect()
+def test_hello_in_a_transaction_changes_the_protocol_of_later_replies_only(client):
     client.call(b"HSET", b"h", b"a", b"b")
     hello_3, hello_2 = client.call(b"HELLO", b"3"), client.call(b"HELLO", b"2")
     for line in (b"MULTI", b"GET x", b"HGETALL h", b"HELLO 3", b"GET x", b"HGETALL h", b"HELLO 2", b"GET x"):

@@ -8,8 +8,7 @@ from miniredis.dispatch.postponing.pause import FOR_FAILOVER
 from miniredis.testing.memory import MemoryServer
 
 
-def test_client_info_shows_name_id_and_library() -> None:
-    client = MemoryServer().connect()
+def test_client_info_shows_name_id_and_library(client):
     assert client.call(b"CLIENT", b"GETNAME") == b"$-1\r\n"
     assert client.call(b"CLIENT", b"SETNAME", b"me") == b"+OK\r\n"
     assert client.call(b"CLIENT", b"SETINFO", b"LIB-NAME", b"lib") == b"+OK\r\n"
@@ -19,9 +18,7 @@ def test_client_info_shows_name_id_and_library() -> None:
     assert b"lib-name=lib lib-ver=1" in client.call(b"CLIENT", b"LIST", b"ID", b"1")
 
 
-def test_client_list_shows_the_last_command_even_if_it_did_not_run() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_client_list_shows_the_last_command_even_if_it_did_not_run(client, other):
     shown = b"CLIENT", b"LIST", b"ID", b"2"
     other.call(b"GET")
     assert b" cmd=get " in client.call(*shown)
@@ -57,8 +54,7 @@ def test_client_list_shows_the_last_command_even_if_it_did_not_run() -> None:
         (b"NO-EVICT x", b"syntax error"),
     ],
 )
-def test_wrong_client_arguments_get_the_errors_of_redis(words: bytes, error: bytes) -> None:
-    client = MemoryServer().connect()
+def test_wrong_client_arguments_get_the_errors_of_redis(words, error, client):
     assert client.call(b"CLIENT", *words.split(b" ")).startswith(b"-ERR " + error)
 
 
@@ -67,8 +63,7 @@ def test_wrong_client_arguments_get_the_errors_of_redis(words: bytes, error: byt
     [b"ID 2", b"TYPE NORMAL", b"ADDR 127.0.0.1:50000", b"LADDR 127.0.0.1:6379", b"USER default", b"NAME x", b"DB 0",
      b"MAXAGE 2", b"IDLE 2", b"LIB-NAME x", b"LIB-VER x", b"IP 127.0.0.1", b"FLAGS N"],
 )  # fmt: skip
-def test_client_kill_filters_by_each_property(words: bytes) -> None:
-    server = MemoryServer()
+def test_client_kill_filters_by_each_property(words, server):
     killer, victim = server.connect(), server.connect()
     victim.call(b"CLIENT", b"SETNAME", b"x")
     victim.call(b"CLIENT", b"SETINFO", b"LIB-NAME", b"x")
@@ -83,8 +78,7 @@ def test_client_kill_filters_by_each_property(words: bytes) -> None:
     [b"NOT-ID 1 3", b"NOT-TYPE PUBSUB", b"NOT-ADDR 1.2.3.4:5", b"NOT-NAME keep", b"NOT-DB 1", b"NOT-LIB-NAME keep",
      b"NOT-FLAGS P", b"NOT-IP 1.2.3.4", b"NOT-CAPA r"],
 )  # fmt: skip
-def test_client_kill_filters_by_absent_properties(words: bytes) -> None:
-    server = MemoryServer()
+def test_client_kill_filters_by_absent_properties(words, server):
     killer, victim, kept = server.connect(), server.connect(), server.connect()
     kept.call(b"CLIENT", b"SETNAME", b"keep")
     kept.call(b"CLIENT", b"SETINFO", b"LIB-NAME", b"keep")
@@ -97,8 +91,7 @@ def test_client_kill_filters_by_absent_properties(words: bytes) -> None:
 
 
 @pytest.mark.parametrize("words", [b"DB 16", b"NOT-DB x", b"MAXAGE 0", b"IDLE x", b"FLAGS z", b"CAPA x", b"NOT-IDLE 1"])
-def test_client_list_refuses_invalid_filters(words: bytes) -> None:
-    client = MemoryServer().connect()
+def test_client_list_refuses_invalid_filters(words, client):
     assert client.call(b"CLIENT", b"LIST", *words.split()).startswith(b"-ERR ")
 
 
@@ -116,9 +109,7 @@ def test_client_list_refuses_invalid_filters(words: bytes) -> None:
         (b"TYPE primary", 0),
     ],
 )
-def test_client_list_filters_can_be_negated(words: bytes, found: int) -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_client_list_filters_can_be_negated(words, found, client, other):
     other.call(b"CLIENT", b"SETNAME", b"x")
     assert client.call(b"CLIENT", b"LIST", *words.split()).count(b" laddr=") == found
 
@@ -137,13 +128,11 @@ def test_client_list_filters_can_be_negated(words: bytes, found: int) -> None:
         (b"ID x", b"Invalid client ID"),
     ],
 )
-def test_client_list_names_the_invalid_filter(words: bytes, problem: bytes) -> None:
-    client = MemoryServer().connect()
+def test_client_list_names_the_invalid_filter(words, problem, client):
     assert client.call(b"CLIENT", b"LIST", *words.split()) == b"-ERR " + problem + b"\r\n"
 
 
-def test_client_unblock_ends_a_wait_with_a_timeout_or_an_error() -> None:
-    server = MemoryServer()
+def test_client_unblock_ends_a_wait_with_a_timeout_or_an_error(server):
     waiting, other = server.connect(), server.connect()
     waiting.call(b"BLPOP", b"l", b"0")
     assert other.call(b"CLIENT", b"UNBLOCK", b"1") == b":1\r\n"
@@ -154,9 +143,7 @@ def test_client_unblock_ends_a_wait_with_a_timeout_or_an_error() -> None:
     assert other.call(b"CLIENT", b"UNBLOCK", b"1") == b":0\r\n"
 
 
-def test_client_pause_write_delays_writes_until_it_ends() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_client_pause_write_delays_writes_until_it_ends(server, client, other):
     client.call(b"CLIENT", b"PAUSE", b"1000", b"WRITE")
     assert other.call(b"SET", b"k", b"v") == b""
     assert client.call(b"GET", b"k") == b"$-1\r\n"
@@ -164,9 +151,7 @@ def test_client_pause_write_delays_writes_until_it_ends() -> None:
     assert other.received() == b"+OK\r\n"
 
 
-def test_client_pause_write_after_pause_all_resumes_reads() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_client_pause_write_after_pause_all_resumes_reads(server, client, other):
     client.call(b"CLIENT", b"PAUSE", b"1000")
     assert other.call(b"GET", b"k") == b""
     client.call(b"CLIENT", b"PAUSE", b"1000", b"WRITE")
@@ -174,9 +159,7 @@ def test_client_pause_write_after_pause_all_resumes_reads() -> None:
     assert other.received() == b"$-1\r\n"
 
 
-def test_expired_keys_are_hidden_but_not_deleted_during_a_pause() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_expired_keys_are_hidden_but_not_deleted_during_a_pause(server, client, other):
     client.call(b"SET", b"k", b"v", b"PX", b"100")
     client.call(b"CLIENT", b"PAUSE", b"5000", b"WRITE")
     server.advance(1)
@@ -188,9 +171,7 @@ def test_expired_keys_are_hidden_but_not_deleted_during_a_pause() -> None:
     assert other.call(b"DBSIZE") == b":0\r\n"
 
 
-def test_no_key_is_evicted_during_a_pause() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_no_key_is_evicted_during_a_pause(client, other):
     client.call(b"CONFIG", b"SET", b"maxmemory-policy", b"allkeys-lru")
     client.call(b"SET", b"k", b"v" * 1000)
     client.call(b"CLIENT", b"PAUSE", b"5000", b"WRITE")
@@ -200,9 +181,7 @@ def test_no_key_is_evicted_during_a_pause() -> None:
     assert other.call(b"EXISTS", b"k") == b":0\r\n"
 
 
-def test_client_unpause_ends_a_pause_of_all_commands() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_client_unpause_ends_a_pause_of_all_commands(server, client, other):
     client.call(b"CLIENT", b"PAUSE", b"100000")
     assert other.call(b"PING") == b""
     assert client.call(b"CLIENT", b"UNPAUSE") == b"+OK\r\n"
@@ -210,9 +189,7 @@ def test_client_unpause_ends_a_pause_of_all_commands() -> None:
     assert other.received() == b"+PONG\r\n"
 
 
-def test_client_unpause_does_not_allow_writes_during_a_failover() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_client_unpause_does_not_allow_writes_during_a_failover(server, client, other):
     pause = server.engine.pause
     pause.begin(1 << 40, True, FOR_FAILOVER)
     client.call(b"CLIENT", b"PAUSE", b"100000")
@@ -226,9 +203,7 @@ def test_client_unpause_does_not_allow_writes_during_a_failover() -> None:
     assert other.received() == b"+OK\r\n"
 
 
-def test_a_client_pause_continues_after_a_failover_pause_ends() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_a_client_pause_continues_after_a_failover_pause_ends(server, client, other):
     client.call(b"CLIENT", b"PAUSE", b"5000", b"WRITE")
     server.engine.pause.begin(1 << 40, True, FOR_FAILOVER)
     assert other.call(b"SET", b"k", b"v") == b""
@@ -241,8 +216,7 @@ def test_a_client_pause_continues_after_a_failover_pause_ends() -> None:
     assert other.received() == b"+OK\r\n"
 
 
-def test_commands_delayed_by_a_pause_run_in_order() -> None:
-    server = MemoryServer()
+def test_commands_delayed_by_a_pause_run_in_order(server):
     client, other, third = server.connect(), server.connect(), server.connect()
     client.call(b"CLIENT", b"PAUSE", b"1000", b"ALL")
     server.engine.pause.begin(5000, True, FOR_FAILOVER)
@@ -255,8 +229,7 @@ def test_commands_delayed_by_a_pause_run_in_order() -> None:
     assert (other.received(), third.received()) == (b":1\r\n", b":2\r\n")
 
 
-def test_client_reply_off_and_skip_suppress_replies() -> None:
-    client = MemoryServer().connect()
+def test_client_reply_off_and_skip_suppress_replies(client):
     assert client.call(b"CLIENT", b"REPLY", b"SKIP") == b""
     assert client.call(b"PING") == b""
     assert client.call(b"PING") == b"+PONG\r\n"
@@ -266,16 +239,14 @@ def test_client_reply_off_and_skip_suppress_replies() -> None:
 
 
 @pytest.mark.parametrize("mode", [b"OFF", b"SKIP"])
-def test_client_reply_off_suppresses_protocol_errors(mode: bytes) -> None:
-    client = MemoryServer().connect()
+def test_client_reply_off_suppresses_protocol_errors(mode, client):
     client.call(b"CLIENT", b"REPLY", mode)
     client.send(b"*1\r\nx\r\n")
     assert client.received() == b""
     assert client.is_closed
 
 
-def test_reset_obeys_reply_skip_and_ends_reply_off() -> None:
-    client = MemoryServer().connect()
+def test_reset_obeys_reply_skip_and_ends_reply_off(client):
     client.call(b"CLIENT", b"REPLY", b"SKIP")
     assert client.call(b"RESET") == b""
     assert client.call(b"PING") == b"+PONG\r\n"
@@ -284,9 +255,7 @@ def test_reset_obeys_reply_skip_and_ends_reply_off() -> None:
     assert client.call(b"PING") == b"+PONG\r\n"
 
 
-def test_client_reply_off_and_skip_suppress_replies_of_blocked_commands() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_client_reply_off_and_skip_suppress_replies_of_blocked_commands(client, other):
     client.call(b"CLIENT", b"REPLY", b"SKIP")
     client.call(b"BLPOP", b"l", b"0")
     assert other.call(b"RPUSH", b"l", b"v") == b":1\r\n"
@@ -298,8 +267,7 @@ def test_client_reply_off_and_skip_suppress_replies_of_blocked_commands() -> Non
     assert client.received() == client.call(b"PING") == b""
 
 
-def test_client_reply_off_suppresses_monitor_output() -> None:
-    server = MemoryServer()
+def test_client_reply_off_suppresses_monitor_output(server):
     watcher, client = server.connect(), server.connect()
     watcher.call(b"CLIENT", b"REPLY", b"OFF")
     watcher.call(b"MONITOR")
@@ -329,8 +297,7 @@ def test_a_monitor_gets_its_reply_before_its_own_command(
     assert [line.partition(b"] ")[2] for line in lines[len(replies) :]] == shown
 
 
-def test_monitor_shows_commands_but_no_passwords() -> None:
-    server = MemoryServer()
+def test_monitor_shows_commands_but_no_passwords(server):
     watcher, client = server.connect(), server.connect()
     watcher.call(b"MONITOR")
     client.call(b"SET", b"k", b'a"\n\xff')
@@ -340,8 +307,7 @@ def test_monitor_shows_commands_but_no_passwords() -> None:
     assert b"secret" not in shown
 
 
-def test_command_docs_and_help_describe_every_command() -> None:
-    client = MemoryServer().connect()
+def test_command_docs_and_help_describe_every_command(client):
     client.call(b"HELLO", b"3")
     assert client.call(b"COMMAND", b"DOCS").startswith(b"%")
     assert client.call(b"COMMAND", b"INFO", b"get", b"nope").startswith(b"*2\r\n*10\r\n")
@@ -350,8 +316,7 @@ def test_command_docs_and_help_describe_every_command() -> None:
         assert b"Subcommands are" in client.call(container, b"HELP") or container == b"DEBUG"
 
 
-def test_info_has_every_section() -> None:
-    client = MemoryServer().connect()
+def test_info_has_every_section(client):
     client.call(b"SET", b"k", b"v")
     client.call(b"NOPE")
     text = client.call(b"INFO", b"everything")
@@ -362,8 +327,7 @@ def test_info_has_every_section() -> None:
     assert b"cmdstat_set:calls=1" in text
 
 
-def test_object_idletime_works_again_after_an_lfu_policy() -> None:
-    client = MemoryServer().connect()
+def test_object_idletime_works_again_after_an_lfu_policy(client):
     client.call(b"SET", b"k", b"v")
     client.call(b"CONFIG", b"SET", b"maxmemory-policy", b"allkeys-lfu")
     assert client.call(b"OBJECT", b"IDLETIME", b"k").startswith(b"-ERR An LFU maxmemory policy is selected")
@@ -371,8 +335,7 @@ def test_object_idletime_works_again_after_an_lfu_policy() -> None:
     assert client.call(b"OBJECT", b"IDLETIME", b"k") == b":0\r\n"
 
 
-def test_client_no_touch_keeps_the_idle_time_of_keys() -> None:
-    server = MemoryServer()
+def test_client_no_touch_keeps_the_idle_time_of_keys(server):
     quiet, other = server.connect(), server.connect()
     other.call(b"CONFIG", b"SET", b"maxmemory-policy", b"allkeys-lru")
     other.call(b"SET", b"k", b"v")
@@ -396,8 +359,7 @@ def test_client_no_touch_keeps_the_idle_time_of_keys() -> None:
 
 
 @pytest.mark.parametrize(("words", "killed"), [(b"IDLE 2", [True, False, False]), (b"MAXAGE 2", [True, True, False])])
-def test_client_kill_by_time_spares_the_active_or_young(words: bytes, killed: list[bool]) -> None:
-    server = MemoryServer()
+def test_client_kill_by_time_spares_the_active_or_young(words, killed, server):
     idle, active = server.connect(), server.connect()
     server.advance(2.1)
     active.call(b"PING")
@@ -406,9 +368,7 @@ def test_client_kill_by_time_spares_the_active_or_young(words: bytes, killed: li
     assert [client.is_closed for client in (idle, active, young)] == killed
 
 
-def test_client_list_counts_traffic_and_queued_commands() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_client_list_counts_traffic_and_queued_commands(client, other):
     other.call(b"PING")
     line = client.call(b"CLIENT", b"LIST", b"ID", b"2")
     assert b" multi=-1 " in line and b" tot-net-in=14 " in line and b" tot-cmds=1" in line

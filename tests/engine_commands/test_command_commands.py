@@ -13,8 +13,7 @@ from miniredis.testing.memory import MemoryServer
 @pytest.mark.parametrize(
     "request_", [b"COMMAND", b"COMMAND INFO set nothing config|get", b"COMMAND DOCS set nothing config"]
 )
-def test_repeated_descriptions_equal_new_ones_in_both_protocols(request_: bytes) -> None:
-    client = MemoryServer().connect()
+def test_repeated_descriptions_equal_new_ones_in_both_protocols(request_, client):
     for version in (b"2", b"3", b"2"):
         client.call(b"HELLO", version)
         client.call(b"MULTI")
@@ -38,8 +37,7 @@ def test_a_command_is_described_once_for_all_clients(monkeypatch: pytest.MonkeyP
     assert described == [b"get"]
 
 
-def test_a_module_that_is_loaded_again_has_its_new_descriptions() -> None:
-    server = MemoryServer()
+def test_a_module_that_is_loaded_again_has_its_new_descriptions(server):
     client, table = server.connect(), server.engine.commands
     for summary in ("The first.", "The second."):
         group = CommandGroup("module")

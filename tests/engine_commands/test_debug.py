@@ -15,11 +15,6 @@ def server() -> MemoryServer:
     return MemoryServer(config)
 
 
-@pytest.fixture
-def client(server: MemoryServer) -> MemoryClient:
-    return server.connect()
-
-
 @pytest.mark.parametrize("name", ["SEGFAULT", "PANIC", "ASSERT", "OOM"])
 def test_debug_ends_the_process_without_saving(server: MemoryServer, client: MemoryClient, name: str) -> None:
     reasons: list[str] = []

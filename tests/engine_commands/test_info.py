@@ -53,9 +53,7 @@ def test_info_shows_no_certificates_without_tls() -> None:
 
 
 @pytest.mark.parametrize(("words", "actions"), [((b"WRITE",), "write"), ((b"ALL",), "all")])
-def test_info_shows_paused_actions_and_the_remaining_time(words: tuple[bytes, ...], actions: str) -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_info_shows_paused_actions_and_the_remaining_time(words, actions, server, client):
     assert fields(client)["paused_actions"] == "none"
     client.call(b"CLIENT", b"PAUSE", b"5000", *words)
     server.advance(2)
@@ -90,8 +88,7 @@ def test_info_counts_the_time_over_maxmemory() -> None:
     assert fields(client)["total_eviction_exceeded_time"] == "0"
 
 
-def test_info_shows_rate_and_mean_duration_of_event_loop_turns() -> None:
-    server = MemoryServer()
+def test_info_shows_rate_and_mean_duration_of_event_loop_turns(server):
     engine = server.engine
     for _ in range(5):
         engine.stats.sample_rates()
@@ -107,9 +104,7 @@ def test_info_shows_rate_and_mean_duration_of_event_loop_turns() -> None:
     assert shown["instantaneous_eventloop_duration_usec"] == "20"
 
 
-def test_turns_with_clients_exclude_those_of_periodic_tasks() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_turns_with_clients_exclude_those_of_periodic_tasks(server, client):
     upkeep = Upkeep(server.engine, server.engine.own_session(ClientConnection()))
     for _ in range(3):
         upkeep.run()
@@ -118,9 +113,7 @@ def test_turns_with_clients_exclude_those_of_periodic_tasks() -> None:
     assert (shown["eventloop_cycles"], shown["eventloop_cycles_with_clients_processing"]) == ("4", "1")
 
 
-def test_the_duration_of_a_command_excludes_commands_run_within_it() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_the_duration_of_a_command_excludes_commands_run_within_it(server, client):
     client.call(b"DEBUG", b"SLEEP", b"0")  # refused, so it takes no time
     before = int(fields(client)["eventloop_duration_cmd_sum"])
     server.engine.config.assign("enable-debug-command", b"yes")
@@ -134,8 +127,7 @@ def test_the_duration_of_a_command_excludes_commands_run_within_it() -> None:
     assert int(fields(client)["eventloop_duration_cmd_sum"]) - before == 250_000
 
 
-def test_output_to_replicas_is_counted_separately_once_they_are_replicas() -> None:
-    server = MemoryServer()
+def test_output_to_replicas_is_counted_separately_once_they_are_replicas(server):
     client, replica = server.connect(), server.connect()
     replica.call(b"PING")
     before = server.engine.stats.total_bytes_out()
@@ -152,9 +144,7 @@ def test_output_to_replicas_is_counted_separately_once_they_are_replicas() -> No
     assert fields(client, "stats")["total_net_repl_output_bytes"] == "7"
 
 
-def test_info_counts_hashes_with_expiring_fields() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_info_counts_hashes_with_expiring_fields(server, client):
     client.call(b"HSET", b"h", b"f", b"v", b"g", b"v")
     assert fields(client)["db0"] == "keys=1,expires=0,avg_ttl=0,subexpiry=0"
     client.call(b"HPEXPIRE", b"h", b"10", b"FIELDS", b"1", b"f")
@@ -167,8 +157,7 @@ def test_info_counts_hashes_with_expiring_fields() -> None:
     assert float(shown["expired_keys_with_volatile_items_stale_perc"]) == 5
 
 
-def test_info_counts_acl_denials_by_reason() -> None:
-    client = MemoryServer().connect()
+def test_info_counts_acl_denials_by_reason(client):
     client.call(
         b"ACL", b"SETUSER", b"alice", b"on", b">secret", b"~a*", b"&a*", b"+get", b"+publish", b"+info", b"db=0"
     )
@@ -182,9 +171,7 @@ def test_info_counts_acl_denials_by_reason() -> None:
     assert counts == ["1", "1", "2", "1", "0", "1"]
 
 
-def test_keysizes_counts_elements_and_bytes_in_powers_of_two() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_keysizes_counts_elements_and_bytes_in_powers_of_two(client):
     client.call(b"SET", b"empty", b"")
     client.call(b"SET", b"kilo", b"x" * 1024)
     client.call(b"RPUSH", b"list", b"a", b"b", b"c")
@@ -197,8 +184,7 @@ def test_keysizes_counts_elements_and_bytes_in_powers_of_two() -> None:
     assert b"stream" not in shown
 
 
-def test_keysizes_of_a_large_database_are_extrapolated_from_a_sample() -> None:
-    server = MemoryServer()
+def test_keysizes_of_a_large_database_are_extrapolated_from_a_sample(server):
     database = server.engine.keyspace.databases[0]
     for number in range(20_000):
         database.put(b"%d" % number, b"xy")
@@ -224,8 +210,7 @@ def test_buckets_are_named_after_their_smallest_size(number: int, name: str) -> 
     assert key_sizes.bucket_name(number) == name
 
 
-def test_the_section_hotkeys_shows_whether_keys_are_tracked() -> None:
-    client = MemoryServer().connect()
+def test_the_section_hotkeys_shows_whether_keys_are_tracked(client):
     assert fields(client, "hotkeys") == {}
     assert client.call(b"HOTKEYS", b"START", b"METRICS", b"1", b"CPU") == b"+OK\r\n"
     assert fields(client, "hotkeys")["hotkeys-tracking-active"] == "1"
@@ -251,7 +236,6 @@ def test_every_line_of_info_is_a_value_or_a_list_of_pairs() -> None:
     assert "options=[]\r\nmodule_bf:path=miniredis.modules.bloom,types=[MBbloom--|MBbloomCF|" in body
 
 
-def test_info_counts_the_days_since_the_start() -> None:
-    server = MemoryServer()
+def test_info_counts_the_days_since_the_start(server):
     server.advance(2 * 86400)
     assert fields(server.connect())["uptime_in_days"] == "2"

@@ -23,8 +23,7 @@ def memory_figures(server: MemoryServer) -> dict[str, float]:
 
 @pytest.mark.parametrize("rss", [30 * MB, 50 * MB, 51 * MB, 500 * MB])
 @pytest.mark.parametrize("keys", [0, 4215])
-def test_used_memory_is_the_sum_of_dataset_and_overhead(rss: int, keys: int) -> None:
-    server = MemoryServer()
+def test_used_memory_is_the_sum_of_dataset_and_overhead(rss, keys, server):
     server.engine.memory.at_start = 50 * MB
     server.engine.platform.rss_bytes = lambda: rss
     client = server.connect()
@@ -55,8 +54,7 @@ def test_used_memory_leaves_out_the_program_itself() -> None:
     assert fields["mem_fragmentation_ratio"] == pytest.approx(1.02, abs=0.01)
 
 
-def test_memory_stats_agrees_with_info() -> None:
-    server = MemoryServer()
+def test_memory_stats_agrees_with_info(server):
     server.engine.memory.at_start = 50 * MB
     server.engine.platform.rss_bytes = lambda: 60 * MB
     client = server.connect()
@@ -75,9 +73,7 @@ def test_memory_stats_agrees_with_info() -> None:
 
 
 @pytest.mark.parametrize("command", [b"SET k 1", b"SETEX k 100 x", b"MSET k 1", b"SET k 12345"])
-def test_storing_the_same_string_again_counts_no_more_memory(command: bytes) -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_storing_the_same_string_again_counts_no_more_memory(command, server, client):
     client.call(b"CONFIG", b"SET", b"maxmemory", b"100mb")
     client.call(*command.split())
     used = server.engine.keyspace.keys_memory()

@@ -3,7 +3,6 @@
 import pytest
 
 from miniredis.resp.glob import Glob
-from miniredis.testing.memory import MemoryServer
 
 pytestmark = pytest.mark.interpreted
 
@@ -22,15 +21,13 @@ def parsed(monkeypatch):
 
 
 @pytest.mark.parametrize("command", [b"CONFIG GET", b"COMMAND LIST FILTERBY PATTERN", b"PUBSUB CHANNELS"])
-def test_a_listing_parses_its_pattern_once(parsed, command):
-    server = MemoryServer()
+def test_a_listing_parses_its_pattern_once(parsed, command, server):
     server.connect().call(b"SUBSCRIBE", b"save", b"other")
     assert b"save" in server.connect().call(*command.split(), b"sav*")
     assert parsed.count(b"sav*") == 1
 
 
-def test_publish_does_not_parse_subscribed_patterns_again(parsed):
-    server = MemoryServer()
+def test_publish_does_not_parse_subscribed_patterns_again(parsed, server):
     first, second, publisher = server.connect(), server.connect(), server.connect()
     first.call(b"PSUBSCRIBE", b"news.*")
     second.call(b"PSUBSCRIBE", b"news.*")

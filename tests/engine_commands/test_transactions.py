@@ -5,23 +5,20 @@ from __future__ import annotations
 from miniredis.testing.memory import MemoryServer
 
 
-def test_exec_runs_the_queued_commands() -> None:
-    client = MemoryServer().connect()
+def test_exec_runs_the_queued_commands(client):
     assert client.call(b"MULTI") == b"+OK\r\n"
     assert client.call(b"SET", b"k", b"1") == b"+QUEUED\r\n"
     assert client.call(b"INCR", b"k") == b"+QUEUED\r\n"
     assert client.call(b"EXEC") == b"*2\r\n+OK\r\n:2\r\n"
 
 
-def test_exec_aborts_after_a_command_was_refused() -> None:
-    client = MemoryServer().connect()
+def test_exec_aborts_after_a_command_was_refused(client):
     client.call(b"MULTI")
     assert client.call(b"NOPE").startswith(b"-ERR unknown command")
     assert client.call(b"EXEC") == b"-EXECABORT Transaction discarded because of previous errors.\r\n"
 
 
-def test_exec_continues_after_a_command_fails() -> None:
-    client = MemoryServer().connect()
+def test_exec_continues_after_a_command_fails(client):
     client.call(b"SET", b"k", b"text")
     client.call(b"MULTI")
     client.call(b"INCR", b"k")
@@ -29,8 +26,7 @@ def test_exec_continues_after_a_command_fails() -> None:
     assert client.call(b"EXEC") == b"*2\r\n-ERR value is not an integer or out of range\r\n+OK\r\n"
 
 
-def test_transaction_commands_out_of_order_are_errors() -> None:
-    client = MemoryServer().connect()
+def test_transaction_commands_out_of_order_are_errors(client):
     assert client.call(b"EXEC") == b"-ERR EXEC without MULTI\r\n"
     assert client.call(b"DISCARD") == b"-ERR DISCARD without MULTI\r\n"
     client.call(b"MULTI")
@@ -39,9 +35,7 @@ def test_transaction_commands_out_of_order_are_errors() -> None:
     assert client.call(b"DISCARD") == b"+OK\r\n"
 
 
-def test_exec_aborts_if_a_watched_key_changed() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_exec_aborts_if_a_watched_key_changed(client, other):
     client.call(b"WATCH", b"k")
     other.call(b"SET", b"k", b"1")
     client.call(b"MULTI")
@@ -49,9 +43,7 @@ def test_exec_aborts_if_a_watched_key_changed() -> None:
     assert client.call(b"EXEC") == b"*-1\r\n"
 
 
-def test_exec_runs_after_unwatch_though_the_key_changed() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_exec_runs_after_unwatch_though_the_key_changed(client, other):
     client.call(b"WATCH", b"k")
     other.call(b"SET", b"k", b"1")
     client.call(b"UNWATCH")
@@ -77,15 +69,13 @@ def test_exec_aborts_if_a_watched_key_was_flushed_swapped_or_deleted() -> None:
     assert client.call(b"EXEC") == b"*-1\r\n"
 
 
-def test_blocking_commands_do_not_wait_in_a_transaction() -> None:
-    client = MemoryServer().connect()
+def test_blocking_commands_do_not_wait_in_a_transaction(client):
     client.call(b"MULTI")
     client.call(b"BLPOP", b"l", b"0")
     assert client.call(b"EXEC") == b"*1\r\n*-1\r\n"
 
 
-def test_blocked_clients_are_served_in_order_with_one_element_each() -> None:
-    server = MemoryServer()
+def test_blocked_clients_are_served_in_order_with_one_element_each(server):
     waiting = [server.connect() for _ in range(100)]
     for client in waiting:
         client.call(b"BLPOP", b"l", b"0")
@@ -97,8 +87,7 @@ def test_blocked_clients_are_served_in_order_with_one_element_each() -> None:
     server.engine.clients.waiting._check()
 
 
-def test_xgroup_destroy_wakes_consumers_but_does_not_modify_the_key() -> None:
-    server = MemoryServer()
+def test_xgroup_destroy_wakes_consumers_but_does_not_modify_the_key(server):
     client, watching, tracking, blocked = (server.connect() for _ in range(4))
     client.call(b"XGROUP", b"CREATE", b"x", b"g", b"$", b"MKSTREAM")
     watching.call(b"WATCH", b"x")
@@ -112,8 +101,7 @@ def test_xgroup_destroy_wakes_consumers_but_does_not_modify_the_key() -> None:
     assert watching.call(b"EXEC") == b"*0\r\n"
 
 
-def test_settings_of_a_stream_do_not_abort_a_transaction() -> None:
-    server = MemoryServer()
+def test_settings_of_a_stream_do_not_abort_a_transaction(server):
     client, watching = server.connect(), server.connect()
     client.call(b"XADD", b"x", b"1-1", b"a", b"b")
     watching.call(b"WATCH", b"x")

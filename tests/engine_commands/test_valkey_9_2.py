@@ -10,16 +10,11 @@ from miniredis.config.config import Config
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.formats.aof import encode_command
 from miniredis.replication.handshake import introduce
-from miniredis.testing.memory import MemoryClient, MemoryServer
+from miniredis.testing.memory import MemoryClient
 from modules.search.ft.test_redis_8 import ask
 from persistence.harness import DiskServer
 
 from commands.witness import attach_log
-
-
-@pytest.fixture
-def client() -> MemoryClient:
-    return MemoryServer().connect()
 
 
 def test_a_replica_announces_the_version_that_gets_path_hashes() -> None:
@@ -38,9 +33,7 @@ def test_move_replace_overwrites_value_and_expiry_also_after_a_restart(tmp_path:
     assert server.persistence.stop(False)
 
 
-def test_move_replace_is_replicated_in_commands_that_redis_knows() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_move_replace_is_replicated_in_commands_that_redis_knows(server, client):
     for line in ("SET k old", "MOVE k 1", "SET k new"):
         ask(client, line)
     log = attach_log(server, LogBuffer())

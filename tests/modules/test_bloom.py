@@ -260,8 +260,7 @@ def test_a_bloom_filter_stops_growing_at_its_maximum_of_subfilters(monkeypatch: 
 @pytest.mark.parametrize(
     ("dump", "family", "count"), [(released_values.BLOOM, "BF", 12), (released_values.CUCKOO, "CF", 12)]
 )
-def test_filters_of_miniredis_0_1_can_be_read_and_grow(dump: bytes, family: str, count: int):
-    _, client = serving()
+def test_filters_of_miniredis_0_1_can_be_read_and_grow(dump, family, count, client):
     assert client.call(b"RESTORE", b"k", b"0", dump) == b"+OK\r\n"
     words = " ".join(str(number) for number in range(count))
     assert call(client, f"{family}.MEXISTS k {words}") == b"*%d\r\n" % count + b":1\r\n" * count
@@ -277,15 +276,13 @@ def test_filters_of_miniredis_0_1_can_be_read_and_grow(dump: bytes, family: str,
     assert call(client, f"{family}.MEXISTS to {words}") == b"*%d\r\n" % count + b":1\r\n" * count
 
 
-def test_a_nonscaling_filter_of_miniredis_0_1_stays_nonscaling():
-    _, client = serving()
+def test_a_nonscaling_filter_of_miniredis_0_1_stays_nonscaling(client):
     assert client.call(b"RESTORE", b"k", b"0", released_values.FIXED) == b"+OK\r\n"
     assert call(client, "BF.MADD k x y z w") == b"*4\r\n:0\r\n:0\r\n:1\r\n-ERR non scaling filter is full\r\n"
     assert call(client, "BF.INFO k EXPANSION") == b"*1\r\n$-1\r\n"
 
 
-def test_an_invalid_default_error_rate_is_refused():
-    server, client = serving()
+def test_an_invalid_default_error_rate_is_refused(server, client):
     assert call(client, "MODULE LOADEX miniredis.modules.bloom CONFIG bf.error-rate 2").startswith(
         b"-ERR Error loading"
     )

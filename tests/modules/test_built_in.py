@@ -41,30 +41,26 @@ def test_a_server_imports_no_built_in_module_at_startup():
         ("ACL SETUSER u +json.get", b"+OK\r\n", b"ReJSON"),
     ],
 )
-def test_using_a_command_imports_only_its_module(command: str, reply: bytes, name: bytes):
-    server, client = serving()
+def test_using_a_command_imports_only_its_module(command, reply, name, server, client):
     before = unused(server)
     assert name in before
     assert call(client, command) == reply
     assert unused(server) == before - {name}
 
 
-def test_an_unknown_command_imports_nothing():
-    server, client = serving()
+def test_an_unknown_command_imports_nothing(server, client):
     before = unused(server)
     assert call(client, "TSX k").startswith(b"-ERR unknown command")
     assert unused(server) == before
 
 
 @pytest.mark.parametrize("command", ["COMMAND", "COMMAND DOCS", "COMMAND LIST", "ACL CAT read"])
-def test_listing_all_commands_includes_those_of_unused_modules(command: str):
+def test_listing_all_commands_includes_those_of_unused_modules(command, client):
     """test_stored_commands.py checks whether this imports the modules."""
-    _, client = serving()
     assert b"json.get" in call(client, command)
 
 
-def test_restoring_a_payload_imports_the_module_of_its_type():
-    _, client = serving()
+def test_restoring_a_payload_imports_the_module_of_its_type(client):
     call(client, "JSON.SET k $ [1,2]")
     dump = client.call(b"DUMP", b"k").split(b"\r\n", 1)[1][:-2]
     server, other = serving()
@@ -73,8 +69,7 @@ def test_restoring_a_payload_imports_the_module_of_its_type():
     assert call(other, "JSON.GET k") == b"$5\r\n[1,2]\r\n"
 
 
-def test_module_list_shows_built_in_modules_as_redis_8_does():
-    _, client = serving()
+def test_module_list_shows_built_in_modules_as_redis_8_does(client):
     count = sum(each.is_installed() for each in BUILT_IN)
     listed = call(client, "MODULE LIST")
     assert listed.startswith(b"*%d\r\n*8\r\n$4\r\nname\r\n$2\r\nbf\r\n$3\r\nver\r\n:81000\r\n$4\r\npath\r\n" % count)
@@ -86,8 +81,7 @@ def test_module_list_shows_built_in_modules_as_redis_8_does():
     assert call(client, "MODULE LIST").startswith(b"*%d\r\n%%4\r\n$4\r\nname\r\n$2\r\nbf\r\n" % count)
 
 
-def test_a_built_in_module_can_be_loaded_by_name_once():
-    server, client = serving()
+def test_a_built_in_module_can_be_loaded_by_name_once(server, client):
     assert call(client, "JSON.SET k $ 1") == b"+OK\r\n"
     assert call(client, "MODULE LOAD miniredis.modules.json") == b"+OK\r\n"
     assert call(client, "MODULE LOAD miniredis.modules.json") == REFUSED
@@ -135,8 +129,7 @@ def test_a_built_in_module_that_fails_to_import_is_logged_once(monkeypatch: pyte
     assert sum("modules.servers cannot be used" in text for _, text in server.logged) == 1
 
 
-def test_acl_rules_apply_to_commands_of_built_in_modules():
-    server, client = serving()
+def test_acl_rules_apply_to_commands_of_built_in_modules(server, client):
     call(client, "ACL SETUSER u on nopass ~* +@read")
     other = server.connect()
     call(other, "AUTH u x")

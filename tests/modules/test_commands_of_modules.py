@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from miniredis.dispatch.sinks import LogSink
 from miniredis.keyspace.write_record import Replay
 from miniredis.modules.api import Context, server_of
@@ -10,6 +12,11 @@ from modules.servers import call, serving
 from commands.witness import attach_log
 
 SAMPLE = b"modules.sample"
+
+
+@pytest.fixture
+def served():
+    return serving(SAMPLE)
 
 
 class Recorded(LogSink):
@@ -25,8 +32,7 @@ class Recorded(LogSink):
         self.commands.append([b"EXEC"])
 
 
-def test_an_exception_in_a_module_command_is_an_error_reply_and_logged():
-    server, client = serving(SAMPLE)
+def test_an_exception_in_a_module_command_is_an_error_reply_and_logged(server, client):
     for way in ("", " exit"):
         assert call(client, "TALLY.BREAK" + way) == b"-ERR internal error\r\n"
     assert sum("defect in command tally.break" in text for _, text in server.logged) == 2
@@ -34,13 +40,11 @@ def test_an_exception_in_a_module_command_is_an_error_reply_and_logged():
     assert call(client, "PING") == b"+PONG\r\n"
 
 
-def test_a_module_command_can_return_every_type_of_reply():
-    _, client = serving(SAMPLE)
+def test_a_module_command_can_return_every_type_of_reply(client):
     assert call(client, "TALLY.REPLIES").startswith(b"*5\r\n*2\r\n$1\r\na\r\n$-1\r\n")
 
 
-def test_a_module_command_can_return_a_deferred():
-    server, client = serving(SAMPLE)
+def test_a_module_command_can_return_a_deferred(server, client):
     assert call(client, "TALLY.LATER 2") == b""
     assert call(client, "PING") == b""
     server.advance(2)
@@ -48,15 +52,13 @@ def test_a_module_command_can_return_a_deferred():
     assert call(client, "TALLY.LATERBAD") == b"-ERR internal error\r\n"
 
 
-def test_a_deferred_reply_is_refused_in_a_transaction():
-    _, client = serving(SAMPLE)
+def test_a_deferred_reply_is_refused_in_a_transaction(client):
     call(client, "MULTI")
     call(client, "TALLY.LATERBAD")
     assert call(client, "EXEC") == b"*1\r\n-ERR a command that waits is not allowed here\r\n"
 
 
-def test_a_module_command_can_block_on_keys():
-    server, client = serving(SAMPLE)
+def test_a_module_command_can_block_on_keys(server, client):
     waiting = server.connect()
     assert call(waiting, "TALLY.WAIT k 3") == b""
     call(client, "TALLY.ADD k 1")
@@ -66,16 +68,14 @@ def test_a_module_command_can_block_on_keys():
     assert call(waiting, "TALLY.WAIT k 2") == b":3\r\n"
 
 
-def test_commands_run_by_a_module_command_are_logged_as_one_transaction():
-    server, client = serving(SAMPLE)
+def test_commands_run_by_a_module_command_are_logged_as_one_transaction(server, client):
     log = attach_log(server, Recorded())
     assert call(client, "TALLY.TWICE k 7") == b"*2\r\n:1\r\n:2\r\n"
     assert log.commands == [[b"MULTI"], [b"INCR", b"k"], [b"APPEND", b"k", b"7"], [b"EXEC"]]
     assert call(client, "GET k") == b"$2\r\n17\r\n"
 
 
-def test_a_module_command_cannot_run_forbidden_commands():
-    server, client = serving(SAMPLE)
+def test_a_module_command_cannot_run_forbidden_commands(server, client):
     refused = b"-ERR This command is not allowed from a module\r\n"
     assert call(client, "TALLY.CALL SUBSCRIBE c") == refused
     assert call(client, "TALLY.CALL TALLY.LATER 1") == b"-ERR a command that waits is not allowed here\r\n"
@@ -87,8 +87,7 @@ def test_a_module_command_cannot_run_forbidden_commands():
     assert call(tom, "TALLY.CALL SET k v").startswith(b"-NOPERM")
 
 
-def test_a_value_of_another_type_is_a_wrongtype_error():
-    _, client = serving(SAMPLE)
+def test_a_value_of_another_type_is_a_wrongtype_error(client):
     call(client, "SET s v")
     call(client, "TALLY.ADD t 1")
     assert call(client, "TALLY.ADD s 1").startswith(b"-WRONGTYPE")
@@ -96,8 +95,7 @@ def test_a_value_of_another_type_is_a_wrongtype_error():
     assert call(client, "GET t").startswith(b"-WRONGTYPE")
 
 
-def test_module_timers_run_once_or_repeatedly_and_can_be_cancelled():
-    server, client = serving(SAMPLE)
+def test_module_timers_run_once_or_repeatedly_and_can_be_cancelled(server, client):
     context: Context = client.session.context
     module = server_of(context, "tally")
     came: list[int] = []

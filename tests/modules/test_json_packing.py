@@ -34,6 +34,11 @@ COMMANDS = (
 )  # fmt: skip
 
 
+@pytest.fixture
+def served():
+    return serving(JSON)
+
+
 def connected(creates: bytes) -> MemoryClient:
     config = Config()
     config.load(read_lines(b"json-auto-create-deep-paths " + creates))
@@ -86,8 +91,7 @@ def test_each_command_does_the_same_with_a_packed_document(creates: bytes, is_pr
         "DEL k $.l[0]", "DEL k $.none",
     ],
 )  # fmt: skip
-def test_a_document_with_an_embedding_stays_packed(command: str) -> None:
-    _, client = serving(JSON)
+def test_a_document_with_an_embedding_stays_packed(command, client):
     client.call(b"JSON.SET", b"k", b"$", json.dumps({"n": 1, "l": [1], "o": {"b": 1}, "v": [0.25] * 300}).encode())
     assert not call(client, "JSON." + command).startswith(b"-")
     assert stored(client).packed and stored(client).memory() < MAX_GROWN_BYTES
@@ -121,8 +125,7 @@ def test_a_document_that_becomes_small_is_packed_and_counted_so(command: str) ->
     assert stored(client).packed and server.engine.keyspace.keys_memory() < before - 30_000
 
 
-def test_a_short_document_has_a_flat_form_after_a_change() -> None:
-    server, client = serving(JSON)
+def test_a_short_document_has_a_flat_form_after_a_change(server, client):
     call(client, 'JSON.SET k $ {"a":1}')
     server.engine.keyspace.keys_memory()
     call(client, 'JSON.MERGE k $ {"b":2}')
@@ -149,8 +152,7 @@ def test_the_parts_of_a_text_are_short_and_make_up_the_whole(seed: int, monkeypa
     assert b"".join(parts) == serialize(tree) and max(map(len, parts)) <= 800
 
 
-def test_a_change_does_not_convert_a_large_tree(monkeypatch: pytest.MonkeyPatch) -> None:
-    _, client = serving(JSON)
+def test_a_change_does_not_convert_a_large_tree(monkeypatch, client):
     as_tree(client, {"l": [1] * 1000})
     monkeypatch.delattr("miniredis.modules.json.value.serialize")
     for command in ("ARRPOP k $.l", "ARRAPPEND k $.l 1", 'MERGE k $ {"a":1}', "DEL k $.a"):
@@ -158,8 +160,7 @@ def test_a_change_does_not_convert_a_large_tree(monkeypatch: pytest.MonkeyPatch)
 
 
 @pytest.mark.parametrize("command", ["ARRAPPEND k $.l {long}", "ARRINSERT k $.l 0 {long}", "SET k $.name{n} {long}"])
-def test_a_document_that_keeps_growing_is_provisional_and_then_a_tree(command: str) -> None:
-    _, client = serving(JSON)
+def test_a_document_that_keeps_growing_is_provisional_and_then_a_tree(command, client):
     call(client, 'JSON.SET k $ {"l":[]}')
     forms = []
     for number in range(900):
@@ -195,8 +196,7 @@ ALLOWED_SCANS = ALLOWED_CONVERSIONS * CONVERSION_WORK // SCAN_WORK
         "RESTORE",
     ],
 )  # fmt: skip
-def test_a_document_with_many_values_stays_packed_after_a_use(command: str) -> None:
-    _, client = serving(JSON)
+def test_a_document_with_many_values_stays_packed_after_a_use(command, client):
     client.call(b"JSON.MSET", b"other", b"$", json.dumps(ORDERS).encode())
     call(client, "COPY other k")
     if command == "RESTORE":
@@ -229,8 +229,7 @@ def test_a_document_with_many_values_is_unpacked_and_counted_when_paths_have_cos
     assert not stored(client).packed and server.engine.keyspace.keys_memory() > 4 * before
 
 
-def test_cheap_uses_never_unpack_a_document_with_many_values() -> None:
-    _, client = serving(JSON)
+def test_cheap_uses_never_unpack_a_document_with_many_values(client):
     client.call(b"JSON.SET", b"k", b"$", json.dumps(ORDERS).encode())
     for _ in range(4 * ALLOWED_SCANS):
         for command in ("GET k", "GET k $", "NUMINCRBY k $.id 1", "GET k $.items[0]"):
@@ -238,8 +237,7 @@ def test_cheap_uses_never_unpack_a_document_with_many_values() -> None:
     assert stored(client).packed
 
 
-def test_a_document_beyond_the_limit_of_text_is_a_tree() -> None:
-    _, client = serving(JSON)
+def test_a_document_beyond_the_limit_of_text_is_a_tree(client):
     client.call(b"JSON.SET", b"k", b"$", json.dumps(["x" * (MAX_PROVISIONAL_BYTES - 10)]).encode())
     assert stored(client).packed
     call(client, "JSON.ARRAPPEND k $ 1234567890")
@@ -248,8 +246,7 @@ def test_a_document_beyond_the_limit_of_text_is_a_tree() -> None:
     assert not stored(client).packed
 
 
-def test_an_object_that_gets_many_names_is_not_packed_for_good() -> None:
-    _, client = serving(JSON)
+def test_an_object_that_gets_many_names_is_not_packed_for_good(client):
     call(client, "JSON.SET k $ {}")
     for number in range(MAX_GROWN_BYTES // 8):
         call(client, f"JSON.SET k $.name{number} 1")
@@ -266,8 +263,7 @@ def test_unpacking_is_counted_even_if_the_command_changes_nothing() -> None:
 
 
 @pytest.mark.parametrize("letter", ["e", "\u00e9", "\u20ac", "\U0001f600"])
-def test_text_in_a_tree_is_counted_with_the_width_of_its_letters(letter: str) -> None:
-    _, client = serving(JSON)
+def test_text_in_a_tree_is_counted_with_the_width_of_its_letters(letter, client):
     words = "x" * 2 * SMALL_BYTES + letter
     as_tree(client, {"many": [1] * MAX_PACKED_VALUES})
     before = stored(client).memory()
@@ -278,7 +274,6 @@ def test_text_in_a_tree_is_counted_with_the_width_of_its_letters(letter: str) ->
     assert stored(client).memory() == before
 
 
-def test_a_bson_double_that_json_lacks_becomes_null() -> None:
-    _, client = serving(JSON)
+def test_a_bson_double_that_json_lacks_becomes_null(client):
     client.call(b"JSON.SET", b"k", b"$", b"\0\0\0\0\1a\0" + struct.pack("<d", float("nan")) + b"\0", b"FORMAT", b"BSON")
     assert call(client, "JSON.GET k") == b"$4\r\nnull\r\n"

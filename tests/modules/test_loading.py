@@ -40,8 +40,7 @@ def test_loadmodule_loads_a_module_with_arguments():
     )
 
 
-def test_module_load_and_unload_add_and_remove_commands():
-    server, client = serving()
+def test_module_load_and_unload_add_and_remove_commands(server, client):
     assert call(client, "TALLY.GET k").startswith(b"-ERR unknown command")
     assert call(client, "MODULE LOAD modules.sample a") == b"+OK\r\n"
     assert call(client, "TALLY.GET k") == b"$-1\r\n"
@@ -92,8 +91,7 @@ def test_a_module_is_found_by_the_name_of_its_entry_point(monkeypatch: pytest.Mo
         ("modules.sample break", "its start failed"),
     ],
 )
-def test_a_module_that_fails_to_load_leaves_no_commands(words: str, reason: str):
-    server, client = serving()
+def test_a_module_that_fails_to_load_leaves_no_commands(words, reason, server, client):
     before = call(client, "COMMAND COUNT")
     assert call(client, f"MODULE LOAD {words}") == FAILED
     assert any(reason in text for _, text in server.logged)
@@ -145,8 +143,7 @@ def group_of(name: str) -> CommandGroup:
         (offered(directives=[Directive("wrong.name", Integer(0, 1), "0", "")]), "does not begin with"),
     ],
 )
-def test_an_invalid_module_definition_is_refused(module: Module, reason: str, monkeypatch: pytest.MonkeyPatch):
-    server, client = serving()
+def test_an_invalid_module_definition_is_refused(module, reason, monkeypatch, server, client):
     monkeypatch.setattr(sample, "module", module)
     assert call(client, "MODULE LOAD modules.sample") == FAILED
     assert any(reason in text for _, text in server.logged)
@@ -154,8 +151,7 @@ def test_an_invalid_module_definition_is_refused(module: Module, reason: str, mo
     assert names_of_others(server) == []
 
 
-def test_module_loadex_sets_directives_of_the_module():
-    _, client = serving()
+def test_module_loadex_sets_directives_of_the_module(client):
     assert call(client, "MODULE LOADEX modules.sample CONFIG tally.most 42 ARGS a b") == b"+OK\r\n"
     assert call(client, "CONFIG GET tally.most") == b"*2\r\n$10\r\ntally.most\r\n$2\r\n42\r\n"
     assert call(client, "MODULE UNLOAD tally") == b"+OK\r\n"
@@ -219,8 +215,7 @@ def test_command_info_and_docs_show_the_module_of_a_command():
     assert call(client, "TALLY.BOX GET x").startswith(b"-ERR unknown subcommand")
 
 
-def test_acl_rules_support_commands_and_categories_of_a_module():
-    server, client = serving()
+def test_acl_rules_support_commands_and_categories_of_a_module(server, client):
     call(client, "ACL SETUSER early on nopass ~* +@all")
     call(client, "MODULE LOAD modules.sample")
     call(client, "ACL SETUSER tom on nopass ~* +@tally")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import gc
 import json
 import tracemalloc
-from pathlib import Path
 
 import pytest
 
@@ -28,14 +27,18 @@ from modules.servers import call, serving
 SAMPLE = b"modules.sample"
 
 
+@pytest.fixture
+def served():
+    return serving(SAMPLE)
+
+
 def saved(server: MemoryServer) -> bytes:
     writer = SnapshotWriter(server.engine.keyspace)
     writer.begin([], [])
     return b"".join(iter(writer.step, b""))
 
 
-def test_a_snapshot_with_module_values_loads_byte_by_byte():
-    server, client = serving(SAMPLE)
+def test_a_snapshot_with_module_values_loads_byte_by_byte(server, client):
     call(client, "TALLY.ADD k -5 named")
     data = saved(server)
     other, reader = serving(SAMPLE)
@@ -47,8 +50,7 @@ def test_a_snapshot_with_module_values_loads_byte_by_byte():
     assert call(reader, "TALLY.GET k") == b"*3\r\n:-5\r\n$5\r\nnamed\r\n$3\r\n0.5\r\n"
 
 
-def test_loading_without_the_module_names_the_missing_type():
-    server, client = serving(SAMPLE)
+def test_loading_without_the_module_names_the_missing_type(server, client):
     call(client, "TALLY.ADD k 1")
     data = saved(server)
     other, _ = serving()
@@ -58,8 +60,7 @@ def test_loading_without_the_module_names_the_missing_type():
         loader.run(100)
 
 
-def test_dump_and_restore_copy_a_module_value():
-    server, client = serving(SAMPLE)
+def test_dump_and_restore_copy_a_module_value(server, client):
     call(client, "TALLY.ADD k 5 x")
     payload = client.call(b"DUMP", b"k").split(b"\r\n", 1)[1][:-2]
     assert client.call(b"RESTORE", b"copy", b"0", payload) == b"+OK\r\n"
@@ -70,16 +71,14 @@ def test_dump_and_restore_copy_a_module_value():
     assert server.engine.keyspace.values.codec(Tally(1, b"")).type_name() == b"tally-val"
 
 
-def test_a_copy_of_a_module_value_is_independent():
-    _, client = serving(SAMPLE)
+def test_a_copy_of_a_module_value_is_independent(client):
     call(client, "TALLY.ADD k 5")
     assert call(client, "COPY k twin") == b":1\r\n"
     call(client, "TALLY.ADD twin 1")
     assert call(client, "TALLY.GET k").startswith(b"*3\r\n:5\r\n")
 
 
-def test_key_commands_describe_module_values():
-    _, client = serving(SAMPLE)
+def test_key_commands_describe_module_values(client):
     call(client, "TALLY.ADD k 5")
     assert call(client, "TYPE k") == b"+tally-val\r\n"
     assert call(client, "OBJECT ENCODING k") == b"$3\r\nraw\r\n"
@@ -155,8 +154,7 @@ def test_an_object_that_loses_most_of_its_names_gives_their_room_back():
 
 
 @pytest.mark.parametrize(("shares", "calls"), [(0, 100), (48, 4)])
-def test_a_slow_memory_method_is_called_seldom(shares: int, calls: int, monkeypatch: pytest.MonkeyPatch):
-    server, client = serving(SAMPLE)
+def test_a_slow_memory_method_is_called_seldom(shares, calls, monkeypatch, server, client):
     seen: list[int] = []
 
     def memory(tally: Tally) -> int:
@@ -174,8 +172,7 @@ def test_a_slow_memory_method_is_called_seldom(shares: int, calls: int, monkeypa
     assert len(seen) == calls
 
 
-def test_a_method_flat_of_a_users_type_is_not_taken_for_the_servers(monkeypatch: pytest.MonkeyPatch):
-    server, client = serving(SAMPLE)
+def test_a_method_flat_of_a_users_type_is_not_taken_for_the_servers(monkeypatch, server, client):
     server.engine.keyspace.values.forms.add({255: lambda flat: None}, {})
     monkeypatch.setattr(Tally, "flat", lambda tally: b"\xff")
     call(client, "TALLY.ADD k 5")
@@ -191,8 +188,7 @@ class Collected(CommandSink):
         self.commands.append(arguments)
 
 
-def test_a_rewritten_append_only_file_restores_module_values():
-    server, client = serving(SAMPLE)
+def test_a_rewritten_append_only_file_restores_module_values(server, client):
     call(client, "TALLY.ADD k 5 x")
     values = server.engine.keyspace.values
     value = server.engine.keyspace.databases[0].peek(b"k")
@@ -225,8 +221,7 @@ def test_a_type_can_define_its_replay_and_digest():
     assert codec.free_effort(Own(4, b"")) == 1 and codec.codes() == [TYPE_MODULE_2] and codec.digest_number() == 5
 
 
-def test_an_older_encoding_of_a_type_is_loaded():
-    server, _ = serving(SAMPLE)
+def test_an_older_encoding_of_a_type_is_loaded(server):
     codec = ModuleCodec(Tally, 2, server.engine.keyspace.values)
     sink = RdbSink()
     codec.save(Tally(9, b"old", 0.25), sink)
@@ -237,8 +232,7 @@ def test_an_older_encoding_of_a_type_is_loaded():
     assert isinstance(value, Tally) and (value.count, value.share) == (9, 0.5)
 
 
-def test_a_value_that_cannot_be_saved_affects_no_other():
-    server, client = serving(SAMPLE)
+def test_a_value_that_cannot_be_saved_affects_no_other(server, client):
     call(client, "TALLY.ADD k 1 unsaveable")
     assert call(client, "DUMP k") == b"-ERR internal error\r\n"
     assert call(client, "TALLY.GET k").startswith(b"*3\r\n:1\r\n")
@@ -303,8 +297,7 @@ def test_a_type_must_implement_save_and_load():
         ModuleValue.load(ItemReader([]), 1)
 
 
-def test_an_rdb_file_can_be_checked_without_the_module(tmp_path: Path):
-    server, client = serving(SAMPLE)
+def test_an_rdb_file_can_be_checked_without_the_module(tmp_path, server, client):
     call(client, "TALLY.ADD k 1")
     call(client, "SET s v")
     file = tmp_path / "dump.rdb"
@@ -335,8 +328,7 @@ def test_a_module_value_can_be_skipped_in_pieces():
     assert done and isinstance(loader.value, SkippedValue) and loader.value.type_name == "tally-val"
 
 
-def test_memory_that_a_module_reports_counts_toward_maxmemory_until_it_is_unloaded():
-    _, client = serving(SAMPLE)
+def test_memory_that_a_module_reports_counts_toward_maxmemory_until_it_is_unloaded(client):
     module = server_of(client.session.context, "tally")
     call(client, "CONFIG SET maxmemory 1mb")
     module.report_memory(lambda: 600_000)
@@ -348,8 +340,7 @@ def test_memory_that_a_module_reports_counts_toward_maxmemory_until_it_is_unload
     assert call(client, "SET k v") == b"+OK\r\n"
 
 
-def test_eviction_stops_as_soon_as_the_reported_memory_has_fallen():
-    _, client = serving(SAMPLE)
+def test_eviction_stops_as_soon_as_the_reported_memory_has_fallen(client):
     module = server_of(client.session.context, "tally")
     call(client, "DEBUG POPULATE 20")
     evicted: list[bytes] = []
@@ -359,8 +350,7 @@ def test_eviction_stops_as_soon_as_the_reported_memory_has_fallen():
     assert call(client, "DBSIZE") == b":10\r\n"
 
 
-def test_a_report_of_memory_that_fails_is_logged_once():
-    server, client = serving(SAMPLE)
+def test_a_report_of_memory_that_fails_is_logged_once(server, client):
     server_of(client.session.context, "tally").report_memory(lambda: 1 // 0)
     call(client, "CONFIG SET maxmemory 1mb")
     assert call(client, "SET k v") == call(client, "SET k w") == b"+OK\r\n"

@@ -31,8 +31,12 @@ def later(seconds: float) -> Any:
     return patch("time.time", return_value=time.time() + seconds)
 
 
-def test_a_lone_wait_takes_no_time_and_leaves_the_clock_alone(pauses: Any):
-    client = FakeRedis()
+@pytest.fixture
+def client():
+    return FakeRedis()
+
+
+def test_a_lone_wait_takes_no_time_and_leaves_the_clock_alone(pauses, client):
     assert client.blpop("queue", timeout=3600) is None
     client.set("key", "v", exat=int(time.time()) + 600)
     assert client.get("key") == b"v"
@@ -50,8 +54,7 @@ def test_the_thread_that_a_progress_bar_leaves_does_not_make_waits_real(pauses: 
         monitor.exit()
 
 
-def test_polling_does_not_expire_keys(pauses: Any):
-    client = FakeRedis()
+def test_polling_does_not_expire_keys(pauses, client):
     client.set("key", "v", ex=600)
     subscriber = client.pubsub()
     subscriber.subscribe("news")
@@ -61,8 +64,7 @@ def test_polling_does_not_expire_keys(pauses: Any):
     assert pauses.call_count == 0
 
 
-def test_keys_and_fields_expire_during_a_skipped_wait():
-    client = FakeRedis()
+def test_keys_and_fields_expire_during_a_skipped_wait(client):
     client.set("short", "v", ex=600)
     client.set("long", "v", ex=7200)
     client.hset("hash", mapping={"short": 1, "long": 2})
@@ -71,8 +73,7 @@ def test_keys_and_fields_expire_during_a_skipped_wait():
     assert (client.exists("short"), client.exists("long"), client.hkeys("hash")) == (0, 1, [b"long"])
 
 
-def test_a_skipped_wait_ends_with_the_first_expiry_event():
-    client = FakeRedis()
+def test_a_skipped_wait_ends_with_the_first_expiry_event(client):
     client.config_set("notify-keyspace-events", "Ex")
     subscriber = client.pubsub()
     subscriber.subscribe("__keyevent@0__:expired")
@@ -83,24 +84,21 @@ def test_a_skipped_wait_ends_with_the_first_expiry_event():
     assert client.exists("second")
 
 
-def test_nothing_expires_during_a_wait_while_the_clock_is_frozen():
-    client = FakeRedis()
+def test_nothing_expires_during_a_wait_while_the_clock_is_frozen(client):
     with later(0):
         client.set("key", "v", ex=60)
         assert client.blpop("queue", timeout=3600) is None
         assert client.get("key") == b"v"
 
 
-def test_short_waits_add_up_for_a_key_that_is_about_to_expire():
-    client = FakeRedis()
+def test_short_waits_add_up_for_a_key_that_is_about_to_expire(client):
     client.set("key", "v", px=50)
     for _ in range(3):
         client.blpop("queue", timeout=0.02)
     assert client.get("key") is None
 
 
-def test_pending_entries_grow_idle_during_a_short_wait():
-    client = FakeRedis()
+def test_pending_entries_grow_idle_during_a_short_wait(client):
     client.xadd("stream", {"a": 1})
     client.xgroup_create("stream", "group", 0)
     client.xreadgroup("group", "one", {"stream": ">"})
@@ -174,8 +172,7 @@ def test_a_delayed_reply_still_causes_a_timeout():
         FakeRedis(server=server, socket_timeout=1).blpop("queue", timeout=1)
 
 
-def test_expired_keys_and_fields_vanish_although_nobody_reads_them():
-    client = FakeRedis()
+def test_expired_keys_and_fields_vanish_although_nobody_reads_them(client):
     client.config_set("notify-keyspace-events", "Ex")
     subscriber = client.pubsub()
     subscriber.subscribe("__keyevent@0__:expired")
@@ -198,8 +195,7 @@ def test_fast_forward_in_memory_deletes_every_expired_key():
         assert client.dbsize() == 270
 
 
-def test_lastsave_tells_the_time_of_the_last_save():
-    client = FakeRedis()
+def test_lastsave_tells_the_time_of_the_last_save(client):
     client.ping()
     for seconds, save in ((1000, client.save), (2000, client.bgsave)):
         with later(seconds):

@@ -145,8 +145,7 @@ def test_acl_errors_within_a_script_name_the_script() -> None:
     assert server.connect().call(b"ACL", b"LOG").count(b"$3\r\nlua\r\n") == 2
 
 
-def test_the_servers_own_session_is_not_restricted() -> None:
-    server = MemoryServer()
+def test_the_servers_own_session_is_not_restricted(server):
     session = server.engine.own_session(server.connect())
     command = server.engine.commands.commands[b"get"]
     assert server.engine.acl.check(session, command, [b"GET", b"k"], 0) == 0
@@ -191,8 +190,7 @@ def test_deluser_disconnects_the_clients_of_the_user() -> None:
     assert server.connect().call(b"ACL", b"DELUSER", b"default").startswith(b"-ERR The 'default' user")
 
 
-def test_setuser_disconnects_subscribers_of_forbidden_channels() -> None:
-    server = MemoryServer()
+def test_setuser_disconnects_subscribers_of_forbidden_channels(server):
     set_user(server, b"on", b">secret", b"+@all", b"&a*", b"&b")
     by_channel, by_pattern, sharded, idle = (client_as(server) for _ in range(4))
     by_channel.call(b"SUBSCRIBE", b"a1")
@@ -214,15 +212,13 @@ def test_setuser_disconnects_subscribers_of_forbidden_channels() -> None:
 # -- secrets
 
 
-def test_acl_errors_do_not_show_passwords() -> None:
-    client = MemoryServer().connect()
+def test_acl_errors_do_not_show_passwords(client):
     for rule in (b"<hunter2", b"#hunter2", b"!hunter2", b"(>hunter2)", b"(>hunter2", b"(+get 'hunter2 #)"):
         reply = client.call(b"ACL", b"SETUSER", b"u", rule)
         assert reply.startswith(b"-ERR ") and b"hunter2" not in reply
 
 
-def test_logs_and_monitors_do_not_show_passwords() -> None:
-    server = MemoryServer()
+def test_logs_and_monitors_do_not_show_passwords(server):
     client, watcher = server.connect(), server.connect()
     client.call(b"CONFIG", b"SET", b"slowlog-log-slower-than", b"0", b"commandlog-request-larger-than", b"0")
     watcher.call(b"MONITOR")
@@ -302,22 +298,19 @@ def test_acllog_max_len_bounds_the_acl_log() -> None:
         (b"(+get '+select|0 x')", b"Syntax error"),
     ],
 )
-def test_invalid_rules_are_refused(rule: bytes, reason: bytes) -> None:
-    client = MemoryServer().connect()
+def test_invalid_rules_are_refused(rule, reason, client):
     assert client.call(b"ACL", b"SETUSER", b"u", b"on", rule).endswith(b": " + reason + b"\r\n")
     assert client.call(b"ACL", b"GETUSER", b"u") == b"$-1\r\n"
 
 
-def test_patterns_after_a_star_are_refused() -> None:
-    client = MemoryServer().connect()
+def test_patterns_after_a_star_are_refused(client):
     assert b"(or the 'allkeys' flag)" in client.call(b"ACL", b"SETUSER", b"u", b"allkeys", b"~a")
     assert b"(or the 'allchannels' flag)" in client.call(b"ACL", b"SETUSER", b"u", b"&*", b"&a")
     assert client.call(b"ACL", b"SETUSER", b"a b").startswith(b"-ERR Usernames can't contain")
     assert client.call(b"ACL", b"SETUSER", b"u", b"(+get", b"~a").startswith(b"-ERR Unmatched parenthesis")
 
 
-def test_users_with_thousands_of_rules_are_stored_and_shown() -> None:
-    server = MemoryServer()
+def test_users_with_thousands_of_rules_are_stored_and_shown(server):
     set_user(
         server,
         *[b"~key:%d" % number for number in range(2000)],
@@ -330,8 +323,7 @@ def test_users_with_thousands_of_rules_are_stored_and_shown() -> None:
     )
 
 
-def test_the_rules_shown_for_a_user_create_an_equal_user() -> None:
-    server = MemoryServer()
+def test_the_rules_shown_for_a_user_create_an_equal_user(server):
     rules = [
         b"on",
         b">p",
@@ -352,8 +344,7 @@ def test_the_rules_shown_for_a_user_create_an_equal_user() -> None:
     assert server.engine.acl.describe()[2] == b"user u off sanitize-payload resetchannels -@all"
 
 
-def test_repeated_patterns_are_merged_and_passwords_and_selectors_removed() -> None:
-    server = MemoryServer()
+def test_repeated_patterns_are_merged_and_passwords_and_selectors_removed(server):
     set_user(server, b"%R~a", b"%W~a", b"%R~b", b"&c", b"&c", b"+config", b">p", b">q", b"(+get)")
     set_user(server, b"<p", b"clearselectors")
     described = server.engine.acl.describe()[1]
@@ -405,8 +396,7 @@ def test_invalid_user_lines_stop_the_start(lines: list[bytes], problem: bytes) -
         MemoryServer(config)
 
 
-def test_config_rewrite_keeps_the_users() -> None:
-    server = MemoryServer()
+def test_config_rewrite_keeps_the_users(server):
     written: list[list[list[bytes]]] = []
     server.engine.process.rewrite_config = lambda: written.append(server.engine.config.lines("user"))
     admin = server.connect()
@@ -464,8 +454,7 @@ def test_acl_load_replaces_all_users_and_keeps_clients_of_those_that_remain() ->
     assert saved[0].splitlines() == acl.describe()
 
 
-def test_an_acl_file_may_contain_tabs_but_no_break_spaces_are_reported() -> None:
-    server = MemoryServer()
+def test_an_acl_file_may_contain_tabs_but_no_break_spaces_are_reported(server):
     acl = server.engine.acl
     acl.file_name = b"users.acl"
     acl.read_file = lambda: b"USER  a\ton   +get \r\n\n"
@@ -476,8 +465,7 @@ def test_an_acl_file_may_contain_tabs_but_no_break_spaces_are_reported() -> None
     assert b"It has no-break spaces" in client.call(b"ACL", b"LOAD")
 
 
-def test_an_invalid_acl_file_changes_nothing() -> None:
-    server = MemoryServer()
+def test_an_invalid_acl_file_changes_nothing(server):
     acl = server.engine.acl
     acl.file_name = b"users.acl"
     acl.read_file = lambda: b"foo\nuser a on\nuser a off\nuser b\x0bc on\nuser d +nosuch\nuser e (+get\n"
@@ -517,8 +505,7 @@ def test_acl_load_and_save_report_file_errors() -> None:
 # -- ACL subcommands
 
 
-def test_replies_of_the_acl_subcommands() -> None:
-    server = MemoryServer()
+def test_replies_of_the_acl_subcommands(server):
     set_user(server, b"on", b"+get", b"~r", b"&c", b"+subscribe", b"(+set ~s)")
     client = server.connect()
 
@@ -543,8 +530,7 @@ def test_replies_of_the_acl_subcommands() -> None:
     assert ask("ACL LOG 1 2").startswith(b"-ERR unknown subcommand or wrong number")
 
 
-def test_genpass_returns_as_many_bits_as_requested() -> None:
-    client = MemoryServer().connect()
+def test_genpass_returns_as_many_bits_as_requested(client):
     assert len(client.call(b"ACL", b"GENPASS")) == len(b"$64\r\n\r\n") + 64
     assert client.call(b"ACL", b"GENPASS", b"5").startswith(b"$2\r\n")
     assert client.call(b"ACL", b"GENPASS", b"0").startswith(b"-ERR ACL GENPASS argument must be")
@@ -553,8 +539,7 @@ def test_genpass_returns_as_many_bits_as_requested() -> None:
     assert client.call(b"ACL", b"GENPASS") != client.call(b"ACL", b"GENPASS")
 
 
-def test_resetchannels_disconnects_the_subscriber_of_a_removed_channel() -> None:
-    server = MemoryServer()
+def test_resetchannels_disconnects_the_subscriber_of_a_removed_channel(server):
     set_user(server, b"on", b">secret", b"+subscribe", b"&a", b"&b")
     client = client_as(server)
     client.call(b"SUBSCRIBE", b"a")

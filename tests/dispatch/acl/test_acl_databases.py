@@ -59,8 +59,7 @@ def test_move_needs_the_current_database_and_swapdb_only_the_named_ones() -> Non
     assert ask(client, "SWAPDB 1 2") == b"+OK\r\n"
 
 
-def test_flushall_needs_permission_for_every_database() -> None:
-    server = MemoryServer()
+def test_flushall_needs_permission_for_every_database(server):
     assert ask(client_with(server, "db=0,1,2"), "FLUSHALL") == DENIED
     every = ",".join(map(str, range(len(server.engine.keyspace.databases))))
     assert ask(client_with(server, f"db={every}"), "FLUSHALL") == b"+OK\r\n"
@@ -74,8 +73,7 @@ def test_one_selector_must_allow_the_command_its_keys_and_its_databases() -> Non
     assert ask(client, "GET a") == b"$-1\r\n"
 
 
-def test_a_transaction_checks_databases_when_queued_and_when_executed() -> None:
-    server = MemoryServer()
+def test_a_transaction_checks_databases_when_queued_and_when_executed(server):
     client = client_with(server, "db=0")
     assert ask(client, "MULTI") == b"+OK\r\n"
     assert ask(client, "GET a") == b"+QUEUED\r\n"
@@ -88,8 +86,7 @@ def test_a_transaction_checks_databases_when_queued_and_when_executed() -> None:
     assert ask(client, "EXEC").startswith(b"-EXECABORT")
 
 
-def test_acl_dryrun_and_acl_log_name_the_database() -> None:
-    server = MemoryServer()
+def test_acl_dryrun_and_acl_log_name_the_database(server):
     client = client_with(server, "db=1")
     other = server.connect()
     denied = b"User u has no permissions to access database "
@@ -103,9 +100,7 @@ def test_acl_dryrun_and_acl_log_name_the_database() -> None:
     assert b"$6\r\nobject\r\n$3\r\nget\r\n" in log and b"$6\r\nobject\r\n$1\r\n2\r\n" in log
 
 
-def test_the_database_rules_shown_for_a_user_create_an_equal_user() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_the_database_rules_shown_for_a_user_create_an_equal_user(server, client):
     ask(client, "ACL SETUSER a on db=3,1,1 (resetdbs +get) (alldbs) (db=0 ~x)")
     ask(client, "ACL SETUSER b resetdbs")
     shown = server.engine.acl.describe()
@@ -124,8 +119,7 @@ def test_the_database_rules_shown_for_a_user_create_an_equal_user() -> None:
     assert [b"user " + b" ".join(words) for words in from_lines.config_lines()] == shown
 
 
-def test_the_acl_gate_is_set_only_while_a_database_is_forbidden() -> None:
-    server = MemoryServer()
+def test_the_acl_gate_is_set_only_while_a_database_is_forbidden(server):
     client = client_with(server, "db=0")
     assert client.session.gates & GATE_ACL
     ask(server.connect(), "ACL SETUSER u alldbs")
@@ -149,8 +143,7 @@ def test_database_numbers_out_of_range_are_refused(rule: str) -> None:
     assert ask(MemoryServer().connect(), f"ACL SETUSER u {rule}") == refused
 
 
-def test_a_waiting_client_is_checked_again_when_it_is_served() -> None:
-    server = MemoryServer()
+def test_a_waiting_client_is_checked_again_when_it_is_served(server):
     client, other = client_with(server, "db=0"), server.connect()
     ask(client, "BLPOP l 0")
     ask(other, "ACL SETUSER u db=1")

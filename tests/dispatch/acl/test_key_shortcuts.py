@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.testing.memory import MemoryServer
-
 
 @pytest.mark.parametrize(
     ("request_line", "is_allowed"),
@@ -29,8 +27,7 @@ from miniredis.testing.memory import MemoryServer
         (b"XREAD STREAMS other 0", False),
     ],
 )
-def test_every_key_is_checked(request_line: bytes, is_allowed: bool) -> None:
-    client = MemoryServer().connect()
+def test_every_key_is_checked(request_line, is_allowed, client):
     client.call(*b"ACL SETUSER app on nopass +@all ~own:* %R~read:* %W~write:*".split())
     client.call(b"AUTH", b"app", b"any")
     assert client.call(*request_line.split()).startswith(b"-NOPERM") != is_allowed

@@ -25,14 +25,12 @@ def test_without_a_password_other_machines_are_refused(host: str):
     assert refusal(engine, host) == b""
 
 
-def test_a_password_opens_the_server_to_other_machines():
-    server = MemoryServer()
+def test_a_password_opens_the_server_to_other_machines(server):
     assert server.connect().call(b"CONFIG", b"SET", b"requirepass", b"secret") == b"+OK\r\n"
     assert refusal(server.engine, "10.0.0.1") == b""
 
 
-def test_connections_above_maxclients_are_refused():
-    server = MemoryServer()
+def test_connections_above_maxclients_are_refused(server):
     server.engine.config.assign("maxclients", b"1")
     assert refusal(server.engine, "") == b""
     server.connect()
@@ -50,8 +48,7 @@ def test_connections_above_maxclients_are_refused():
         (b"[::2]:5", False, False),
     ],
 )
-def test_local_allows_commands_to_clients_of_this_machine(peer: bytes, is_unix: bool, is_allowed: bool):
-    server = MemoryServer()
+def test_local_allows_commands_to_clients_of_this_machine(peer, is_unix, is_allowed, server):
     session = server.connect().session
     session.connection.peer, session.connection.is_unix = peer, is_unix
     server.engine.config.assign("enable-debug-command", b"local")

@@ -93,11 +93,7 @@ def test_keys_that_a_client_waits_for_and_its_fieldsets_count() -> None:
 
 @pytest.mark.parametrize("directive", [b"maxmemory-clients", b"client-query-buffer-limit"])
 @pytest.mark.parametrize(("size", "is_refused"), [(1_000_000, False), (1_100_000, True)])
-def test_a_request_that_exceeds_a_limit_with_its_last_piece_does_not_run(
-    directive: bytes, size: int, is_refused: bool
-) -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_a_request_that_exceeds_a_limit_with_its_last_piece_does_not_run(directive, size, is_refused, server, client):
     client.call(b"CONFIG", b"SET", directive, b"1mb")
     request = encode_command([b"SET", b"k", bytes(size)])
     client.send(request[:900_000])
@@ -106,9 +102,7 @@ def test_a_request_that_exceeds_a_limit_with_its_last_piece_does_not_run(
     assert server.engine.keyspace.total_keys() == (0 if is_refused else 1)
 
 
-def test_queued_commands_count_toward_the_limit_of_the_query_buffer() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_queued_commands_count_toward_the_limit_of_the_query_buffer(server, client):
     client.call(b"CONFIG", b"SET", b"client-query-buffer-limit", b"1mb")
     client.call(b"MULTI")
     for _ in range(11):
@@ -118,8 +112,7 @@ def test_queued_commands_count_toward_the_limit_of_the_query_buffer() -> None:
     assert client.is_closed and server.engine.stats.counters.query_limit_disconnections == 1
 
 
-def test_buffers_count_toward_maxmemory_while_they_are_held() -> None:
-    server = MemoryServer()
+def test_buffers_count_toward_maxmemory_while_they_are_held(server):
     holder, writer = server.connect(), server.connect()
     writer.call(b"CONFIG", b"SET", b"maxmemory", b"1mb")
     hold(holder, 1_500_000)
@@ -129,35 +122,28 @@ def test_buffers_count_toward_maxmemory_while_they_are_held() -> None:
     assert writer.call(b"SET", b"k", b"v") == b"+OK\r\n"
 
 
-def test_an_eviction_is_announced_before_the_reply_of_the_command_that_caused_it() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_an_eviction_is_announced_before_the_reply_of_the_command_that_caused_it(server, client):
     for command in (b"HELLO 3", b"CLIENT TRACKING ON", b"SET k v", b"GET k"):
         client.call(*command.split())
     server.connect().call(b"CONFIG", b"SET", b"maxmemory", b"1", b"maxmemory-policy", b"allkeys-random")
     assert client.call(b"EXISTS", b"k") == b">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n:0\r\n"
 
 
-def test_no_key_is_evicted_while_a_script_is_busy() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_no_key_is_evicted_while_a_script_is_busy(server, client):
     client.call(b"SET", b"k", b"v")
     client.call(b"CONFIG", b"SET", b"maxmemory", b"1", b"maxmemory-policy", b"allkeys-random")
     server.engine.admission.gates |= GATE_BUSY
     assert server.engine.memory_limit.make_room() and server.engine.keyspace.total_keys() == 1
 
 
-def test_the_first_idle_time_counts_from_the_last_use_of_any_key() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_the_first_idle_time_counts_from_the_last_use_of_any_key(server, client):
     client.call(b"SET", b"k", b"v")
     Upkeep(server.engine, server.engine.own_session(ClientConnection())).run()
     server.advance(3)
     assert client.call(b"OBJECT", b"IDLETIME", b"k") == b":3\r\n"
 
 
-def test_the_primary_is_never_disconnected_for_the_size_of_its_requests() -> None:
-    server = MemoryServer()
+def test_the_primary_is_never_disconnected_for_the_size_of_its_requests(server):
     session = server.connect().session
     assert server.engine.client_limits.query_exceeded(session, 1 << 40)
     take_over(session)
@@ -184,8 +170,7 @@ def test_a_client_that_lowers_the_limit_below_its_own_size_gets_its_reply() -> N
     assert client.is_closed
 
 
-def test_unread_replies_are_limited_until_a_client_has_logged_in() -> None:
-    server = MemoryServer()
+def test_unread_replies_are_limited_until_a_client_has_logged_in(server):
     server.connect().call(b"CONFIG", b"SET", b"requirepass", b"secret")
     stranger, user = server.connect(), server.connect()
     user.call(b"AUTH", b"secret")

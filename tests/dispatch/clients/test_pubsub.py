@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from miniredis.testing.memory import MemoryServer
 
-
-def test_a_message_reaches_the_subscribers_of_its_channel() -> None:
-    server = MemoryServer()
+def test_a_message_reaches_the_subscribers_of_its_channel(server):
     listener, speaker = server.connect(), server.connect()
     assert listener.call(b"SUBSCRIBE", b"news") == b"*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n"
     assert speaker.call(b"PUBLISH", b"news", b"hi") == b":1\r\n"
@@ -14,8 +11,7 @@ def test_a_message_reaches_the_subscribers_of_its_channel() -> None:
     server.engine.pubsub._check()
 
 
-def test_a_pattern_subscriber_receives_messages_of_matching_channels() -> None:
-    server = MemoryServer()
+def test_a_pattern_subscriber_receives_messages_of_matching_channels(server):
     listener, speaker = server.connect(), server.connect()
     listener.call(b"PSUBSCRIBE", b"n*")
     assert speaker.call(b"PUBLISH", b"news", b"hi") == b":1\r\n"
@@ -25,8 +21,7 @@ def test_a_pattern_subscriber_receives_messages_of_matching_channels() -> None:
     assert speaker.call(b"PUBLISH", b"news", b"hi") == b":0\r\n"
 
 
-def test_resp3_subscribers_receive_pushes_and_can_run_any_command() -> None:
-    server = MemoryServer()
+def test_resp3_subscribers_receive_pushes_and_can_run_any_command(server):
     listener, speaker = server.connect(), server.connect()
     listener.call(b"HELLO", b"3")
     assert listener.call(b"SUBSCRIBE", b"c") == b">3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n"
@@ -38,9 +33,7 @@ def test_resp3_subscribers_receive_pushes_and_can_run_any_command() -> None:
 MESSAGE = b">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nm\r\n"
 
 
-def test_a_message_to_oneself_follows_the_reply() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_a_message_to_oneself_follows_the_reply(client, other):
     client.call(b"HELLO", b"3")
     client.call(b"SUBSCRIBE", b"c")
     assert client.call(b"PUBLISH", b"c", b"m") == b":1\r\n" + MESSAGE
@@ -53,9 +46,7 @@ def test_a_message_to_oneself_follows_the_reply() -> None:
     assert client.received() == MESSAGE
 
 
-def test_a_blocked_or_paused_subscriber_receives_messages_at_once() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_a_blocked_or_paused_subscriber_receives_messages_at_once(server, client, other):
     client.call(b"HELLO", b"3")
     client.call(b"SUBSCRIBE", b"c")
     assert client.call(b"BLPOP", b"l", b"0") == b""
@@ -76,9 +67,7 @@ def test_a_blocked_or_paused_subscriber_receives_messages_at_once() -> None:
     assert client.received() == b":1\r\n" + MESSAGE
 
 
-def test_no_message_is_kept_when_a_command_ends_the_subscription() -> None:
-    server = MemoryServer()
-    client, other = server.connect(), server.connect()
+def test_no_message_is_kept_when_a_command_ends_the_subscription(client, other):
     client.call(b"HELLO", b"3")
     client.call(b"SUBSCRIBE", b"c")
     client.call(b"MULTI")
@@ -93,8 +82,7 @@ def test_no_message_is_kept_when_a_command_ends_the_subscription() -> None:
     assert client.received() == MESSAGE
 
 
-def test_resp2_subscribers_can_run_only_subscription_commands() -> None:
-    server = MemoryServer()
+def test_resp2_subscribers_can_run_only_subscription_commands(server):
     listener = server.connect()
     listener.call(b"SUBSCRIBE", b"c")
     assert listener.call(b"GET", b"k").startswith(b"-ERR Can't execute 'get'")
@@ -104,8 +92,7 @@ def test_resp2_subscribers_can_run_only_subscription_commands() -> None:
     assert listener.call(b"GET", b"k") == b"$-1\r\n"
 
 
-def test_shard_channels_are_separate_from_channels() -> None:
-    server = MemoryServer()
+def test_shard_channels_are_separate_from_channels(server):
     listener, speaker = server.connect(), server.connect()
     listener.call(b"SSUBSCRIBE", b"c")
     assert speaker.call(b"PUBLISH", b"c", b"m") == b":0\r\n"
@@ -116,8 +103,7 @@ def test_shard_channels_are_separate_from_channels() -> None:
     assert listener.call(b"SUNSUBSCRIBE") == b"*3\r\n$12\r\nsunsubscribe\r\n$1\r\nc\r\n:0\r\n"
 
 
-def test_disconnecting_and_reset_end_subscriptions() -> None:
-    server = MemoryServer()
+def test_disconnecting_and_reset_end_subscriptions(server):
     first, second, asker = server.connect(), server.connect(), server.connect()
     for client in (first, second):
         client.call(b"SUBSCRIBE", b"c")
@@ -130,8 +116,7 @@ def test_disconnecting_and_reset_end_subscriptions() -> None:
     server.engine.pubsub._check()
 
 
-def test_notify_keyspace_events_selects_the_published_classes() -> None:
-    server = MemoryServer()
+def test_notify_keyspace_events_selects_the_published_classes(server):
     listener, writer = server.connect(), server.connect()
     writer.call(b"CONFIG", b"SET", b"notify-keyspace-events", b"KE$")
     listener.call(b"PSUBSCRIBE", b"__key*")
@@ -143,13 +128,11 @@ def test_notify_keyspace_events_selects_the_published_classes() -> None:
     assert listener.received() == b""
 
 
-def test_pubsub_channels_takes_at_most_one_pattern() -> None:
-    client = MemoryServer().connect()
+def test_pubsub_channels_takes_at_most_one_pattern(client):
     assert client.call(b"PUBSUB", b"CHANNELS", b"a", b"b").startswith(b"-ERR unknown subcommand or wrong number")
 
 
-def test_subscriptions_are_confirmed_after_client_reply_off() -> None:
-    client = MemoryServer().connect()
+def test_subscriptions_are_confirmed_after_client_reply_off(client):
     client.call(b"CLIENT", b"REPLY", b"OFF")
     assert client.call(b"SUBSCRIBE", b"a") == b"*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n"
     assert client.call(b"PING") == b""
@@ -160,8 +143,7 @@ def test_subscriptions_are_confirmed_after_client_reply_off() -> None:
     assert client.call(b"EXEC") == b"*3\r\n$10\r\npsubscribe\r\n$1\r\np\r\n:1\r\n"
 
 
-def test_ssubscribe_is_refused_within_a_transaction() -> None:
-    client = MemoryServer().connect()
+def test_ssubscribe_is_refused_within_a_transaction(client):
     client.call(b"MULTI")
     client.call(b"SSUBSCRIBE", b"a")
     assert client.call(b"EXEC") == b"*1\r\n-ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client\r\n"

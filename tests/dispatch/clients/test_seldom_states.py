@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from miniredis.dispatch.postponing.pause import FOR_SLOT_MIGRATION
-from miniredis.testing.memory import MemoryServer
 
 
-def test_a_key_stays_watched_when_another_client_stops_watching_it() -> None:
-    server = MemoryServer()
+def test_a_key_stays_watched_when_another_client_stops_watching_it(server):
     one, other = server.connect(), server.connect()
     one.call(b"WATCH", b"key")
     other.call(b"WATCH", b"key")
@@ -17,8 +15,7 @@ def test_a_key_stays_watched_when_another_client_stops_watching_it() -> None:
     assert one.call(b"EXEC") == b"*-1\r\n"
 
 
-def test_slots_arrive_during_the_pause_for_slots_that_leave() -> None:
-    server = MemoryServer()
+def test_slots_arrive_during_the_pause_for_slots_that_leave(server):
     sender, other = server.connect(), server.connect()
     sender.session.takes_slots = True
     server.engine.pause.begin(1000, writes_only=True, reason=FOR_SLOT_MIGRATION)

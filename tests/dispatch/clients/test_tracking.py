@@ -18,8 +18,7 @@ def caching_client(server: MemoryServer, *options: bytes) -> MemoryClient:
     return client
 
 
-def test_a_reader_receives_one_invalidation_for_a_changed_key() -> None:
-    server = MemoryServer()
+def test_a_reader_receives_one_invalidation_for_a_changed_key(server):
     reader, writer = caching_client(server), server.connect()
     reader.call(b"GET", b"k")
     writer.call(b"SET", b"k", b"1")
@@ -28,8 +27,7 @@ def test_a_reader_receives_one_invalidation_for_a_changed_key() -> None:
     assert reader.received() == b""
 
 
-def test_all_readers_of_a_key_receive_its_invalidation() -> None:
-    server = MemoryServer()
+def test_all_readers_of_a_key_receive_its_invalidation(server):
     readers = [caching_client(server) for _ in range(3)]
     for reader in readers * 2:
         reader.call(b"MGET", b"k", b"l")
@@ -41,8 +39,7 @@ def test_all_readers_of_a_key_receive_its_invalidation() -> None:
     assert (tracking.readers.size(), tracking.items) == (1, 3)
 
 
-def test_clients_that_left_or_changed_to_broadcasting_receive_nothing() -> None:
-    server = MemoryServer()
+def test_clients_that_left_or_changed_to_broadcasting_receive_nothing(server):
     gone, changed, stays = caching_client(server), caching_client(server), caching_client(server)
     for client in (gone, changed, stays):
         client.call(b"GET", b"k")
@@ -54,8 +51,7 @@ def test_clients_that_left_or_changed_to_broadcasting_receive_nothing() -> None:
     assert stays.received() == invalidation(b"k")
 
 
-def test_an_expired_key_is_invalidated() -> None:
-    server = MemoryServer()
+def test_an_expired_key_is_invalidated(server):
     reader = caching_client(server)
     server.connect().call(b"SET", b"k", b"1", b"PX", b"50")
     reader.call(b"GET", b"k")
@@ -64,9 +60,8 @@ def test_an_expired_key_is_invalidated() -> None:
     assert reader.received() == invalidation(b"k")
 
 
-def test_a_read_of_an_expired_key_is_tracked() -> None:
+def test_a_read_of_an_expired_key_is_tracked(server):
     """The key is tracked after the command has deleted it: a later write must be reported."""
-    server = MemoryServer()
     reader, writer = caching_client(server), server.connect()
     writer.call(b"SET", b"k", b"1", b"PX", b"50")
     server.advance(0.1)
@@ -88,8 +83,7 @@ def test_evicted_keys_are_invalidated() -> None:
     assert reader.received().count(b"invalidate") == 10
 
 
-def test_a_flush_invalidates_everything() -> None:
-    server = MemoryServer()
+def test_a_flush_invalidates_everything(server):
     reader, broadcasting = caching_client(server), caching_client(server, b"BCAST", b"PREFIX", b"a")
     reader.call(b"GET", b"k")
     server.connect().call(b"FLUSHDB")
@@ -97,16 +91,14 @@ def test_a_flush_invalidates_everything() -> None:
     assert server.engine.tracking.items == 0
 
 
-def test_a_clients_own_changes_are_invalidated_after_the_reply() -> None:
-    server = MemoryServer()
+def test_a_clients_own_changes_are_invalidated_after_the_reply(server):
     client = caching_client(server)
     client.call(b"GET", b"k")
     assert client.call(b"SET", b"k", b"1") == b"+OK\r\n" + invalidation(b"k")
     assert client.call(b"FLUSHALL") == b"+OK\r\n>2\r\n$10\r\ninvalidate\r\n_\r\n"
 
 
-def test_a_served_blpop_receives_its_reply_after_invalidations() -> None:
-    server = MemoryServer()
+def test_a_served_blpop_receives_its_reply_after_invalidations(server):
     client, other = caching_client(server), server.connect()
     client.call(b"BLPOP", b"l", b"0")
     other.call(b"CLIENT", b"TRACKING", b"ON")
@@ -118,8 +110,7 @@ def test_a_served_blpop_receives_its_reply_after_invalidations() -> None:
     assert client.received().endswith(b"*2\r\n$1\r\nl\r\n$1\r\na\r\n")
 
 
-def test_tracking_options_can_change_before_pending_invalidations_are_sent() -> None:
-    server = MemoryServer()
+def test_tracking_options_can_change_before_pending_invalidations_are_sent(server):
     client = caching_client(server)
     client.call(b"GET", b"k")
     client.call(b"MULTI")
@@ -130,8 +121,7 @@ def test_tracking_options_can_change_before_pending_invalidations_are_sent() -> 
     assert client.call(b"SET", b"k", b"1") == b"+OK\r\n"
 
 
-def test_invalidations_are_sent_after_client_reply_off() -> None:
-    server = MemoryServer()
+def test_invalidations_are_sent_after_client_reply_off(server):
     client = caching_client(server)
     client.call(b"GET", b"k")
     client.call(b"CLIENT", b"REPLY", b"OFF")
@@ -156,8 +146,7 @@ def test_tracking_table_max_keys_bounds_the_table_of_readers() -> None:
     assert server.engine.tracking.readers.size() == 50
 
 
-def test_broadcasts_are_sent_together_at_the_end_of_a_turn() -> None:
-    server = MemoryServer()
+def test_broadcasts_are_sent_together_at_the_end_of_a_turn(server):
     all_keys = caching_client(server, b"BCAST")
     some = caching_client(server, b"BCAST", b"NOLOOP", b"PREFIX", b"user:", b"PREFIX", b"u2")
     writer = server.connect()
@@ -173,8 +162,7 @@ def test_broadcasts_are_sent_together_at_the_end_of_a_turn() -> None:
     assert not server.engine.effects.active
 
 
-def test_a_client_with_noloop_is_notified_if_another_one_changes_its_key_as_well() -> None:
-    server = MemoryServer()
+def test_a_client_with_noloop_is_notified_if_another_one_changes_its_key_as_well(server):
     client = caching_client(server, b"BCAST", b"NOLOOP")
     other = server.connect()
     tracking = server.engine.tracking
@@ -189,8 +177,7 @@ def test_a_client_with_noloop_is_notified_if_another_one_changes_its_key_as_well
         assert client.received() == expected
 
 
-def test_a_broken_redirection_is_reported() -> None:
-    server = MemoryServer()
+def test_a_broken_redirection_is_reported(server):
     receiver = server.connect()
     client = caching_client(server, b"REDIRECT", b"%d" % receiver.session.id)
     receiver.call(b"SUBSCRIBE", b"__redis__:invalidate")
@@ -215,17 +202,14 @@ def test_a_broken_redirection_is_reported() -> None:
     assert quiet.call(b"FLUSHALL") == b"+OK\r\n"
 
 
-def test_a_resp2_client_without_redirection_receives_nothing() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_a_resp2_client_without_redirection_receives_nothing(server, client):
     client.call(b"CLIENT", b"TRACKING", b"ON")
     client.call(b"GET", b"k")
     server.connect().call(b"SET", b"k", b"1")
     assert client.received() == b""
 
 
-def test_without_tracking_clients_no_changes_are_collected() -> None:
-    server = MemoryServer()
+def test_without_tracking_clients_no_changes_are_collected(server):
     client = caching_client(server)
     client.call(b"GET", b"k")
     assert server.engine.effects.active
@@ -235,8 +219,7 @@ def test_without_tracking_clients_no_changes_are_collected() -> None:
     assert client.session.gates == 0
 
 
-def test_info_counts_tracking_clients_keys_items_and_prefixes() -> None:
-    server = MemoryServer()
+def test_info_counts_tracking_clients_keys_items_and_prefixes(server):
     for client in (caching_client(server), caching_client(server)):
         client.call(b"MGET", b"a", b"b")
     caching_client(server, b"BCAST", b"PREFIX", b"x", b"PREFIX", b"y")
@@ -245,9 +228,7 @@ def test_info_counts_tracking_clients_keys_items_and_prefixes() -> None:
     assert b"tracking_total_keys:2\r\ntracking_total_items:4\r\ntracking_total_prefixes:2\r\n" in text
 
 
-def test_invalid_tracking_options_are_refused() -> None:
-    client = MemoryServer().connect()
-
+def test_invalid_tracking_options_are_refused(client):
     def tracking(text: str) -> bytes:
         return client.call(b"CLIENT", b"TRACKING", *text.encode().split())
 
@@ -268,8 +249,7 @@ def test_invalid_tracking_options_are_refused() -> None:
     assert client.call(b"CLIENT", b"GETREDIR") == b":-1\r\n"
 
 
-def test_optin_and_optout_track_the_reads_chosen_by_client_caching() -> None:
-    server = MemoryServer()
+def test_optin_and_optout_track_the_reads_chosen_by_client_caching(server):
     client, writer = caching_client(server, b"OPTIN"), server.connect()
     client.call(b"GET", b"a")
     client.call(b"CLIENT", b"CACHING", b"YES")
@@ -292,8 +272,7 @@ def test_optin_and_optout_track_the_reads_chosen_by_client_caching() -> None:
     assert client.received() == invalidation(b"b")
 
 
-def test_reads_of_a_broadcasting_client_are_not_tracked() -> None:
-    server = MemoryServer()
+def test_reads_of_a_broadcasting_client_are_not_tracked(server):
     client = caching_client(server, b"BCAST", b"PREFIX", b"a")
     client.call(b"GET", b"k")
     client.call(b"SET", b"k", b"v")
@@ -303,8 +282,7 @@ def test_reads_of_a_broadcasting_client_are_not_tracked() -> None:
     assert b"$3\r\noff\r\n" in client.call(b"CLIENT", b"TRACKINGINFO")
 
 
-def test_repeated_reads_of_a_key_are_tracked_once_for_each_client() -> None:
-    server = MemoryServer()
+def test_repeated_reads_of_a_key_are_tracked_once_for_each_client(server):
     one, other = caching_client(server), caching_client(server)
     for client in (one, one, other, one, other):
         client.call(b"GET", b"k")
@@ -312,16 +290,14 @@ def test_repeated_reads_of_a_key_are_tracked_once_for_each_client() -> None:
     server.engine.tracking._check()
 
 
-def test_further_prefixes_add_to_the_earlier_ones() -> None:
-    server = MemoryServer()
+def test_further_prefixes_add_to_the_earlier_ones(server):
     client = caching_client(server, b"BCAST", b"PREFIX", b"a")
     client.call(b"CLIENT", b"TRACKING", b"ON", b"BCAST", b"PREFIX", b"b")
     server.connect().send(b"MSET a 1 b 1 c 1\r\n")
     assert client.received() == invalidation(b"a") + invalidation(b"b")
 
 
-def test_a_script_tracks_the_keys_that_it_reads_and_not_those_that_it_declares() -> None:
-    server = MemoryServer()
+def test_a_script_tracks_the_keys_that_it_reads_and_not_those_that_it_declares(server):
     client = caching_client(server)
     client.call(b"EVAL_RO", b"redis.call('GET', 'read')", b"1", b"declared")
     server.connect().send(b"MSET read 1 declared 1\r\n")

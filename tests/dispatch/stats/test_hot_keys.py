@@ -29,11 +29,6 @@ def server() -> MemoryServer:
     return MemoryServer()
 
 
-@pytest.fixture
-def client(server: MemoryServer) -> MemoryClient:
-    return server.connect()
-
-
 def test_hot_keys_are_ranked_by_network_bytes(client: MemoryClient) -> None:
     assert client.call(b"HOTKEYS", b"GET") == b"$-1\r\n"
     assert client.call(b"HOTKEYS", b"START", b"METRICS", b"1", b"NET", b"COUNT", b"2") == b"+OK\r\n"

@@ -32,8 +32,7 @@ def slow() -> MemoryClient:
     return client
 
 
-def test_a_large_request_is_logged_once_if_it_was_queued() -> None:
-    client = MemoryServer().connect()
+def test_a_large_request_is_logged_once_if_it_was_queued(client):
     client.call(b"CONFIG", b"SET", b"commandlog-request-larger-than", b"50")
     client.call(b"MULTI")
     assert client.call(b"SET", b"k", b"v" * 100) == b"+QUEUED\r\n"
@@ -52,8 +51,7 @@ def test_a_slow_command_is_logged_with_its_duration(slow: MemoryClient) -> None:
     assert slow.call(b"SLOWLOG", b"GET", b"-1") == b"*0\r\n"
 
 
-def test_commands_of_a_script_are_logged_without_a_client_address() -> None:
-    client = MemoryServer().connect()
+def test_commands_of_a_script_are_logged_without_a_client_address(client):
     client.call(b"CONFIG", b"SET", b"slowlog-log-slower-than", b"0")
     client.call(b"EVAL", b"return redis.call('get', 'k')", b"0")
     assert b"$3\r\nget\r\n$1\r\nk\r\n$3\r\n?:0\r\n$0\r\n\r\n" in client.call(b"SLOWLOG", b"GET", b"10")
@@ -69,8 +67,7 @@ def test_slowlog_max_len_bounds_the_slow_log(slow: MemoryClient) -> None:
     assert slow.call(b"SLOWLOG", b"LEN") == b":0\r\n"
 
 
-def test_a_large_request_is_logged_with_its_size() -> None:
-    client = MemoryServer().connect()
+def test_a_large_request_is_logged_with_its_size(client):
     client.call(b"CONFIG", b"SET", b"commandlog-request-larger-than", b"100000")
     client.send(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$200000\r\n" + b"x" * 100_000)
     client.send(b"x" * 100_000 + b"\r\n")
@@ -126,8 +123,7 @@ def test_the_latency_monitor_keeps_the_worst_spike_of_each_second() -> None:
     assert monitor.events[b"e"].samples[-1] == (199, 20)
 
 
-def test_latency_histograms_count_every_call() -> None:
-    client = MemoryServer().connect()
+def test_latency_histograms_count_every_call(client):
     client.call(b"HELLO", b"3")
     for _ in range(3):
         client.call(b"PING")
@@ -190,9 +186,7 @@ def test_secrets_are_redacted_in_shown_commands(name: str, argv: bytes, shown: b
     assert without_secrets(command, argv.split()) == wanted
 
 
-def test_large_replies_are_logged_with_their_encoded_size() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_large_replies_are_logged_with_their_encoded_size(server, client):
     for word in (b"aaaaaaaaaa", b"b"):
         client.call(b"RPUSH", b"l", word)
     client.call(b"HSET", b"h", b"field", b"x" * 40)
@@ -216,9 +210,7 @@ def test_large_replies_are_logged_with_their_encoded_size() -> None:
     ]
 
 
-def test_large_resp3_replies_are_logged_and_unknown_commands_are_not() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_large_resp3_replies_are_logged_and_unknown_commands_are_not(server, client):
     client.call(b"CONFIG", b"SET", b"commandlog-reply-larger-than", b"20")
     client.call(b"HELLO", b"3")
     client.call(b"CONFIG", b"GET", b"maxmemory")
@@ -236,9 +228,7 @@ def test_many_spikes_are_drawn_in_several_blocks() -> None:
     assert draw_spikes([(5, 1)] * 100).count(b"1" * 80 + b"\n") == 1
 
 
-def test_small_requests_are_logged_when_the_limit_is_low() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_small_requests_are_logged_when_the_limit_is_low(server, client):
     client.call(b"CONFIG", b"SET", b"commandlog-request-larger-than", b"26")
     client.call(b"ECHO", b"123456")
     client.call(b"ECHO", b"12345")
@@ -254,6 +244,5 @@ def test_small_requests_are_logged_when_the_limit_is_low() -> None:
     assert len(log) == 3
 
 
-def test_slowlog_get_takes_only_one_count() -> None:
-    client = MemoryServer().connect()
+def test_slowlog_get_takes_only_one_count(client):
     assert client.call(b"SLOWLOG", b"GET", b"1", b"2").startswith(b"-ERR unknown subcommand or wrong number")

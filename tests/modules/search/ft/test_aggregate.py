@@ -20,11 +20,6 @@ def served() -> tuple[MemoryServer, MemoryClient]:
     return server, client
 
 
-@pytest.fixture
-def client(served: tuple[MemoryServer, MemoryClient]) -> MemoryClient:
-    return served[1]
-
-
 def rows(reply: bytes) -> list[bytes]:
     """The strings of a RESP2 reply."""
     assert not reply.startswith(b"-"), reply
@@ -61,8 +56,7 @@ def test_a_cursor_is_read_to_its_end(client: MemoryClient) -> None:
     assert call(client, f"FT.CURSOR READ i {cursor}") == f"-Cursor not found, id: {cursor}\r\n".encode()
 
 
-def test_an_idle_cursor_is_deleted(served: tuple[MemoryServer, MemoryClient]) -> None:
-    server, client = served
+def test_an_idle_cursor_is_deleted(server, client):
     cursor = cursor_of(call(client, "FT.AGGREGATE i * WITHCURSOR COUNT 4 MAXIDLE 1000"))
     kept = cursor_of(call(client, "FT.AGGREGATE i * WITHCURSOR COUNT 4"))
     server.advance(2)
@@ -78,10 +72,7 @@ def test_dropping_an_index_deletes_its_cursors(client: MemoryClient) -> None:
 
 
 @pytest.mark.interpreted
-def test_other_clients_are_served_during_a_long_aggregation(
-    served: tuple[MemoryServer, MemoryClient], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    server, client = served
+def test_other_clients_are_served_during_a_long_aggregation(server, client, monkeypatch):
     for number in range(1000):
         call(client, f"HSET d:{number} n {number}")
     monkeypatch.setattr(server.engine.scheduler, "budget_ns", -1)

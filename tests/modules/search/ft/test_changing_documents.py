@@ -146,8 +146,7 @@ def test_each_index_has_what_the_hashes_say_now(tmp_path, monkeypatch, seed):
         *[(each, 0, 1) for each in ("JSON.DEL a $.n", "JSON.SET a $.n {}", 'JSON.SET a $.n "x"')],
     ],
 )
-def test_a_json_document_is_indexed_again_only_if_its_indexed_values_change(command, indexed, found):
-    _, client = serving()
+def test_a_json_document_is_indexed_again_only_if_its_indexed_values_change(command, indexed, found, client):
     ask(client, "FT.CREATE i ON JSON FILTER exists(@n) SCHEMA $.t[*] AS t TAG $.n AS n NUMERIC")
     for key in "ab":
         ask(client, f'JSON.SET {key} $ {{"t":["a","b"],"n":1}}')
@@ -207,8 +206,7 @@ def test_a_query_and_hexists_agree_in_each_millisecond(library, expiry):
 
 
 @pytest.mark.parametrize("command", ["HSET d2 t red", "RENAME d1 d2"])
-def test_a_change_of_a_document_keeps_a_temporary_index(command):
-    server, client = serving()
+def test_a_change_of_a_document_keeps_a_temporary_index(command, server, client):
     ask(client, "FT.CREATE i TEMPORARY 10 SCHEMA t TEXT")
     for line in ("HSET d1 t red", command):
         ask(client, line)

@@ -41,11 +41,6 @@ def drawn(name: str, size: int) -> list[float]:
     return [NUMBERS[name](random, row) for row in range(size)]
 
 
-@pytest.fixture
-def client() -> MemoryClient:
-    return serving()[1]
-
-
 @pytest.fixture(scope="module", params=SIZES)
 def table(request: pytest.FixtureRequest) -> tuple[MemoryClient, dict[str, list[float]]]:
     """An index with a column for each distribution."""

@@ -26,8 +26,7 @@ def found(client: MemoryClient, query: str = "*", index: str = "i") -> list[byte
     return sorted(lines(call(client, f"FT.SEARCH {index} {query} NOCONTENT DIALECT 2"))[1:])
 
 
-def test_fields_are_left_out_one_after_the_other(served: Served) -> None:
-    server, client = served
+def test_fields_are_left_out_one_after_the_other(server, client):
     call(client, "HEXPIRE a 1 FIELDS 1 n")
     call(client, "HEXPIRE a 3 FIELDS 1 t")
     assert found(client, "@n:[5,5]") == [b"a", b"b"]
@@ -43,8 +42,7 @@ def test_fields_are_left_out_one_after_the_other(served: Served) -> None:
     ("option", "value"),
     [("FILTER exists(@x)", "1"), ("SCORE_FIELD x", "0.5"), ("PAYLOAD_FIELD x", "load"), ("LANGUAGE_FIELD x", "german")],
 )
-def test_a_field_outside_the_schema_expires_after_another_one(served: Served, option: str, value: str) -> None:
-    server, client = served
+def test_a_field_outside_the_schema_expires_after_another_one(server, client, option, value):
     query = "FT.SEARCH j run NOCONTENT WITHSCORES WITHPAYLOADS SCORER DOCSCORE"
     call(client, f"FT.CREATE j {option} SCHEMA t TEXT")
     call(client, "HSET a t running")
@@ -71,16 +69,14 @@ def test_a_field_outside_the_schema_expires_after_another_one(served: Served, op
         (["EXPIRE a 1", "FT.DROPINDEX i", "FT.CREATE i SCHEMA t TEXT"], [b"b"]),
     ],
 )
-def test_an_expired_key_is_not_found(served: Served, commands: list[str], expected: list[bytes]) -> None:
-    server, client = served
+def test_an_expired_key_is_not_found(server, client, commands, expected):
     for command in commands:
         call(client, command)
     server.advance(2)
     assert found(client) == expected
 
 
-def test_an_expired_json_document_is_not_found(served: Served) -> None:
-    server, client = served
+def test_an_expired_json_document_is_not_found(server, client):
     call(client, "FT.CREATE j ON JSON SCHEMA $.n AS n NUMERIC")
     call(client, 'JSON.SET c $ {"n":1}')
     call(client, "EXPIRE c 1")
@@ -89,8 +85,7 @@ def test_an_expired_json_document_is_not_found(served: Served) -> None:
 
 
 @pytest.mark.parametrize("command", ["PERSIST a", "EXPIRE a 9"])
-def test_a_key_is_found_again_if_a_late_primary_keeps_it(served: Served, command: str) -> None:
-    server, client = served
+def test_a_key_is_found_again_if_a_late_primary_keeps_it(server, client, command):
     call(client, "EXPIRE a 1")
     server.advance(2)
     assert found(client) == [b"b"]
@@ -109,10 +104,7 @@ def test_a_key_is_found_again_if_a_late_primary_keeps_it(served: Served, command
         ("HEXPIRE a 1 FIELDS 1 t", "RENAME a c", "pony"),
     ],
 )
-def test_what_has_expired_is_not_found_after_a_command_of_a_late_primary(
-    served: Served, early: str, late: str, query: str
-) -> None:
-    server, client = served
+def test_what_has_expired_is_not_found_after_a_command_of_a_late_primary(server, client, early, late, query):
     call(client, early)
     server.advance(2)
     database = server.engine.keyspace.databases[0]

@@ -229,8 +229,7 @@ def test_a_write_that_changes_nothing_indexed_keeps_the_document(shop):
     assert documents.last_number == COUNT + 1 and ask(shop.client, first) == [COUNT, b"d:2"]
 
 
-def test_a_document_that_is_renamed_out_of_the_filter_leaves_the_index():
-    _, client = serving()
+def test_a_document_that_is_renamed_out_of_the_filter_leaves_the_index(client):
     ask(client, 'FT.CREATE i FILTER startswith(@__key,"live") SCHEMA t TEXT')
     ask(client, "HSET live1 t storm")
     for old, new, found in [("live1", "gone", [0]), ("gone", "live2", [1, b"live2"])]:

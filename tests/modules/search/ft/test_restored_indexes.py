@@ -12,7 +12,7 @@ from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.testing.memory import MemoryClient, MemoryServer
-from modules.servers import call, serving
+from modules.servers import call
 from persistence.harness import DiskServer
 from replication.world import Node, ServerNetwork
 
@@ -127,8 +127,7 @@ def test_the_start_indexes_in_steps_and_scans_the_keys_once_for_all_indexes(star
     assert DOCUMENTS - 5 < steps < DOCUMENTS + 10
 
 
-def test_a_temporary_index_does_not_end_while_the_server_loads() -> None:
-    server, client = serving()
+def test_a_temporary_index_does_not_end_while_the_server_loads(server, client):
     call(client, "FT.CREATE i TEMPORARY 5 SCHEMA t TEXT")
     server.engine.admission.gates |= GATE_LOADING
     server.advance(6)
@@ -157,8 +156,7 @@ def test_keys_that_debug_reload_merges_are_indexed(start: Start) -> None:
     assert_whole(client, server)
 
 
-def test_swapdb_leaves_complete_indexes() -> None:
-    server, client = serving()
+def test_swapdb_leaves_complete_indexes(server, client):
     with_short_slices(client)
     fill(client)
     call(client, "SWAPDB 0 1")
@@ -169,8 +167,7 @@ def test_swapdb_leaves_complete_indexes() -> None:
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("text", QUESTIONS)
-def test_a_query_waits_for_the_index_while_other_clients_are_served(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    server, client = serving()
+def test_a_query_waits_for_the_index_while_other_clients_are_served(text, monkeypatch, server, client):
     catalog = with_short_slices(client)
     fill(client)
     call(client, "DEBUG RELOAD")
@@ -183,8 +180,7 @@ def test_a_query_waits_for_the_index_while_other_clients_are_served(text: str, m
     assert re.search(QUESTIONS[text], client.received())
 
 
-def test_a_waiting_query_fails_if_its_index_is_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
-    server, client = serving()
+def test_a_waiting_query_fails_if_its_index_is_dropped(monkeypatch, server, client):
     with_short_slices(client)
     fill(client)
     call(client, "DEBUG RELOAD")
@@ -198,8 +194,7 @@ def test_a_waiting_query_fails_if_its_index_is_dropped(monkeypatch: pytest.Monke
 
 
 @pytest.mark.parametrize("text", ["FT.INFO i", "FT.TAGVALS i g", "FT.SPELLCHECK i hallo", "FT.AGGREGATE i *"])
-def test_a_waiting_command_keeps_its_own_words_for_a_missing_index(text, monkeypatch) -> None:
-    server, client = serving()
+def test_a_waiting_command_keeps_its_own_words_for_a_missing_index(text, monkeypatch, server, client):
     with_short_slices(client)
     fill(client)
     call(client, "DEBUG RELOAD")

@@ -144,6 +144,11 @@ class Database:
         return indexed
 
 
+@pytest.fixture
+def database(tmp_path):
+    return Database(tmp_path)
+
+
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("log", ["no", "yes"])
 @pytest.mark.parametrize("on_json", [False, True])
@@ -191,8 +196,7 @@ def test_after_a_kill_only_the_later_writes_are_indexed(tmp_path: Path) -> None:
     assert database.restart() == 3
 
 
-def test_a_background_save_writes_the_file_between_commands(tmp_path: Path) -> None:
-    database = Database(tmp_path)
+def test_a_background_save_writes_the_file_between_commands(database):
     files = database.server.persistence.snapshots.index_files
     files.request()
     files.poll(is_logged=False)
@@ -206,8 +210,7 @@ def test_a_background_save_writes_the_file_between_commands(tmp_path: Path) -> N
     assert database.restart() <= 1
 
 
-def test_a_file_that_is_newer_than_the_snapshot_adds_no_documents(tmp_path: Path) -> None:
-    database = Database(tmp_path)
+def test_a_file_that_is_newer_than_the_snapshot_adds_no_documents(tmp_path, database):
     database.run("SAVE")
     old = (tmp_path / "dump.rdb").read_bytes()
     database.put(COUNT)
@@ -226,8 +229,7 @@ def test_a_file_that_is_newer_than_the_snapshot_adds_no_documents(tmp_path: Path
         "CONFIG SET search-min-stem-len 7",
     ],
 )
-def test_documents_that_were_analysed_in_another_way_are_indexed_again(tmp_path: Path, change: str) -> None:
-    database = Database(tmp_path)
+def test_documents_that_were_analysed_in_another_way_are_indexed_again(change, database):
     database.run(change)
     if change.startswith("CONFIG"):  # the next start has the default again
         database.run("SWAPDB 0 1", "SWAPDB 0 1")
@@ -237,8 +239,7 @@ def test_documents_that_were_analysed_in_another_way_are_indexed_again(tmp_path:
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize(("options", "indexed"), [("STOPWORDS 1 red", COUNT), ("NOFREQS", COUNT), ("FILTER @id>9", 0)])
-def test_the_file_of_another_definition_changes_no_reply(tmp_path: Path, options: str, indexed: int) -> None:
-    database = Database(tmp_path)
+def test_the_file_of_another_definition_changes_no_reply(options, indexed, database):
     database.run("SAVE")
     old = database.file.read_bytes()
     database.run("FT.DROPINDEX i", "SAVE")
@@ -249,8 +250,7 @@ def test_the_file_of_another_definition_changes_no_reply(tmp_path: Path, options
     assert database.restart() == indexed
 
 
-def test_another_way_of_indexing_needs_another_version(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    database = Database(tmp_path)
+def test_another_way_of_indexing_needs_another_version(monkeypatch, database):
     text = "The RUNNING dog's a\\-b, x_y 3.5 ÄÖ e@mail\tend «a»\nlines".encode()
     database.client.call(b"HSET", b"d0", b"t", text, b"u", text, b"g", text)
     index = database.server.engine.parts.find(Catalog).entries[b"i"].current_index
@@ -263,8 +263,7 @@ def test_another_way_of_indexing_needs_another_version(tmp_path: Path, monkeypat
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize(("options", "indexed"), [("LANGUAGE_FIELD l", COUNT), ("LANGUAGE chinese", COUNT), ("", 0)])
-def test_another_way_of_indexing_chinese_spares_other_indexes(tmp_path, monkeypatch, options, indexed) -> None:
-    database = Database(tmp_path)
+def test_another_way_of_indexing_chinese_spares_other_indexes(monkeypatch, options, indexed, database):
     database.run("FT.DROPINDEX i")
     database.create(options)
     database.stop()
@@ -272,8 +271,7 @@ def test_another_way_of_indexing_chinese_spares_other_indexes(tmp_path, monkeypa
     assert database.start() == indexed
 
 
-def test_a_loaded_document_expires(tmp_path: Path) -> None:
-    database = Database(tmp_path)
+def test_a_loaded_document_expires(database):
     database.run("EXPIRE d1 100")
     database.stop()
     assert database.start() == 0
@@ -316,8 +314,7 @@ DAMAGE: dict[str, Callable[[bytes], bytes | None]] = {
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("damage", DAMAGE)
-def test_a_bad_file_is_replaced(tmp_path: Path, damage: str) -> None:
-    database = Database(tmp_path)
+def test_a_bad_file_is_replaced(damage, database):
     before = database.replies()
     database.stop()
     data = DAMAGE[damage](database.file.read_bytes())
@@ -331,8 +328,7 @@ def test_a_bad_file_is_replaced(tmp_path: Path, damage: str) -> None:
 
 
 @pytest.mark.parametrize("mend", ["PING", "FT.DROPINDEX i"])
-def test_a_failure_to_save_is_listed_until_the_index_is_saved_or_gone(tmp_path: Path, mend: str) -> None:
-    database = Database(tmp_path)
+def test_a_failure_to_save_is_listed_until_the_index_is_saved_or_gone(mend, database):
     database.disk.fails = lambda number, name: name == "open"
     database.server.persistence.snapshots.index_files.save()
     assert b"index_file" in call(database.client, "INFO problems")
@@ -341,8 +337,7 @@ def test_a_failure_to_save_is_listed_until_the_index_is_saved_or_gone(tmp_path: 
     assert b"index_file" not in call(database.client, "INFO problems")
 
 
-def test_a_start_counts_each_invalid_document_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    database = Database(tmp_path)
+def test_a_start_counts_each_invalid_document_once(monkeypatch, database):
     database.run("FT.CREATE j SCHEMA m NUMERIC", *[f"HSET d{number} m text" for number in range(COUNT)])
     database.run("HSET d1 s junk", *[f"HSET other{number} m text" for number in range(70)])
     database.stop()

@@ -31,11 +31,6 @@ def served() -> tuple[MemoryServer, MemoryClient]:
     return server, client
 
 
-@pytest.fixture
-def client(served: tuple[MemoryServer, MemoryClient]) -> MemoryClient:
-    return served[1]
-
-
 def keys(client: MemoryClient, query: str, *options: str) -> list[bytes]:
     """The documents that FT.SEARCH finds."""
     words = ["FT.SEARCH", "i", query, "NOCONTENT", "DIALECT", "2", *options]
@@ -80,8 +75,7 @@ def test_an_index_is_updated_by_each_kind_of_write(client: MemoryClient) -> None
     assert keys(client, "*") == []
 
 
-def test_an_index_is_updated_by_transactions_scripts_and_expiry(served: tuple[MemoryServer, MemoryClient]) -> None:
-    server, client = served
+def test_an_index_is_updated_by_transactions_scripts_and_expiry(server, client):
     call(client, "MULTI")
     call(client, "HSET d:1 t hello")
     call(client, "HSET d:2 t hello")
@@ -159,8 +153,7 @@ def test_ft_alter_indexes_a_new_field_of_existing_documents(client: MemoryClient
 # -- definitions
 
 
-def test_index_definitions_and_deletions_are_replicated(served: tuple[MemoryServer, MemoryClient]) -> None:
-    server, client = served
+def test_index_definitions_and_deletions_are_replicated(server, client):
     log = attach_log(server, Recorded())
     call(client, "HSET d:1 t hello")
     call(client, "FT.ALIASADD a i")
@@ -176,8 +169,7 @@ def test_index_definitions_and_deletions_are_replicated(served: tuple[MemoryServ
     assert call(client, "FT.SEARCH a hello") == b"-SEARCH_INDEX_NOT_FOUND Index not found: a: no such index\r\n"
 
 
-def test_writes_are_not_reported_without_an_index(served: tuple[MemoryServer, MemoryClient]) -> None:
-    server, client = served
+def test_writes_are_not_reported_without_an_index(server, client):
     assert server.engine.effects.listening
     call(client, "FT.DROPINDEX i")
     assert not server.engine.effects.listening
@@ -226,10 +218,7 @@ def test_an_index_with_an_empty_page_is_deleted_with_its_documents(client: Memor
 # -- queries
 
 
-def test_other_clients_are_served_during_a_long_search(
-    served: tuple[MemoryServer, MemoryClient], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    server, client = served
+def test_other_clients_are_served_during_a_long_search(server, client, monkeypatch):
     for number in range(1000):
         call(client, f"HSET d:{number} t hello n {number}")
     monkeypatch.setattr(server.engine.scheduler, "budget_ns", -1)
@@ -278,8 +267,7 @@ def test_json_documents_are_indexed(client: MemoryClient) -> None:
     assert keys(client, "@n:[11 11]") == [b"a"]
 
 
-def test_users_can_search_only_indexes_of_keys_they_may_read(served: tuple[MemoryServer, MemoryClient]) -> None:
-    server, client = served
+def test_users_can_search_only_indexes_of_keys_they_may_read(server, client):
     call(client, "HSET d:1 t hello")
     for name, pattern in (("whole", "d*"), ("part", "d:1*"), ("writer", "%W~d*")):
         rule = pattern if pattern.startswith("%") else "~" + pattern
@@ -293,10 +281,7 @@ def test_users_can_search_only_indexes_of_keys_they_may_read(served: tuple[Memor
     assert answers == {"whole": b"*2\r\n:1\r\n$3\r\nd:1\r\n", "part": refusal, "writer": refusal}
 
 
-def test_a_query_over_its_timeout_returns_partial_results_or_fails(
-    served: tuple[MemoryServer, MemoryClient], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    server, client = served
+def test_a_query_over_its_timeout_returns_partial_results_or_fails(server, client, monkeypatch):
     is_in_c = native_module("postings") is not None  # where a step takes more matches
     documents = 30_000 if is_in_c else 1000
     for number in range(documents):
@@ -327,8 +312,7 @@ FT.DICTADD d one two
 
 
 @pytest.mark.parametrize("as_commands", [True, False])
-def test_index_definitions_are_saved_and_restored(served: tuple[MemoryServer, MemoryClient], as_commands: bool) -> None:
-    server, client = served
+def test_index_definitions_are_saved_and_restored(server, client, as_commands):
     for line in DEFINITIONS.strip().splitlines():
         assert call(client, line) == (b":2\r\n" if "DICT" in line else b"+OK\r\n")
     call(client, "HSET d:1 t hello q new")
@@ -366,8 +350,7 @@ def test_damaged_index_definitions_are_refused(served: tuple[MemoryServer, Memor
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("resp", [2, 3])
-def test_a_long_search_reply_is_sent_in_pieces(served: tuple[MemoryServer, MemoryClient], resp: int) -> None:
-    server, client = served
+def test_a_long_search_reply_is_sent_in_pieces(server, client, resp):
     for number in range(1200):
         call(client, f"HSET d:{number:04} n {number}")
     call(client, f"HELLO {resp}")
@@ -384,10 +367,7 @@ def test_a_long_search_reply_is_sent_in_pieces(served: tuple[MemoryServer, Memor
 @pytest.mark.parametrize("resp", [2, 3])
 @pytest.mark.slow
 @pytest.mark.interpreted
-def test_a_long_row_is_sent_in_pieces(
-    served: tuple[MemoryServer, MemoryClient], resp: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    server, client = served
+def test_a_long_row_is_sent_in_pieces(server, client, resp, monkeypatch):
     texts = [b"%0100d" % number for number in range(6000)]
     for text in texts:
         client.call(b"HSET", b"d:" + text, b"n", b"1", b"other", text)
@@ -482,8 +462,7 @@ def test_svs_vamana_fields_are_searched_and_described(client: MemoryClient) -> N
 
 
 @pytest.mark.medium
-def test_the_memory_of_a_large_index_is_freed_in_steps(served: tuple[MemoryServer, MemoryClient]) -> None:
-    _, client = served
+def test_the_memory_of_a_large_index_is_freed_in_steps(client):
     for number in range(LARGE):
         call(client, f"HSET d:{number} t w{number} tag x")
     while DISCARDED.free(1 << 30):

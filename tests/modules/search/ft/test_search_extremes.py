@@ -165,8 +165,7 @@ def test_extreme_arguments_cause_no_internal_error(seed: int) -> None:
         ("DIM 1 M 100000 EF_CONSTRUCTION 4294967296", b"+OK"),
     ],
 )
-def test_sizes_of_a_vector_field_are_checked_before_the_index_is_changed(text: str, reply: bytes) -> None:
-    client = serving()[1]
+def test_sizes_of_a_vector_field_are_checked_before_the_index_is_changed(text, reply, client):
     call(client, "FT.CREATE i SCHEMA t TEXT")
     field = f"v VECTOR HNSW {len(text.split()) + 4} TYPE FLOAT32 DISTANCE_METRIC L2 {text}"
     assert reply in call(client, f"FT.CREATE j SCHEMA {field}")
@@ -200,8 +199,7 @@ def test_a_mistyped_option_drops_no_documents() -> None:
     assert call(client, "EXISTS pub:doc1") == b":1\r\n"
 
 
-def test_ft_alter_adds_a_field_whose_path_is_the_name_of_another() -> None:
-    client = serving()[1]
+def test_ft_alter_adds_a_field_whose_path_is_the_name_of_another(client):
     assert call(client, "FT.CREATE i NOSCOREIDX SCHEMA heading AS title TEXT") == b"+OK\r\n"
     assert call(client, "FT.ALTER i SCHEMA ADD title AS subtitle TEXT") == b"+OK\r\n"
     assert call(client, "FT._ALTERIFNX i SCHEMA ADD title AS subtitle TEXT") == b"+OK\r\n"

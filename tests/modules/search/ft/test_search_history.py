@@ -68,24 +68,21 @@ def test_scores_after_updates_and_deletions_equal_those_of_a_new_index(seed: int
         assert call(changed, command) == call(new, command)
 
 
-def test_words_of_deleted_documents_do_not_use_up_the_expansions_of_a_prefix() -> None:
-    client = serving()[1]
+def test_words_of_deleted_documents_do_not_use_up_the_expansions_of_a_prefix(client):
     call(client, "FT.CREATE i SCHEMA t TEXT")
     for number in range(300):
         call(client, f"HSET a t order{number:03}")
     assert lines(call(client, "FT.SEARCH i order* NOCONTENT")) == [b":1", b"a"]
 
 
-def test_the_words_of_a_long_document_are_gone_when_it_is_deleted() -> None:
-    client = serving()[1]
+def test_the_words_of_a_long_document_are_gone_when_it_is_deleted(client):
     call(client, "FT.CREATE i SCHEMA t TAG")
     client.call(b"HSET", b"a", b"t", b",".join([b"%d" % number for number in range(MAX_DROPPED_TERMS + 10)]))
     call(client, "DEL a")
     assert call(client, "FT.TAGVALS i t") == b"*0\r\n"
 
 
-def test_a_write_concerns_only_the_indexes_with_a_prefix_of_its_key() -> None:
-    client = serving()[1]
+def test_a_write_concerns_only_the_indexes_with_a_prefix_of_its_key(client):
     for number in range(100):
         call(client, f"FT.CREATE i{number} PREFIX 3 p{number}: p{number}:a p{number}: SCHEMA t TEXT")
     call(client, "FT.CREATE wide PREFIX 1 p1 SCHEMA t TEXT")

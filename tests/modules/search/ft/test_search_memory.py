@@ -52,8 +52,7 @@ def run(client: MemoryClient, commands: str, numbers: range = range(1)) -> None:
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("name", STRUCTURES)
-def test_a_structure_counts_with_about_its_size(served: tuple[MemoryServer, MemoryClient], name: str) -> None:
-    server, client = served
+def test_a_structure_counts_with_about_its_size(server, client, name):
     first, each, undo = STRUCTURES[name]
     numbers = range(1, 10 if first == ROWS else COUNT)
     run(client, first)
@@ -75,10 +74,7 @@ def test_a_structure_counts_with_about_its_size(served: tuple[MemoryServer, Memo
 
 
 @pytest.mark.parametrize("change", ["RENAME d1 d2", "RENAME d1 other", "SWAPDB 0 1", "HSET d1 n wrong", "SET d1 text"])
-def test_every_way_to_remove_a_document_lowers_the_count(
-    served: tuple[MemoryServer, MemoryClient], change: str
-) -> None:
-    client = served[1]
+def test_every_way_to_remove_a_document_lowers_the_count(client, change):
     run(client, "FT.CREATE i PREFIX 1 d SCHEMA s GEOSHAPE FLAT n NUMERIC|HSET d2 n 1")
     memory = catalog_of(client.session.context).memory
     before = memory.total()
@@ -89,8 +85,7 @@ def test_every_way_to_remove_a_document_lowers_the_count(
     assert memory.total() <= before
 
 
-def test_eviction_keeps_documents_and_their_index_within_maxmemory(served: tuple[MemoryServer, MemoryClient]) -> None:
-    server, client = served
+def test_eviction_keeps_documents_and_their_index_within_maxmemory(server, client):
     run(client, "FT.CREATE i SCHEMA t TEXT|CONFIG SET maxmemory-policy allkeys-lru")
     limit = server.engine.memory.counted() + 300_000
     call(client, f"CONFIG SET maxmemory {limit}")
@@ -101,8 +96,7 @@ def test_eviction_keeps_documents_and_their_index_within_maxmemory(served: tuple
     assert limit - 5000 < server.engine.memory.counted() <= limit
 
 
-def test_updates_of_one_document_leave_no_vectors_or_pages_behind(served: tuple[MemoryServer, MemoryClient]) -> None:
-    client = served[1]
+def test_updates_of_one_document_leave_no_vectors_or_pages_behind(client):
     run(client, f"FT.CREATE i SCHEMA v VECTOR HNSW {VECTOR}|HSET d v {0:064}")
     catalog = catalog_of(client.session.context)
     before = catalog.memory.total()
@@ -112,8 +106,7 @@ def test_updates_of_one_document_leave_no_vectors_or_pages_behind(served: tuple[
 
 
 @pytest.mark.medium
-def test_deleting_the_documents_frees_their_postings_and_vectors(served: tuple[MemoryServer, MemoryClient]) -> None:
-    server, client = served
+def test_deleting_the_documents_frees_their_postings_and_vectors(server, client):
     run(client, f"FT.CREATE i SCHEMA t TEXT n NUMERIC v VECTOR FLAT {VECTOR}")
     run(client, "HSET d{n} t word,w{n} n {n} v {n:064}", range(1000))
     run(client, "DEL d{n}", range(1000))

@@ -5,12 +5,7 @@ from __future__ import annotations
 import pytest
 
 from miniredis.testing.memory import MemoryClient
-from modules.servers import call, serving
-
-
-@pytest.fixture
-def client() -> MemoryClient:
-    return serving()[1]
+from modules.servers import call
 
 
 def lines(reply: bytes) -> list[bytes]:

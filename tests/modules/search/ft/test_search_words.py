@@ -4,20 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.testing.memory import MemoryClient, MemoryServer
-from modules.servers import call, serving
+from miniredis.testing.memory import MemoryClient
+from modules.servers import call
 
 from commands.witness import Recorded, attach_log
-
-
-@pytest.fixture
-def served() -> tuple[MemoryServer, MemoryClient]:
-    return serving()
-
-
-@pytest.fixture
-def client(served: tuple[MemoryServer, MemoryClient]) -> MemoryClient:
-    return served[1]
 
 
 def found(client: MemoryClient, index: str, query: str) -> list[bytes]:
@@ -41,8 +31,7 @@ def test_ft_create_filter_selects_the_documents(client: MemoryClient) -> None:
     assert client.call(*create) == b"-SEARCH_EXPR Unknown function name 'nosuch'\r\n"
 
 
-def test_an_expired_temporary_index_deletes_its_documents(served: tuple[MemoryServer, MemoryClient]) -> None:
-    server, client = served
+def test_an_expired_temporary_index_deletes_its_documents(server, client):
     log = attach_log(server, Recorded())
     call(client, "FT.CREATE i TEMPORARY 10 PREFIX 1 d: SCHEMA t TEXT")
     call(client, "HSET d:1 t hello")
@@ -111,8 +100,7 @@ def test_deprecated_document_commands_use_hashes(client: MemoryClient) -> None:
     assert call(client, "FT.MGET i d") == b"*1\r\n$-1\r\n"
 
 
-def test_flushall_deletes_dictionaries(served: tuple[MemoryServer, MemoryClient]) -> None:
-    server, client = served
+def test_flushall_deletes_dictionaries(server, client):
     assert call(client, "FT.DICTADD d hello") == b":1\r\n"
     assert server.engine.delivery.follower is not None
     call(client, "FLUSHALL")
@@ -127,10 +115,7 @@ def test_flushall_deletes_dictionaries(served: tuple[MemoryServer, MemoryClient]
     assert server.engine.delivery.follower is None and not server.engine.effects.listening
 
 
-def test_dictionaries_received_from_a_primary_survive_the_flush_of_old_data(
-    served: tuple[MemoryServer, MemoryClient],
-) -> None:
-    server, client = served
+def test_dictionaries_received_from_a_primary_survive_the_flush_of_old_data(server, client):
     call(client, "FT.DICTADD d old")
     aux = server.engine.keyspace.values.module_aux["scdtype00"]
     aux.replace([{b"d": {b"new"}}])

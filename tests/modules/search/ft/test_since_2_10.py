@@ -10,7 +10,6 @@ import re
 import pytest
 
 from modules.search.ft.test_redis_8 import VECTOR, ask
-from modules.servers import serving
 
 START = f"""\
 FT.CREATE i PREFIX 1 d SCHEMA t TEXT k TAG n NUMERIC SORTABLE g GEO v VECTOR FLAT 6 {VECTOR}
@@ -196,8 +195,7 @@ FT.SYNADD i x => No longer supported
 
 
 @pytest.mark.parametrize("case", CASES.strip().split("\n\n"), ids=lambda case: case.splitlines()[0])
-def test_the_reply_is_that_of_redis_8(case: str) -> None:
-    client = serving()[1]
+def test_the_reply_is_that_of_redis_8(case, client):
     for line in START.splitlines() + case.splitlines()[1:]:
         command, _, expected = line.partition(" => ")
         reply = ask(client, command)

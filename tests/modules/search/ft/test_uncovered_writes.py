@@ -121,8 +121,7 @@ COPY set d:1 REPLACE
 @pytest.mark.parametrize("command", REPLACEMENTS.strip().splitlines())
 @pytest.mark.parametrize("listener", ["nothing", "a log", "maxmemory"])
 @pytest.mark.parametrize("write", ["HSET d:1 t hello", 'JSON.SET d:1 $ {"t":"hello"}'])
-def test_a_replaced_document_leaves_its_index(write: str, listener: str, command: str) -> None:
-    server, client = serving()
+def test_a_replaced_document_leaves_its_index(write, listener, command, server, client):
     LISTENERS[listener](server)
     call(client, "FT.CREATE i PREFIX 1 d: " + ("ON JSON SCHEMA $.t TEXT" if "JSON" in write else "SCHEMA t TEXT"))
     for setup in (write, "SET string a", "SADD set a", "GEOADD zset 1 1 a"):
@@ -137,15 +136,13 @@ def test_keys_of_other_databases_are_not_reported() -> None:
     assert_uncovered(["FT.CREATE i SCHEMA t TEXT"], ["SELECT 1"], "nothing", ["HSET d:1 t hello"])
 
 
-def test_the_empty_key_is_indexed() -> None:
-    _, client = serving()
+def test_the_empty_key_is_indexed(client):
     call(client, "FT.CREATE i SCHEMA t TEXT")
     client.call(b"HSET", b"", b"t", b"hello")
     assert call(client, "FT.SEARCH i hello NOCONTENT") == b"*2\r\n:1\r\n$0\r\n\r\n"
 
 
-def test_a_flush_that_deletes_the_indexes_reaches_the_other_listeners() -> None:
-    server, client = serving()
+def test_a_flush_that_deletes_the_indexes_reaches_the_other_listeners(server, client):
     call(client, "FT.CREATE i PREFIX 1 d: SCHEMA t TEXT")
     cache = server.connect()
     call(cache, "HELLO 3")
@@ -156,8 +153,7 @@ def test_a_flush_that_deletes_the_indexes_reaches_the_other_listeners() -> None:
     assert cache.received() == b">2\r\n$10\r\ninvalidate\r\n_\r\n"
 
 
-def test_a_client_blocked_on_an_uncovered_key_is_served_and_its_write_is_indexed() -> None:
-    server, client = serving()
+def test_a_client_blocked_on_an_uncovered_key_is_served_and_its_write_is_indexed(server, client):
     call(client, "FT.CREATE i PREFIX 1 d: SCHEMA t TEXT")
     blocked = server.connect()
     blocked.send(b"BLPOP list 0\r\nHSET d:1 t hello\r\n")

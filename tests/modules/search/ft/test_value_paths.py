@@ -10,7 +10,7 @@ from miniredis.testing.memory import MemoryClient
 from modules.search.ft.test_search_stored_values import column
 from modules.search.ft.test_search_values import lines
 from modules.searching_cluster import SearchingCluster
-from modules.servers import call, serving
+from modules.servers import call
 
 NIL = b"$-1"
 
@@ -34,11 +34,6 @@ def stored() -> Iterator[SearchingCluster]:
     made.write(*b"HSET h:b price 9 cost 10 kind x".split())
     made.write(*b"HSET h:c kind y".split())
     yield made
-
-
-@pytest.fixture
-def client() -> MemoryClient:
-    return serving()[1]
 
 
 def keys(stored: SearchingCluster, query: str) -> list[bytes]:
