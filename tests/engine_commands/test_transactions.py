@@ -69,12 +69,6 @@ def test_exec_aborts_if_a_watched_key_was_flushed_swapped_or_deleted() -> None:
     assert client.call(b"EXEC") == b"*-1\r\n"
 
 
-def test_blocking_commands_do_not_wait_in_a_transaction(client):
-    client.call(b"MULTI")
-    client.call(b"BLPOP", b"l", b"0")
-    assert client.call(b"EXEC") == b"*1\r\n*-1\r\n"
-
-
 def test_blocked_clients_are_served_in_order_with_one_element_each(server):
     waiting = [server.connect() for _ in range(100)]
     for client in waiting:

@@ -25,7 +25,7 @@ from miniredis.server.protocol import SessionFactory
 from miniredis.server.tls_context import build_contexts
 from miniredis.server.tls_wrapping import TlsSessions, wrap_server
 from miniredis.testing.memory import MemoryServer
-from server.test_hub_loop import SlowLog
+from server.test_hub_loop import add_log
 from server.tls_edge import make_files, trusting
 
 BUSY = b"-BUSY a script runs\r\n"
@@ -284,9 +284,7 @@ def test_requests_scheduled_before_a_script_are_all_answered(edge: Edge) -> None
 def test_replies_that_wait_for_the_log_stay_held_while_a_script_runs(
     edge: Edge, scripter: socket.socket, kind: str
 ) -> None:
-    log = edge.engine.replying.log_buffer = SlowLog()
-    edge.engine.delivery.log_sinks.append(log)
-    edge.engine.delivery.refresh_listening()
+    log = add_log(edge.memory)
     writer, late = getattr(edge, kind)(), getattr(edge, kind)()
     edge.turn()
     writer.send(b"SET k v\r\n")

@@ -9,31 +9,24 @@ import pytest
 
 from miniredis.commands.context import Context
 from miniredis.resp.encoder import encode_command
-from miniredis.server.hub_loop import BATCHES_A_TURN, COMMANDS_AT_ONCE, Hub
+from miniredis.server.hub_loop import BATCHES_A_TURN, COMMANDS_AT_ONCE
 from miniredis.server.session_loop import SessionConnection
 from miniredis.server.transport_loop import SEND_BYTES
 from miniredis.server.turn_loop import HALF_TURN_NS
-from miniredis.testing.memory import MemoryServer
-from server.hub_clients import connect_socket
+from server.test_hub_loop import Wire
 
 #: The most bytes that a pair of sockets can hold.
 SOCKET_BYTES = 1 << 20
 
 
-class Crowd:
+class Crowd(Wire):
     """A hub with many clients; TIME takes 3 ms of the server's clock."""
 
     def __init__(self) -> None:
-        self.memory = MemoryServer()
-        self.scheduled = 0
-        self.hub = Hub(self.memory.engine, self._schedule)
+        super().__init__()
         self.served: list[bytes] = []
-        self.sockets: list[socket.socket] = []
         command = self.memory.engine.commands.by_name[b"TIME"]
         command.run = self._take_time
-
-    def _schedule(self) -> None:
-        self.scheduled += 1
 
     def _take_time(self, ctx: Context, argv: list[bytes]) -> object:
         self.memory.clock.advance(0.003)
@@ -41,19 +34,10 @@ class Crowd:
         return b"done"
 
     def connect(self, name: bytes = b"") -> tuple[socket.socket, SessionConnection]:
-        ours, theirs = socket.socketpair()
-        for each in (ours, theirs):
-            each.setblocking(False)
-        self.sockets.append(theirs)
-        connection = connect_socket(self.hub, ours)
+        theirs, connection = super().connect()
         assert connection.session is not None
         connection.session.name = name
         return theirs, connection
-
-    def close(self) -> None:
-        self.hub.close()
-        for each in self.sockets:
-            each.close()
 
 
 @pytest.fixture

@@ -10,10 +10,9 @@ from twisted.internet.testing import StringTransport
 from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_SYNC
-from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.server.protocol import SessionFactory
 from miniredis.testing.memory import MemoryServer
-from server.test_hub_loop import Wire
+from server.test_hub_loop import SlowLog, Wire
 
 
 class Replicas:
@@ -101,10 +100,6 @@ def test_an_ordinary_protocol_holds_its_output() -> None:
 
 
 def test_a_request_that_is_woken_while_earlier_replies_wait_for_the_log_runs_afterwards(wire: Wire) -> None:
-    class SlowLog(LogBuffer):
-        def settle(self) -> None:
-            """The test releases the replies."""
-
     log = wire.engine.replying.log_buffer = SlowLog()
     log.append(0, [b"SET", b"earlier", b"v"], None)
     client, _ = wire.connect()

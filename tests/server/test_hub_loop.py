@@ -18,6 +18,8 @@ from miniredis.server.socket_calls import KIND_BITS
 from miniredis.testing.memory import MemoryServer
 from server.hub_clients import connect_socket
 
+from commands.witness import attach_log
+
 
 class Wire:
     """A hub, and clients at the other ends of socket pairs."""
@@ -402,9 +404,7 @@ def test_linger_does_not_wait_while_the_reactor_has_work(wire: Wire) -> None:
     wire.hub.linger()
     assert connection.has_more
     wire.turns()
-    log = wire.engine.replying.log_buffer = SlowLog()
-    wire.engine.delivery.log_sinks.append(log)
-    wire.engine.delivery.refresh_listening()
+    log = add_log(wire.memory)
     client.send(b"SET k v\r\n")
     wire.hub.run_turn()
     client.send(b"PING\r\n")
@@ -442,10 +442,13 @@ class SlowLog(LogBuffer):
         return True
 
 
+def add_log(server: MemoryServer) -> SlowLog:
+    log = server.engine.replying.log_buffer = SlowLog()
+    return attach_log(server, log)
+
+
 def test_held_output_of_a_closed_client_does_not_reach_a_reused_descriptor(wire: Wire) -> None:
-    log = wire.engine.replying.log_buffer = SlowLog()
-    wire.engine.delivery.log_sinks.append(log)
-    wire.engine.delivery.refresh_listening()
+    log = add_log(wire.memory)
     (writer, gone), (other, _) = wire.connect(), wire.connect()
     for each in (writer, other):
         each.send(b"SET k v\r\n")
@@ -494,9 +497,7 @@ def test_received_requests_are_answered_before_shutdown(wire: Wire) -> None:
 
 
 def test_replies_held_for_the_log_are_sent_before_shutdown(wire: Wire) -> None:
-    log = wire.engine.replying.log_buffer = SlowLog()
-    wire.engine.delivery.log_sinks.append(log)
-    wire.engine.delivery.refresh_listening()
+    add_log(wire.memory)
     count = COMMANDS_AT_ONCE * BATCHES_A_TURN * 2
     client, _ = wire.connect()
     client.send(b"INCR n\r\n" * count)

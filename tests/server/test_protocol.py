@@ -16,7 +16,7 @@ from miniredis.resp.encoder import encode_command
 from miniredis.server.addresses import address_text
 from miniredis.server.protocol import COMMANDS_A_TURN, SessionFactory, SessionProtocol
 from miniredis.testing.memory import MemoryServer
-from server.test_hub_loop import SlowLog
+from server.test_hub_loop import add_log
 
 
 class SlowTransport(StringTransport):
@@ -153,10 +153,7 @@ def test_messages_reach_a_subscriber_in_the_next_turn(wire: Wire) -> None:
 
 
 def test_replies_wait_in_order_until_the_log_is_written(wire: Wire) -> None:
-    engine = wire.memory.engine
-    log = engine.replying.log_buffer = SlowLog()
-    engine.delivery.log_sinks.append(log)
-    engine.delivery.refresh_listening()
+    log = add_log(wire.memory)
     protocol, transport = wire.connect()
     protocol.dataReceived(b"SET k v\r\n")
     protocol.dataReceived(b"GET k\r\n")

@@ -10,10 +10,9 @@ import pytest
 
 from miniredis.dispatch.clients.client_limits import ALL_READ_AHEAD_BYTES
 from miniredis.dispatch.clients.session import DRAWN_AHEAD_BYTES
-from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryServer
-from server.test_hub_loop import SlowLog, Wire
+from server.test_hub_loop import Wire, add_log
 
 
 @pytest.fixture
@@ -21,13 +20,6 @@ def wire() -> Iterator[Wire]:
     wire = Wire()
     yield wire
     wire.close()
-
-
-def add_log(server: MemoryServer) -> LogBuffer:
-    log = server.engine.replying.log_buffer = SlowLog()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
-    return log
 
 
 def test_a_delayed_write_is_logged_as_it_was_sent_although_more_has_arrived() -> None:

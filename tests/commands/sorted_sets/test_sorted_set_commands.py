@@ -6,31 +6,10 @@ from collections import Counter
 
 import pytest
 
-from miniredis.dispatch.sinks import LogSink
-from miniredis.keyspace.write_record import Replay
-
 from commands.conftest import CommandClient, CommandServer, ServerClock
-from commands.witness import attach_log
+from commands.recording import Record
 
 NULL_ARRAY = b"*-1\r\n"
-
-
-class ReplayLog(LogSink):
-    """Records the commands for the append-only file."""
-
-    def __init__(self) -> None:
-        self.commands: list[bytes] = []
-
-    def append(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
-        self.commands.append(b" ".join(argv))
-
-    def append_block(self, commands: list[Replay]) -> None:
-        self.commands.append(b"MULTI " + b" | ".join(b" ".join(each.argv) for each in commands))
-
-
-@pytest.fixture
-def log(server: CommandServer) -> ReplayLog:
-    return attach_log(server, ReplayLog())
 
 
 def test_a_sorted_set_without_members_is_deleted(client: CommandClient) -> None:
@@ -76,36 +55,36 @@ def test_the_encoding_of_a_sorted_set_follows_the_configured_limits(client: Comm
     assert encodings == [b"listpack", b"skiplist", b"skiplist", b"skiplist"]
 
 
-def test_sorted_set_changes_are_replicated_unchanged(client: CommandClient, log: ReplayLog) -> None:
+def test_sorted_set_changes_are_replicated_unchanged(client: CommandClient, record: Record) -> None:
     for command in ("ZADD z 1 a 2 b 3 c", "ZINCRBY z 2 a", "ZADD z NX 1 a", "ZREM z b", "ZREM z nobody", "ZPOPMIN z"):
         client.run(command)
-    assert log.commands == [b"ZADD z 1 a 2 b 3 c", b"ZINCRBY z 2 a", b"ZREM z b", b"ZPOPMIN z"]
+    assert record.replayed() == ["ZADD z 1 a 2 b 3 c", "ZINCRBY z 2 a", "ZREM z b", "ZPOPMIN z"]
 
 
-def test_zmpop_and_blocking_pops_are_replicated_for_the_key_they_used(client: CommandClient, log: ReplayLog) -> None:
+def test_zmpop_and_blocking_pops_are_replicated_for_the_key_they_used(client: CommandClient, record: Record) -> None:
     client.run("ZADD z 1 a 2 b 3 c 4 d 5 e")
     client.run("ZMPOP 2 none z MIN COUNT 2")
     client.run("ZMPOP 2 none z MAX COUNT 200")
     client.run("ZADD z 1 a 2 b")
     client.run("BZPOPMIN none z 0")
     client.run("BZMPOP 0 2 none z MAX")
-    assert log.commands[1:] == [b"ZPOPMIN z 2", b"ZPOPMAX z 3", b"ZADD z 1 a 2 b", b"ZPOPMIN z", b"ZPOPMAX z 1"]
+    assert record.replayed()[1:] == ["ZPOPMIN z 2", "ZPOPMAX z 3", "ZADD z 1 a 2 b", "ZPOPMIN z", "ZPOPMAX z 1"]
 
 
 def test_a_pop_that_unblocks_a_client_is_replicated_after_the_zadd(
-    client: CommandClient, server: CommandServer, log: ReplayLog
+    client: CommandClient, server: CommandServer, record: Record
 ) -> None:
     waiting = server.client()
     assert waiting.run("BZPOPMAX z 0") == b""
     client.run("ZADD z 1 a 2 b")
     assert waiting.drain() == [b"*3\r\n$1\r\nz\r\n$1\r\nb\r\n$1\r\n2\r\n"]
-    assert log.commands == [b"ZADD z 1 a 2 b", b"ZPOPMAX z"]
+    assert record.replayed() == ["ZADD z 1 a 2 b", "ZPOPMAX z"]
 
 
-def test_geoadd_is_replicated_as_zadd(client: CommandClient, log: ReplayLog) -> None:
+def test_geoadd_is_replicated_as_zadd(client: CommandClient, record: Record) -> None:
     client.run("GEOADD g CH 13.361389 38.115556 Palermo")
     client.run("GEOADD g CH 13.361389 38.115556 Palermo")
-    assert log.commands == [b"ZADD g CH 3479099956230698 Palermo"]
+    assert record.replayed() == ["ZADD g CH 3479099956230698 Palermo"]
 
 
 @pytest.mark.parametrize("command", ["BZPOPMIN none 1.5", "BZPOPMAX none 1.5", "BZMPOP 1.5 1 none MIN"])
