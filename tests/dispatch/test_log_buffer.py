@@ -6,7 +6,8 @@ from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.formats.aof import encode_command
 from miniredis.keyspace.write_record import Replay
-from miniredis.testing.memory import MemoryServer
+
+from commands.witness import attach_log
 
 
 class UnheldLog(LogBuffer):
@@ -94,22 +95,16 @@ def test_long_and_short_commands_are_logged_in_order() -> None:
     assert log.gathered_bytes() == 0
 
 
-def test_publish_is_not_logged() -> None:
-    server = MemoryServer()
-    log = UnheldLog()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+def test_publish_is_not_logged(server):
+    log = attach_log(server, UnheldLog())
     client = server.connect()
     for line in (b"PUBLISH c m", b"MULTI", b"SET k v", b"PUBLISH c m", b"EXEC"):
         client.call(*line.split())
     assert log.take() == b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n"
 
 
-def test_serving_a_blocked_client_after_exec_logs_only_its_pop() -> None:
-    server = MemoryServer()
-    log = UnheldLog()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+def test_serving_a_blocked_client_after_exec_logs_only_its_pop(server):
+    log = attach_log(server, UnheldLog())
     waiting, client = server.connect(), server.connect()
     waiting.send(b"BLPOP l 0\r\n")
     for line in (b"MULTI", b"RPUSH l a", b"EXEC"):

@@ -3,28 +3,18 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
-import hiredis
 import pytest
 
 from miniredis.config.config import Config
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.formats.aof import encode_command
 from miniredis.replication.handshake import introduce
-from miniredis.testing.memory import MemoryClient, MemoryServer
+from miniredis.testing.memory import MemoryClient
+from modules.search.ft.test_redis_8 import ask
 from persistence.harness import DiskServer
 
-
-def ask(client: MemoryClient, line: str) -> Any:
-    reader = hiredis.Reader(encoding="utf-8", replyError=str)
-    reader.feed(client.call(*line.encode().split()))
-    return reader.gets()
-
-
-@pytest.fixture
-def client() -> MemoryClient:
-    return MemoryServer().connect()
+from commands.witness import attach_log
 
 
 def test_a_replica_announces_the_version_that_gets_path_hashes() -> None:
@@ -43,14 +33,10 @@ def test_move_replace_overwrites_value_and_expiry_also_after_a_restart(tmp_path:
     assert server.persistence.stop(False)
 
 
-def test_move_replace_is_replicated_in_commands_that_redis_knows() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_move_replace_is_replicated_in_commands_that_redis_knows(server, client):
     for line in ("SET k old", "MOVE k 1", "SET k new"):
         ask(client, line)
-    log = LogBuffer()
-    server.engine.delivery.log_sinks.append(log)
-    server.engine.delivery.refresh_listening()
+    log = attach_log(server, LogBuffer())
     ask(client, "MOVE k 1 REPLACE")
     lines = ["DEL k", "SELECT 0", "MOVE k 1", "EXEC"]
     assert log.take().endswith(b"".join(encode_command(line.encode().split()) for line in lines))

@@ -17,7 +17,6 @@ from miniredis.commands.declaration import Command
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_BUSY
-from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.rules import Rule
 from miniredis.resp.errors import ReplyError
 from miniredis.server.busy import BusyTurns
@@ -26,6 +25,7 @@ from miniredis.server.protocol import SessionFactory
 from miniredis.server.tls_context import build_contexts
 from miniredis.server.tls_wrapping import TlsSessions, wrap_server
 from miniredis.testing.memory import MemoryServer
+from server.test_hub_loop import add_log
 from server.tls_edge import make_files, trusting
 
 BUSY = b"-BUSY a script runs\r\n"
@@ -280,24 +280,11 @@ def test_requests_scheduled_before_a_script_are_all_answered(edge: Edge) -> None
     assert received(scripter) == b"$4\r\ndone\r\n"
 
 
-class SlowLog(LogBuffer):
-    """A log that reports data as synced only when the test says so."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.settled = 0
-
-    def settle(self) -> None:
-        self.settled += 1
-
-
 @pytest.mark.parametrize("kind", ["tcp", "unix"])
 def test_replies_that_wait_for_the_log_stay_held_while_a_script_runs(
     edge: Edge, scripter: socket.socket, kind: str
 ) -> None:
-    log = edge.engine.replying.log_buffer = SlowLog()
-    edge.engine.delivery.log_sinks.append(log)
-    edge.engine.delivery.refresh_listening()
+    log = add_log(edge.memory)
     writer, late = getattr(edge, kind)(), getattr(edge, kind)()
     edge.turn()
     writer.send(b"SET k v\r\n")
