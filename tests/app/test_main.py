@@ -94,6 +94,7 @@ def test_sigusr1_reopens_a_rotated_log(serve) -> None:
     assert server.output == ""
 
 
+@pytest.mark.medium
 def test_twistd_exits_with_status_0_after_sigterm(serve) -> None:
     plugins = str(ROOT / "twisted" / "plugins")
     code = f"import twisted.plugins as p; p.__path__.append({plugins!r}); from twisted.scripts.twistd import run; run()"

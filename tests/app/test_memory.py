@@ -200,6 +200,7 @@ print(*pages)
 """
 
 
+@pytest.mark.medium
 def test_freed_memory_leaves_the_process_in_small_steps() -> None:
     empty, *pages = map(int, subprocess.check_output([sys.executable, "-c", FREED_VALUES]).split())
     used = pages[0] - empty

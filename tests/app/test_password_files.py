@@ -101,6 +101,7 @@ def test_a_stored_password_in_place_of_requirepass_file_is_a_problem_and_no_fail
     assert site.accepted("default", "s3cret", "second") == ["second"]
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     ("texts", "user", "change"),
     [

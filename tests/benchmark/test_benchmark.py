@@ -126,6 +126,7 @@ def test_a_test_ends_after_its_duration(bench: Bench, monkeypatch: pytest.Monkey
     assert "requests/s" in bench.progress.getvalue()
 
 
+@pytest.mark.medium
 def test_two_servers_are_measured_in_turn_and_compared(bench: Bench) -> None:
     other = bench.serve()
     benchmark = bench.run(

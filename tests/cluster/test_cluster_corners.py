@@ -62,6 +62,7 @@ def test_a_vote_is_refused_with_its_reason() -> None:
     assert "I don't know its primary" in second.logged()
 
 
+@pytest.mark.medium
 def test_an_election_without_a_majority_expires_and_is_repeated() -> None:
     joined = formed(3, 1)
     first, second, third, replica, *_ = nodes_of(joined)

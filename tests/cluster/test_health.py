@@ -62,6 +62,7 @@ def test_a_node_that_does_not_answer_is_listed_until_it_is_forgotten(wires, tmp_
     assert listed(first) == {}
 
 
+@pytest.mark.medium
 def test_a_replica_that_gets_no_votes_says_so():
     joined = formed(3, 1)
     first, second, third, replica, *_ = nodes_of(joined)

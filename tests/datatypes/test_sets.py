@@ -261,6 +261,7 @@ SETS = st.lists(
 )
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(200))
 @given(SETS, st.integers(0, 5))
 def test_intersection_union_and_difference_agree_with_python(models: list[set[bytes]], limit: int) -> None:

@@ -292,6 +292,7 @@ def test_a_refusal_keeps_no_value_alive(server, client):
         assert sys.getrefcount(value) == references
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("checkpoints", ["no", "yes"])
 @pytest.mark.parametrize("is_rewriting", [False, True])
 def test_a_stop_completes_the_repair_of_the_log(tmp_path: Path, is_rewriting: bool, checkpoints: str) -> None:

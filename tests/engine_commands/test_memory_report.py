@@ -21,6 +21,7 @@ def memory_figures(server: MemoryServer) -> dict[str, float]:
     }
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("rss", [30 * MB, 50 * MB, 51 * MB, 500 * MB])
 @pytest.mark.parametrize("keys", [0, 4215])
 def test_used_memory_is_the_sum_of_dataset_and_overhead(rss, keys, server):

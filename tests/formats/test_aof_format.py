@@ -89,6 +89,7 @@ def test_a_checksum_covers_the_commands_before_it(log: bytes, size: int) -> None
     assert len(aof.checksum_line((1 << 64) - 1, 1 << 62)) < 128
 
 
+@pytest.mark.medium
 def test_every_flipped_bit_is_detected_or_changes_no_command() -> None:
     whole = [each for each in read(LOG)[0] if isinstance(each, list)]
     silent = 0

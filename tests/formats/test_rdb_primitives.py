@@ -34,6 +34,7 @@ def test_lengths_decode_to_the_encoded_number(length: int) -> None:
     assert finished(written).read_length() == length
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(150))
 @given(st.lists(TEXTS, max_size=6), st.booleans())
 def test_strings_decode_to_the_encoded_text(texts: list[bytes], compress: bool) -> None:

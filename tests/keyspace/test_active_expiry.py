@@ -73,6 +73,7 @@ def test_an_exception_in_one_periodic_task_does_not_stop_the_others() -> None:
     assert any("oh dear" in text for _, text in server.logged)
 
 
+@pytest.mark.medium
 def test_flushall_async_frees_memory_between_other_work() -> None:
     server = with_volatile_keys(3000)
     client = server.connect()

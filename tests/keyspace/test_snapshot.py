@@ -91,6 +91,7 @@ def load(data: bytes, target: Keyspace, drop_expired: bool = True, refuse: bool 
     return loader
 
 
+@pytest.mark.medium
 def test_a_primary_does_not_load_expired_keys() -> None:
     target = keyspace()
     loader = load(b"".join(chunks_of(filled())), target)

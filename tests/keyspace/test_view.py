@@ -272,6 +272,7 @@ def test_a_value_that_moves_to_a_flushed_database_is_still_guarded() -> None:
     assert_no_trace(server)
 
 
+@pytest.mark.medium
 def test_a_large_value_is_saved_before_its_database_has_its_turn() -> None:
     server = new_server()
     client = server.connect()

@@ -65,6 +65,7 @@ def test_cycles_are_found(name):
     assert has_cycle(value) == is_cycle
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("is_cycle", [False, True])
 def test_waste_starts_one_collection_if_a_type_has_cycles(is_cycle):
     server, client = serving(b"modules.sample")

@@ -18,6 +18,7 @@ def with_rule(aggregate, bucket_ms):
     return server, client
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.interpreted
 @pytest.mark.parametrize("read", ["TS.GET u LATEST", "TS.RANGE u - + LATEST"])
 @pytest.mark.parametrize(("bucket_ms", "polls"), [(10**6, 3), (86_400_000, 1)])
@@ -33,6 +34,7 @@ def test_polling_does_not_grow_with_the_bucket(read, bucket_ms, polls):
     assert lines(2148) < 2 * lines(100)
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("aggregate", [name.decode() for name in NAMES])
 @pytest.mark.parametrize("unit_ms", [1, 60_000])
 def test_polling_gives_the_aggregate_of_all_samples(aggregate, unit_ms):

@@ -10,6 +10,7 @@ from miniredis.testing.memory import MemoryServer
 from modules.servers import call
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("aggregate", [name.decode() for name in NAMES])
 def test_reloading_the_source_changes_no_aggregate(aggregate):
     server, random = MemoryServer(), Random(aggregate)

@@ -677,6 +677,7 @@ def test_a_single_log_file_of_an_older_version_is_loaded_and_replaced(
     assert start(appendonly="yes").client().run("GET tail") == b"$1\r\n1\r\n"
 
 
+@pytest.mark.medium
 def test_config_set_appendonly_turns_the_log_on_and_off(start: Start, folder: Path) -> None:
     server = start()
     fill(server)

@@ -266,6 +266,7 @@ def test_check_aof_holds_a_small_part_of_a_long_value(tmp_path: Path, monkeypatc
         tracemalloc.stop()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("offset", [57, 99, 50_001, 1_000_000, 2_048_068, 2_048_069, *range(4_096_110, 4_096_140, 3)])
 @pytest.mark.parametrize("is_cut", [False, True])
 def test_check_aof_finds_the_same_damage_in_a_long_value(tmp_path: Path, monkeypatch, offset, is_cut) -> None:

@@ -123,6 +123,7 @@ def test_a_flipped_bit_never_loads_as_other_data(written: Written, count: Count)
     assert refused > FLIPS * 4 // 10
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("share", [0, 0.5])
 def test_a_start_says_that_the_log_is_shorter_than_at_the_stop(written: Written, share: float) -> None:
     path, manifest = written.file(".incr."), str(written.file(".manifest"))

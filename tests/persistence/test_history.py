@@ -148,6 +148,7 @@ def test_an_idle_server_reaches_the_present(tmp_path: Path) -> None:
     lock.release()
 
 
+@pytest.mark.medium
 def test_before_a_flush(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     story = Story(tmp_path)
     assert story.restored("--before-flush") is None
@@ -394,6 +395,7 @@ def test_the_present_is_out_of_reach_without_the_log(tmp_path: Path, restarts: b
     assert story.reachable() == [1]
 
 
+@pytest.mark.medium
 def test_a_copy_of_a_folder_neither_mixes_nor_deletes_histories(tmp_path: Path) -> None:
     story, copy = [Story(tmp_path / name, aof_history_dir=str(tmp_path / "far")) for name in "ab"]
     story.second()

@@ -145,6 +145,7 @@ def test_primary_lists_why_it_refuses_or_pauses_writes():
     assert kinds(primary) == ["replica_not_acknowledging"]
 
 
+@pytest.mark.medium
 def test_group_lists_its_missing_members():
     world = ServerNetwork()
     primary, second, third = formed(world, 3)

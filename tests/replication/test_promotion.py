@@ -47,6 +47,7 @@ def with_waiting_orders(obstacle, **options):
     return world, replica
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("obstacle", [behind_a_query, behind_the_disk])
 @pytest.mark.parametrize(
     "lines", [["REPLICAOF NO ONE"], ["MULTI", "SLAVEOF NO ONE", "PING", "EXEC"], ["PSYNC {id} 1 FAILOVER"], []]

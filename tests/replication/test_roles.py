@@ -448,6 +448,7 @@ def test_a_replica_that_does_not_read_is_disconnected_at_its_output_limit(world)
     assert replica.digest() == primary.digest()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("diskless", ["yes", "no"])
 @pytest.mark.parametrize("limit", ["replica 20kb 0 0", "replica 0 20kb 0"])
 def test_a_snapshot_does_not_pass_the_output_limit(world, monkeypatch, diskless: str, limit: str):

@@ -112,6 +112,7 @@ def test_many_stars_take_linear_time(pattern: Callable[[int], bytes], text: int)
     assert_lines_at_most(10, lambda: match(text), lambda: match(text // 4))
 
 
+@pytest.mark.medium
 @given(
     st.lists(st.sampled_from([b"*", b"?", b"a", b"b", b"[ab]", b"[^a]", b"\\*"]), max_size=8),
     st.text("ab*", max_size=10),

@@ -251,6 +251,7 @@ def test_other_sentinels_count_only_if_they_can_vote():
     assert "127.0.0.1:26381 is not usable. It cannot save its vote" in group.verdict()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     ("line", "seconds", "reason"),
     [("ACL SETUSER default -sentinel", 3, "It refuses SENTINEL"), ("SENTINEL REMOVE m", 32, "no hellos")],

@@ -128,6 +128,7 @@ def test_a_client_that_reads_late_gets_all_replies_in_order(wire: Wire) -> None:
     assert connection.unsent_bytes() == 0
 
 
+@pytest.mark.medium
 def test_messages_for_a_slow_subscriber_are_queued_in_order(wire: Wire) -> None:
     client, connection = wire.connect()
     client.send(b"SUBSCRIBE c\r\n")

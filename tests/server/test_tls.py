@@ -88,6 +88,7 @@ def test_a_request_sent_with_the_end_of_the_handshake_is_answered(edge: Edge, fi
     assert client.ask(PING) == PONG  # both are sent together
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("size", [16383, 16384, 16385, 32768, 3_000_000])
 def test_values_of_many_records_are_transferred_complete(edge: Edge, files: Path, size: int) -> None:
     client = hello(edge, files)

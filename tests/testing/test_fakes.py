@@ -230,6 +230,7 @@ def test_tcp_fake_server_listens_on_a_port():
         assert not thread.is_alive()
 
 
+@pytest.mark.medium
 def test_fake_clients_start_no_thread_and_import_no_reactor():
     code = (
         "import sys, threading; from miniredis.testing import FakeRedis; client = FakeRedis(); client.set('a', 1)\n"

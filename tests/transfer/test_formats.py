@@ -199,6 +199,7 @@ def file_with_number(form, number):
     return form % number
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("form", ["parquet", "parquet, nested", '{"id":1,"x":%s}', 'id,x\n1,"[1, %s]"\n'])
 def test_a_number_that_a_json_document_rounds_is_reported(desk, form):
     for number in ("12345678901234567890.123456789", "900719925474099.35", str(2**64 + 1), str(-(2**63) - 1)):

@@ -23,6 +23,7 @@ def test_only_database_0_is_indexed(desk, words):
     assert desk.load("id,price\n2,ask\n", *words) == 0
 
 
+@pytest.mark.medium
 def test_the_count_includes_the_keys_that_existed(desk):
     desk.load("id,name\n" + "".join(f"{n},some words\n" for n in range(2, 2001)))
     assert desk.load(TABLE, "--index") == 0

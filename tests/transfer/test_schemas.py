@@ -50,6 +50,7 @@ def check_guesses(desk, content, *words):
         assert state(desk) == expected, path.read_text()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("words", [[], ["--index"], ["--index", "--as", "json"], ["--index", "--as", "hash"]], ids=str)
 @pytest.mark.parametrize("content", [TABLE, DOCUMENTS], ids=["table", "documents"])
 def test_the_written_guesses_give_the_same_import(desk, content, words):

@@ -48,6 +48,7 @@ def test_each_rule_is_enforced(rules: FileRules, tmp_path: Path) -> None:
     operating_system.replace_file(new, shared)
 
 
+@pytest.mark.medium
 def test_files_are_saved_rewritten_and_backed_up(rules: FileRules, tmp_path: Path) -> None:
     Disk().replace(str(tmp_path / "users.acl"), b"")
     options = {"aclfile": str(tmp_path / "users.acl"), "cluster_config_file": str(tmp_path / "nodes.conf")}
@@ -67,6 +68,7 @@ def test_files_are_saved_rewritten_and_backed_up(rules: FileRules, tmp_path: Pat
     assert rules.refused == []
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("diskless", ["yes", "no"])
 def test_a_replica_with_a_log_gets_two_full_syncs(rules: FileRules, diskless: str) -> None:
     options = {"repl_diskless_sync": diskless, "repl_diskless_sync_delay": 0}

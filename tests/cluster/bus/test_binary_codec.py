@@ -123,6 +123,7 @@ def there_and_back(message: Message, dialect: Dialect = REDIS, by_tls: bool = Fa
     return decode(encode(message, dialect, NOW_MS, by_tls), NOW_MS, by_tls)[0]
 
 
+@pytest.mark.medium
 @given(headers.map(plain), st.booleans(), numbers, slot_sets)
 def test_binary_frames_decode_to_the_encoded_messages(
     header: Header, by_tls: bool, epoch: int, slots: tuple[tuple[int, int], ...]

@@ -248,6 +248,7 @@ def test_publish_reaches_all_nodes_and_spublish_the_nodes_of_the_shard() -> None
     assert replica_listener.received() == b"*3\r\n$8\r\nsmessage\r\n$5\r\n{06S}\r\n$1\r\nm\r\n"
 
 
+@pytest.mark.medium
 def test_cluster_forget_removes_a_node_for_a_minute() -> None:
     joined = formed(3)
     first, second, third = nodes_of(joined)
@@ -286,6 +287,7 @@ def test_with_if_empty_only_a_replica_that_has_data_takes_over(offset: int) -> N
     assert replica.view.myself.is_primary == (offset > 0)
 
 
+@pytest.mark.medium
 def test_cluster_failover_needs_a_reachable_primary() -> None:
     joined = formed(3, 1)
     first, _, _, replica, *_ = nodes_of(joined)
@@ -299,6 +301,7 @@ def test_cluster_failover_needs_a_reachable_primary() -> None:
     assert replica.call("CLUSTER", "FAILOVER").startswith(b"-ERR I'm a replica but my master is unknown")
 
 
+@pytest.mark.medium
 def test_replicate_no_one_and_reset_turn_a_replica_into_an_empty_primary() -> None:
     joined = formed(3, 2)
     nodes = nodes_of(joined)

@@ -103,6 +103,7 @@ def test_a_cancelled_import_refuses_a_source_that_has_accepted_its_request() -> 
     assert fetching.source.call("GET", KEY % 0) == b"$1\r\nv\r\n"
 
 
+@pytest.mark.medium
 def test_an_import_without_an_answer_is_retried() -> None:
     fetching = Fetching()
     fetching.source.engine.parts.add(MemoryLinks(None))

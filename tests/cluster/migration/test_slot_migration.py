@@ -160,6 +160,7 @@ def test_a_lost_connection_fails_the_migration_and_changes_nothing() -> None:
     assert moving.state(moving.source) == b"success"
 
 
+@pytest.mark.medium
 def test_an_import_keeps_its_keys_while_those_of_a_failed_import_are_deleted() -> None:
     """Keys of a failed import are deleted in slices: the turn of a slot may come when it is being imported again."""
     moving = Moving(1000)
@@ -184,6 +185,7 @@ def test_paused_writes_continue_after_a_failed_migration() -> None:
     assert writer.received() == b":2\r\n"
 
 
+@pytest.mark.medium
 def test_a_slot_is_not_served_until_the_target_says_that_it_has_not_taken_it() -> None:
     moving = Moving(0)
     moving.begin()

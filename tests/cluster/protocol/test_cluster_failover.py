@@ -52,6 +52,7 @@ def test_a_replica_with_outdated_data_does_not_start_an_election() -> None:
     assert "data age" in replica.logged()
 
 
+@pytest.mark.medium
 def test_a_replica_that_never_synchronized_does_not_start_an_election() -> None:
     joined = formed(3, 1)
     first, second, third, replica, *_ = nodes_of(joined)
@@ -203,6 +204,7 @@ def test_failover_takeover_needs_no_votes() -> None:
     assert first.view.myself.is_replica
 
 
+@pytest.mark.medium
 def test_a_replica_that_has_restarted_takes_over_with_a_higher_epoch_than_its_primary() -> None:
     """nodes.conf gives a replica the epoch of its primary.  With an equal one, the old primary could win again."""
     joined = formed(3, 1)

@@ -106,6 +106,7 @@ class Running(CommandSink):
         assert not self.client(*arguments).startswith(b"-")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("form", ["auto", "valkey-9.2"])
 def test_random_changes_agree_with_a_dict_and_reach_every_copy(server, client, witness, form) -> None:
     random, model = Random(1), {}

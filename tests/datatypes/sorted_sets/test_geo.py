@@ -136,6 +136,7 @@ def test_score_ranges_cover_every_place_inside_an_area(seed):
             assert by_ranges == by_measure
 
 
+@pytest.mark.medium
 def test_narrow_ranges_lose_no_place_at_the_edge_of_an_area():
     chance = random.Random(1)
     shares = []

@@ -292,6 +292,7 @@ def test_search_refuses_an_incomplete_filter(kinds: tuple[Any, Any]) -> None:
             index.search(f32(0, 0), 1, 1, bytearray(1), bytearray(2), bool, 0)
 
 
+@pytest.mark.medium
 def test_an_index_is_saved_and_loaded_with_its_links(kinds: tuple[Any, Any]) -> None:
     chance = random.Random(4)
     index = kinds[0](8, b"COSINE", b"q8", 4, 20)
@@ -614,6 +615,7 @@ def test_a_search_in_steps_finds_the_same(kinds: tuple[Any, Any], chosen: bool) 
     assert within.found(0) == graph.within(query, 0.1, 0.1, allowed)
 
 
+@pytest.mark.medium
 def test_a_search_in_steps_survives_changes(kinds: tuple[Any, Any]) -> None:
     graph = kinds[0](1, b"L2", b"f32", 8, 20)
     for label in range(300):

@@ -63,6 +63,7 @@ def test_changes_are_written_as_patches(begin, small_pages, name):
             assert not copy.said("CRITICAL")
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("lines", ["SUNIONSTORE k k other", "RENAME k b; SADD b x; RENAME b k", "SMOVE other k timed"])
 def test_a_change_that_depends_on_another_key_writes_the_value(begin, small_pages, lines):
     run(server := begin(**LIMIT), f"SADD k {PAIRS}; SADD other a timed; SEXPIRE other 999 MEMBERS 1 timed")
@@ -129,6 +130,7 @@ def test_a_patch_that_fails_is_damage(begin, small_pages):
         begin("copy", aof_checkpoints="no")
 
 
+@pytest.mark.medium
 def test_a_value_is_written_again_when_its_patches_have_paid_for_that(begin, small_pages):
     run(server := begin(**LIMIT), f"HSET k {PAIRS}")
     backing, counts = None, []

@@ -23,6 +23,7 @@ def figure(server, name):
     return int(server.client().run("INFO persistence").split(b"\n%b:" % name.encode())[1].split()[0])
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("limit", [{"hot_memory": "1mb"}, {"maxdisk": "8mb"}, {}])
 def test_the_files_stay_while_automatic_rewrites_are_off(begin, tmp_path, limit):
     server = begin(auto_aof_rewrite_min_size="1mb", **limit)

@@ -31,6 +31,7 @@ def keys_of(world):
     return [each.engine.keyspace.total_keys() for each in world.running()]
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("way", ["TAKEOVER", "FORCE"])
 @pytest.mark.parametrize("has_snapshot_begun", [False, True])
 def test_replica_without_its_first_snapshot_refuses_a_failover(world, way, has_snapshot_begun):
@@ -63,6 +64,7 @@ def test_members_bring_their_data_to_an_empty_node_that_has_taken_over(world, mo
     assert Client(newcomer).call("GET k") == VALUE
 
 
+@pytest.mark.medium
 def test_members_keep_their_data_from_an_empty_node_without_the_directive(world):
     newcomer = attach(world)
     assert Client(newcomer).call("CONFIG SET min-sync-replicas 0") == OK

@@ -114,6 +114,7 @@ def test_start_without_the_directive_deletes_the_state_file(world):
     assert Server(world, 7002, replica.end(Restart.STOP), {}).storage.state == b""
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("order", [[0, 1, 2], [2, 1, 0], [1, 0, 2]], ids=str)
 @pytest.mark.parametrize("pause_s", [0, 1.5])
 def test_directive_is_turned_on_and_off_in_any_order(world, order, pause_s):
@@ -139,6 +140,7 @@ def test_replica_without_the_directive_becomes_a_member_when_it_gets_it(world):
 # -- health and cost
 
 
+@pytest.mark.medium
 def test_wrong_masterauth_of_the_primary_is_reported_while_the_group_serves(world):
     servers = primary, _, last = formed(world, 3)
     for each in servers:

@@ -93,6 +93,7 @@ def test_a_replica_of_an_asynchronous_primary_founds_a_group_when_promoted(world
     assert read_when_leading(replica) == VALUE
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("how", Restart)
 @pytest.mark.parametrize("count", [2, 3])
 def test_a_restarted_primary_gets_its_writes_back(world, how: Restart, count: int):

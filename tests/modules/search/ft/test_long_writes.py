@@ -191,6 +191,7 @@ def send_now(client: MemoryClient, *commands: list[bytes]) -> None:
     client.proceed()
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("keys", [1, 1000])
 @pytest.mark.parametrize(
     ("command", "reply"),
@@ -282,6 +283,7 @@ def crowd(served: Served, prefix: bytes = b"d:") -> MemoryClient:
     return writer
 
 
+@pytest.mark.medium
 def test_huge_documents_wait_from_the_third_on(served: Served) -> None:
     writer = crowd(served)
     served.server.end_turn()
@@ -309,6 +311,7 @@ def test_short_changes_of_many_long_documents_wait(served: Served) -> None:
     assert served.client.received().count(b":1\r\n") < 15
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("later", [b"short", TEXT], ids=["short", "long"])
 def test_a_later_write_does_not_overtake_one_that_waits(served: Served, later: bytes) -> None:
     call(served.client, "FT.CREATE j PREFIX 1 e: SCHEMA t TEXT")

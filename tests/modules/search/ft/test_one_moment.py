@@ -161,6 +161,7 @@ def test_a_query_ends_under_changes_that_cannot_wait(shop):
     assert len(allowed) < 10
 
 
+@pytest.mark.medium
 def test_a_scan_ends_while_queries_keep_arriving(shop):
     shop.start("FT.ALTER i SCHEMA ADD views NUMERIC")
     readers = [shop.start(TOP)]
@@ -183,6 +184,7 @@ def test_nothing_expires_for_a_running_query(shop, expiry):
     assert statistics.expired_actively + statistics.expired_fields_actively == 1
 
 
+@pytest.mark.medium
 def test_queries_go_on_after_a_defect_in_the_work_between_them(shop):
     ask(shop.client, "PEXPIRE d:299 50")
     readers = [shop.begin(), shop.begin()]
@@ -364,6 +366,7 @@ def test_a_get_passes_many_short_searches_and_these_keep_their_order(shop):
 # -- reads of one key
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("can_wait", [True, False])
 @pytest.mark.parametrize(
     ("add", "query", "changes"),

@@ -119,6 +119,7 @@ def test_only_a_parameter_can_be_plain(client: MemoryClient, term: str) -> None:
     assert reply == b"-SEARCH_SYNTAX `$plain` needs one parameter, as in @text:($q)=>{$plain: true}\r\n"
 
 
+@pytest.mark.medium_after_first
 @pytest.mark.parametrize("language", ["english", "german", "russian", "arabic", "chinese"])
 def test_any_text_finds_the_document_that_has_it(language: str) -> None:
     random = Random(language)
@@ -229,6 +230,7 @@ def test_a_hybrid_search_ranks_and_filters_by_a_text(client: MemoryClient) -> No
 LONG_TEXT = " ".join(f"w{number % 700}" for number in range(2000)) + " lamp"
 
 
+@pytest.mark.medium
 def test_a_cluster_finds_what_a_single_server_finds() -> None:
     searching = SearchingCluster()
     assert searching.ask(*CREATE.encode().split()) == searching.single.call(*CREATE.encode().split())

@@ -186,6 +186,7 @@ def test_replies_after_loading_an_old_file_are_those_after_rebuilding(tmp_path: 
         assert database.replies() == replies
 
 
+@pytest.mark.medium
 def test_after_a_kill_only_the_later_writes_are_indexed(tmp_path: Path) -> None:
     database = Database(tmp_path, appendonly="yes", appendfsync="always")
     database.run("SAVE")

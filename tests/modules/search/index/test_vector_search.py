@@ -81,6 +81,7 @@ def test_a_graph_search_with_many_candidates_runs_in_steps() -> None:
     assert search.found == field.graph.search(struct.pack("f", 50), 3, 100, None)
 
 
+@pytest.mark.medium
 def test_a_graph_is_searched_for_a_radius_in_steps() -> None:
     field = field_of(b"HNSW", 1001)
     search = field.search_within(struct.pack("f", 500.2), 100.0**2, 0.01)
