@@ -151,7 +151,8 @@ $(TEST_VENV)/installed: setup.cfg tests/constraints.txt tests/requirements.py
 	@test -x $(PY) || { echo "making the virtual environment $(TEST_VENV)"; $(PYTHON) -m venv $(TEST_VENV); }
 	@echo "installing what the quick tests need"
 	@$(PY) tests/requirements.py quick > build/requirements.txt
-	@$(call pip,$(PY),install --no-compile --progress-bar off setuptools wheel -r build/requirements.txt)
+	@$(PY) -m compileall -q miniredis & \
+	$(call pip,$(PY),install --no-compile --progress-bar off setuptools wheel -r build/requirements.txt); wait
 	@touch $@
 
 $(TEST_VENV)/complete: $(TEST_VENV)/installed tests/reference_servers.py tests/debian_packages.sh

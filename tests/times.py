@@ -18,8 +18,8 @@ BEGAN = time.monotonic()
 
 def pytest_terminal_summary(terminalreporter, config) -> None:
     path = os.environ.get("MINIREDIS_TIMES")
-    if not path or not config.getoption("--no-skips"):  # some tests run pytest themselves
-        return
+    if not path or hasattr(config, "workerinput") or not config.getoption("--no-skips"):
+        return  # a worker, or a pytest that a test has started
     files: Counter[str] = Counter()
     for reports in terminalreporter.stats.values():
         for report in reports:
