@@ -47,7 +47,7 @@ pip = $(1) -m pip --disable-pip-version-check $(2) >> build/pip.log 2>&1 \
 # Without this, each call of make tries its built-in rules on every source file.
 .SUFFIXES:
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets counts
-.PHONY: clients serial computing nightly
+.PHONY: clients serial waiting sanitizing computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs pages dist news newest lowest latest-python pins clean
 .PHONY: latest-compiled arm64 image mutants plants on-disk simulate help help-all format-c
 .PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked nightly-simulations
@@ -183,11 +183,17 @@ clients:
 # Slow tests that run compiled too are interpreted only in `make nightly`, for its coverage.
 serial:
 	@$(MAKE) extended ARGS='--without-tier compiled $(ARGS)'
-	@$(MAKE) -j 2 clients computing
+	@$(MAKE) -j 2 waiting sanitizing
 
-# Real processes wait half of the time.  These parts use it, at a lower priority; the last one keeps two cores busy.
-computing:
+waiting:
+	@$(MAKE) processes
+	@$(MAKE) -j 2 alone computing
+
+# Real processes wait half of the time.  These two parts use it, at a lower priority.
+sanitizing:
 	@nice -n 10 $(MAKE) sanitize
+
+computing:
 	@nice -n 10 $(MAKE) types-windows
 	@nice -n 10 $(MAKE) compiled
 

@@ -25,7 +25,8 @@ def pytest_terminal_summary(terminalreporter, config) -> None:
         for report in reports:
             if hasattr(report, "duration"):
                 files[report.nodeid.partition("::")[0]] += report.duration
-    run = {"tier": config.getoption("--tier") or "sanitize", "seconds": time.monotonic() - BEGAN, "files": files}
+    tier = "sanitize" if "asan" in os.environ.get("LD_PRELOAD", "") else config.getoption("--tier") or "no tier"
+    run = {"tier": tier, "seconds": time.monotonic() - BEGAN, "files": files}
     with open(path, "a") as file:
         file.write(json.dumps(run) + "\n")
 
