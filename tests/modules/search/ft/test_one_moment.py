@@ -466,3 +466,12 @@ def test_a_reader_that_is_killed_holds_up_no_writer(shop, suggest):
     for _ in range(5):
         step(shop.server)
     assert replies(writer) == [1]
+
+
+@pytest.mark.parametrize("fields", ["n word", "n 1 hidden 1"])
+def test_ft_get_hides_what_an_incomplete_index_will_not_take(shop, fields):
+    ask(shop.client, f"HSET d:refused {fields}")
+    commands = "MULTI", "FT.CREATE j FILTER !exists(@hidden) SCHEMA n NUMERIC", "FT.MGET j d:refused d:1", "EXEC"
+    _, [refused, taken] = [ask(shop.client, each) for each in commands][-1]
+    assert shop.catalog.entries[b"j"].is_scanning()
+    assert refused is None and taken

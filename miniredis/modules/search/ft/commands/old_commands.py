@@ -13,7 +13,7 @@ from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
 from miniredis.modules.search.ft.index_access import readable_index
-from miniredis.modules.search.ft.indexing.indexer import Entry
+from miniredis.modules.search.ft.indexing.indexer import Entry, would_index
 from miniredis.modules.search.ft.sources import without_fields
 from miniredis.modules.search.index.definition import LANGUAGES, ArgumentReader
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
@@ -192,14 +192,15 @@ def ft_del(ctx: Context, argv: list[bytes]) -> object:
 
 
 def _document(ctx: Context, entry: Entry, key: bytes) -> object:
-    """The fields of a hash that the index has, or has yet to look at."""
+    """The fields of a hash that the index has, or will have when it is complete."""
     value = _hash_at(ctx, key)
     if value is None or not entry.definition.covers(key) or ctx.db.is_foreign(key):
         return None
-    is_complete = not (entry.is_behind() or entry.is_scanning() or entry.deadlines.read_error)
-    if is_complete and entry.current_index.documents.find(key) is None:
-        return None
-    return without_fields(value.items(), entry.definition.special_fields())
+    if entry.is_behind() or entry.is_scanning() or entry.deadlines.read_error:
+        is_document = would_index(ctx.db, entry, key)
+    else:
+        is_document = entry.current_index.documents.find(key) is not None
+    return without_fields(value.items(), entry.definition.special_fields()) if is_document else None
 
 
 @old_documents.command(

@@ -21,6 +21,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.postponing.read_locks import Phase, ReadLock
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.crc64 import crc64
+from miniredis.keyspace.database import Database
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.keyspace.slots import key_slot
 from miniredis.modules.search.base.long_work import Steps, advance
@@ -34,7 +35,7 @@ from miniredis.modules.search.ft.sources import Source, source_to_index
 from miniredis.modules.search.index.cleaning import start_cleaning
 from miniredis.modules.search.index.definition import LANGUAGES
 from miniredis.modules.search.index.doc_table import Document
-from miniredis.modules.search.index.field_values import AfterNull, CannotIndex, Value, demand_positions
+from miniredis.modules.search.index.field_values import AfterNull, CannotIndex, Value, demand_positions, prepare_values
 from miniredis.modules.search.index.long_documents import LONG, LongDocument, is_long, put_in_steps, size_of
 from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -744,6 +745,19 @@ class Indexer:
 
 def _name_of(entry: Entry) -> str:
     return entry.definition.name.decode(errors="replace")
+
+
+def would_index(database: Database, entry: Entry, key: bytes) -> bool:
+    """Whether a key passes the filter of an index, and its values fit their fields."""
+    definition = entry.definition
+    source = source_to_index(database, definition, key)
+    if source is None or (entry.filter is not None and not _passes_filter(entry.filter, definition, source, key)):
+        return False
+    try:
+        prepare_values(definition, source.values(definition))
+    except CannotIndex:
+        return False
+    return True
 
 
 def _passes_filter(condition: DocumentFilter, definition: Definition, source: Source, key: bytes) -> bool:
