@@ -40,6 +40,8 @@ PAGES_KEY: Final = b"miniredis:\xffpages"
 HEADS_KEY: Final = b"miniredis:\xffheads"
 #: The database number in the key list of a segment of pages.
 NO_DATABASE: Final = 0xFFFFFFFF
+#: Fewer bytes at the start of a page say nothing about how its other blocks compress.
+JUDGED_BYTES: Final = 4096
 
 
 def number_of(name: bytes) -> int:
@@ -59,7 +61,7 @@ def save_blocks(blocks: list[QueueBlock], limits: EncodingLimits, sink: RdbSink)
         else:
             stream_codec.save_node(cast(StreamBlock, block), sink)
         size += block.listpack_bytes()
-        sink.compress = sink.compress and 10 * sink.size <= 9 * size
+        sink.compress = sink.compress and (size < JUDGED_BYTES or 10 * sink.size <= 9 * size)
         if size >= step_end:
             step_end = size + STEP_BYTES
             yield
