@@ -318,8 +318,9 @@ class Checkpoints:
             return True  # only a merge deletes it
         if config.int("auto-aof-rewrite-percentage") == 0 and not self.room.has_limits():
             return False
-        if now_ms - self._tail_ms >= IDLE_MS and store.account.dirty_overhead > 0 and self.room.excess_of_lists() > 0:
-            return True
+        is_idle_with_changes = now_ms - self._tail_ms >= IDLE_MS and store.account.dirty_overhead > 0
+        if is_idle_with_changes and (self.room.excess_of_lists() > 0 or self.room.is_over_maxdisk()):
+            return True  # the new records may be smaller
         replaced = sum(backing.changed_bytes for backing in backings)
         flushed = sum(
             segment.file.size

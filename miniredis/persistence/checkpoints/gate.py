@@ -37,6 +37,8 @@ CHECKPOINT_PRESSURE: Final = 1
 WAITING_PRESSURE: Final = 2
 #: From this pressure on, a writer that cannot wait writes segments itself.
 BLOCKING_PRESSURE: Final = 3
+#: A write that may pass maxdisk is forced only after this time, in which a checkpoint should have shown the size.
+PATIENCE_NS: Final = 2_000_000_000
 #: The approximate bytes that leave memory before a command, beyond those that the last command has added.
 COOLED_BYTES: Final = 1 << 16
 #: The largest value that is read from the system's cache directly.  A thread reads any larger one.
@@ -71,16 +73,23 @@ class _Fetch:
 class DiskGate(Rule):
     """The rule that makes commands wait for the disk.
 
-    `wake` asks for a checkpoint.  `spill` writes the changed keys at once.
+    `wake` asks for a checkpoint.  `spill` writes the changed keys at once.  `is_unsure` says whether writers must wait
+    until a checkpoint shows the size of the data.
     """
 
     def __init__(
-        self, engine: Engine, store: SegmentStore, wake: Callable[[], None], spill: Callable[[], None]
+        self,
+        engine: Engine,
+        store: SegmentStore,
+        wake: Callable[[], None],
+        spill: Callable[[], None],
+        is_unsure: Callable[[], bool],
     ) -> None:
         self._engine = engine
         self._store = store
         self._wake = wake
         self._spill = spill
+        self._is_unsure = is_unsure
         #: Set while the disk takes no data, so that writers would wait in vain.
         self.is_stuck = False
         #: Set while the log takes so much of a nearly full disk that writers must wait for a checkpoint.
@@ -131,7 +140,8 @@ class DiskGate(Rule):
         store, engine = self._store, self._engine
         if self._dirty != engine.effects.dirty:
             self._note_changes()
-        if command.has_one_key and self._pressure < WAITING_PRESSURE:
+        is_unsure = store.disk_limit > 0 and command.flags & WRITE != 0 and self._is_unsure()
+        if command.has_one_key and self._pressure < WAITING_PRESSURE and not is_unsure:
             table = session.context.db.table
             if table.address(argv[1]) is None and not (
                 store.keyspace.has_pages and _first_pages(table, argv[1], command, argv)
@@ -157,16 +167,19 @@ class DiskGate(Rule):
                 self._note_changes()
             return None
         calls = calls_of(session, command, argv)
-        if self._for_values.has_held(session.retried):
+        has_fetched = self._for_values.has_held(session.retried)
+        if session.id == self._forced_id:
+            self._forced_id = 0
+        elif _may_write(calls) and self.is_behind() and (not has_fetched or self._is_unsure()):
+            # rare: a write waits for a checkpoint
+            if self._is_unsure():
+                self._wake()
+            return self._for_room
+        if has_fetched:
             fetched = self._fetches.get(session.id)
             if fetched is not None:
                 fetched.warm_up()
             return None
-        if session.id == self._forced_id:
-            self._forced_id = 0
-        elif self.is_behind() and _may_write(calls):
-            # rare: a write waits for a checkpoint
-            return self._for_room
         fetch = self._fetch(session.id, calls)
         if not fetch.reads:
             return None
@@ -181,7 +194,7 @@ class DiskGate(Rule):
 
     def is_behind(self) -> bool:
         """Whether writers should wait for a checkpoint."""
-        return self._pressure >= WAITING_PRESSURE and not self.is_stuck
+        return not self.is_stuck and (self._pressure >= WAITING_PRESSURE or self._is_unsure())
 
     def _fetch(self, client_id: int, calls: list[Call]) -> _Fetch:
         """Load the request's cold keys that the system has in its cache, and return reads for the others."""
@@ -271,7 +284,7 @@ class DiskGate(Rule):
             return
         if not self.is_behind():
             self._for_room.wake_all()
-        elif is_forced:
+        elif is_forced and (self._engine.time.monotonic_ns() - first.since_ns >= PATIENCE_NS or not self._is_unsure()):
             self._forced_id = first.client_id
             first.wake()
 

@@ -251,7 +251,7 @@ class SegmentRefusals(Refusals):
         if engine.memory_limit.is_exceeded() and engine.memory_limit.was_full:
             if not self._has_reserve():
                 return False
-            error = OVER_MAXDISK if self._store.disk_limit > 0 and room.disk_excess() > 0 else out_of_memory().message
+            error = OVER_MAXDISK if room.is_over_maxdisk() else out_of_memory().message
         elif not error and room.is_disk_short() and engine.problems.find(DATA_LIMIT_ON_DISK) is not None:
             error = SHORT_DISK  # only a refusal begins this problem: many merges make the disk short briefly
         if error:

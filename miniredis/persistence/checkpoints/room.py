@@ -7,7 +7,8 @@ Eviction cannot be undone, so keys are evicted only for what lasts and is known:
    their `_least_hot` bytes.
 2. Without hot-memory, maxmemory limits the data as in Redis.  Values leave memory to pay for the lists of warm and
    changed keys.
-3. maxdisk evicts by the sizes of records.  A changed key counts with its last record until it has a new one.
+3. maxdisk evicts and refuses by the sizes of records.  A changed key counts with its last record until it has a new
+   one.  Where the changes may have passed the limit and nothing can be evicted, writers wait for these records.
 4. A value that can never fit is refused.  If that shows only when it is saved, it is the first key to be evicted.
 5. Segments stay open only with descriptors that no client can take.
 
@@ -36,6 +37,8 @@ HOT_PART: Final = 8
 RESERVE_PART: Final = 8
 #: Near maxdisk, the deleted parts of a value and the changes of unknown size may each take 1/DOUBT_PART of maxdisk.
 DOUBT_PART: Final = 64
+#: Without eviction, changes of unknown size may pass maxdisk by 1/UNSURE_PART of the data before writers wait.
+UNSURE_PART: Final = 256
 #: Changes may exceed maxmemory or maxdisk by 1/SLACK_PART before they force a checkpoint.  The slack is at least
 #: MIN_SLACK_BYTES.
 SLACK_PART: Final = 16
@@ -67,7 +70,7 @@ class Room(RoomPolicy):
         self.reserve = reserve
         #: Decides which writes are refused.  `Checkpoints` sets it after it has made this object.
         self.refusals: Refusals | None = None
-        self.gate = DiskGate(engine, store, wake, spill)
+        self.gate = DiskGate(engine, store, wake, spill, self._is_unsure)
         self._cooling = engine.scheduler.job("cooling values")
         #: Whether the server only reads its files.
         self.is_passive = False
@@ -218,7 +221,7 @@ class Room(RoomPolicy):
     def needs_checkpoint(self) -> bool:
         """Whether a limit needs the changed values on disk."""
         store = self._store
-        if store.pressure() >= CHECKPOINT_PRESSURE or self.gate.is_log_long:
+        if store.pressure() >= CHECKPOINT_PRESSURE or self.gate.is_log_long or self._is_unsure():
             return True
         dirty = store.account.dirty + store.account.dirty_overhead
         if store.is_over_limit() and dirty > store.allowed_bytes() - store.pinned.clean_weight():
@@ -231,7 +234,7 @@ class Room(RoomPolicy):
             store.max_page_waste = max(store.disk_limit // DOUBT_PART, MIN_SLACK_BYTES) if is_short else 0
             if 0 < store.max_page_waste < max(unknown, store.freed_page_bytes()):
                 return True
-            if min(store.account.on_disk() + unknown - store.disk_limit, unknown) > _slack(store.disk_limit):
+            if self._unknown_excess() > _slack(store.disk_limit):
                 return True
         uncovered = min(self.excess_of_lists(), store.account.dirty_overhead)
         is_uncovered = uncovered > _slack(self._engine.memory_limit.limit)
@@ -240,14 +243,34 @@ class Room(RoomPolicy):
     # -- maxdisk
 
     def disk_bytes(self) -> int:
+        """The size of the data for INFO.  Without eviction, it includes an estimate of the changes."""
         store = self._store
         store.measure()
         if store.disk_limit > 0 and self._engine.memory_limit.eviction.has_candidates():
             return store.account.on_disk()
-        return store.account.on_disk() + store.unrecorded_bytes()  # a refusal loses nothing, so an estimate will do
+        return store.account.on_disk() + store.unrecorded_bytes()
 
     def disk_excess(self) -> int:
-        return 0 if self.is_passive else self.disk_bytes() - self._store.disk_limit
+        self._store.measure()
+        return 0 if self.is_passive else self._store.account.on_disk() - self._store.disk_limit
+
+    def _unknown_excess(self) -> int:
+        """The bytes of the changes that lie beyond maxdisk if they do not compress."""
+        unknown = self._store.unrecorded_bytes()
+        return min(self._store.account.on_disk() + unknown - self._store.disk_limit, unknown)
+
+    def _is_unsure(self) -> bool:
+        """Whether only a checkpoint can show if maxdisk must refuse a write."""
+        engine, store = self._engine, self._store
+        if store.disk_limit == 0 or self.is_passive or engine.role.is_replica:
+            return False
+        excess = self._unknown_excess()
+        if excess <= 0 or excess <= store.account.on_disk() // UNSURE_PART:
+            return False
+        return not engine.memory_limit.eviction.has_candidates()
+
+    def is_over_maxdisk(self) -> bool:
+        return self._store.disk_limit > 0 and self.disk_excess() > 0
 
     def wants_no_waste(self, is_closing: bool) -> bool:
         """Whether merges must free what they can, whatever that costs."""
@@ -348,7 +371,8 @@ class Room(RoomPolicy):
                 reserve.keep(self._working_bytes() if self.has_limits() else plain_bytes)
             if self.has_limits():
                 reserve.watch_disk(is_near=self.disk_shortage() > -ROOMY_BYTES)
-        self._note_disk(reserve.is_spent, failure if store.pressure() >= WAITING_PRESSURE else "")
+        is_waiting = store.pressure() >= WAITING_PRESSURE or self._is_unsure()
+        self._note_disk(reserve.is_spent, failure if is_waiting else "")
         self.gate.release_writers(is_forced=not is_busy)
 
     def note_checkpoint(self) -> None:

@@ -4,6 +4,7 @@ import errno
 import tracemalloc
 from hashlib import sha1
 from itertools import count, takewhile
+from unittest.mock import Mock
 
 import pytest
 
@@ -540,6 +541,34 @@ def test_below_maxdisk_nothing_is_refused(begin):
     lines = ["XADD log MAXLEN 20 * event 1", "RPUSH jobs 1", "ZADD later 1 job"] * 30
     assert not any(b"OOM" in send(server, client, [line.encode().split()]) for line in lines)
     assert MB * 0.95 < figure(server, "disk_data_bytes") < MB and listed(server) == []
+
+
+@pytest.mark.parametrize("is_worker", [False, True])
+@pytest.mark.parametrize("command", [b"SET key%d", b"RPUSH jobs %d", b"HSET texts %d"], ids=bytes.decode)
+def test_a_burst_of_values_that_compress_is_refused_only_at_the_limit(begin, command, is_worker):
+    name_workers(server := begin(maxdisk="400kb", hot_memory="500kb"))
+    client, limit = worker_of(server) if is_worker else server.client(), (450 if is_worker else 400) * 1024
+    for number in range(400):
+        if b"OOM" in send(server, client, [[*(command % number).split(), VALUE[number:][:4000] + bytes(16_000)]]):
+            break
+    server.checkpoint()
+    assert limit < figure(server, "disk_data_bytes") < limit + len(VALUE) + 2000 and number > 60
+
+
+def test_a_write_that_waits_for_the_size_of_the_data_learns_that_checkpoints_fail(begin, tmp_path):
+    client = (server := begin(disk=(disk := SmallDisk(tmp_path)), maxdisk="100kb", **PLAIN)).client()
+    assert client.call(b"MSET", *[word for number in range(6) for word in (b"%d" % number, VALUE)]) == OK
+    disk.sync = Mock(side_effect=OSError(errno.EIO, "Input/output error"))
+    assert send(server, client, [[b"SET", b"late", b"1"]]).startswith(b"-MISCONF")
+
+
+def test_deleted_parts_of_compressed_values_free_their_room(begin):
+    client = (server := begin(maxdisk="100kb", hot_memory="500kb")).client()
+    for number in count():
+        if b"OOM" in send(server, client, [[b"HSET", b"k%d" % number, b"a", VALUE[:4000], b"b", bytes(6000)]]):
+            break
+    assert [send(server, client, [[b"HDEL", b"k%d" % number, b"a"]]) for number in range(3)] == [b":1\r\n"] * 3
+    assert [listed(server, 3) for _ in range(9)][-1] == [] and client.run("SET small 1") == OK
 
 
 def test_a_hash_of_half_of_maxmemory_stops_no_push(begin):
