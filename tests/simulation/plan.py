@@ -87,7 +87,8 @@ class Plan:
 
     def shared_lines(self) -> list[str]:
         """The configuration of the plain engine."""
-        return [f"{name} {value}" for name, value in self.shared.items()] + [f"databases {self.databases}", *USERS]
+        users = [each.removesuffix(" use-reserve") for each in USERS] if "guess" in self.features else USERS
+        return [f"{name} {value}" for name, value in self.shared.items()] + [f"databases {self.databases}", *users]
 
     def lines(self) -> list[str]:
         return self.shared_lines() + ["rename-command RESTORE ''"] * ("renamed" in self.features)

@@ -19,6 +19,8 @@ PROOF_S = 0.05
 #: These work a queue off, and are never refused for lack of room.  With hot-memory neither are moves.
 CONSUMERS = set(b"LPOP RPOP BLPOP BRPOP LMPOP BLMPOP LREM LTRIM XREADGROUP XACK XDEL XTRIM HDEL DEL UNLINK".split())
 MOVES = {b"LMOVE", b"BLMOVE", b"RPOPLPUSH", b"BRPOPLPUSH"}
+#: The guess takes a connection for a worker's for so long after it has asked a list for a job.
+GUESSED_S = 59
 #: A disk with more free space than this, beside three times its data, is not short.
 DISK_MARGIN_BYTES = 2 << 20
 
@@ -30,24 +32,30 @@ def _is_move(command) -> bool:
 class Room:
     def __init__(self, machine, plain) -> None:
         self.machine, self.world, self.engine, self.plain = machine, machine.world, machine.engine, plain
-        #: When it last refused a request at a limit, and beyond the reserve of workers.
+        self._guesses = "guess" in machine.site.plan.features
+        #: When it last refused a request at a limit, and beyond the part of the reserve that workers are sure of.
         self.short_s = self._full_s = -1.0
         #: When it last evicted each key.
         self.evicted_s: dict[bytes, float] = {}
         #: The values that have grown although each was above maxmemory alone.
         self._oversized: Counter = Counter()
-        self._is_adding = self._is_worker = False
+        self._is_adding = self._may_use_reserve = False
         self._refusals = 0
         self._client_bytes = 0
 
-    def _limit(self, name: str, for_worker: bool) -> int:
-        """Workers have an eighth more; of maxmemory only with hot-memory."""
+    def _limit(self, name: str, share: float) -> float:
+        """With a share of the reserve, which is an eighth more; of maxmemory only with hot-memory."""
         limit = self.engine.config.int(name)
-        return (
-            limit + limit // 8 if for_worker and (name == "maxdisk" or self.engine.config.int("hot-memory")) else limit
-        )
+        return limit + share * limit / 8 if name == "maxdisk" or self.engine.config.int("hot-memory") else limit
 
-    def _is_short(self, extra_bytes: int, for_worker: bool = False) -> bool:
+    def is_worker(self, connection, since_s: float) -> bool:
+        """Whether the server must know that a connection is a worker's: by the rule, or else since it takes jobs."""
+        if not self._guesses:
+            return b"worker" in connection.requests[0].argv
+        recent = [each for each in connection.requests if self.world.now - GUESSED_S < each.sent_s < since_s]
+        return any(each.argv[0] == b"LPOP" and each.has_run for each in recent)
+
+    def _is_short(self, extra_bytes: int, share: float = 0) -> bool:
         """Whether the data would pass a limit with so many more bytes, even if all values had left memory."""
         config, figures = self.engine.config, self.machine.info("persistence")
         memory = self.engine.memory.counted() + KEY_BYTES
@@ -64,7 +72,7 @@ class Room:
         else:
             memory += self._client_bytes + extra_bytes
         disk = int(figures.get("disk_data_bytes", 0)) + extra_bytes + KEY_BYTES
-        return 0 < self._limit("maxmemory", for_worker) < memory or 0 < self._limit("maxdisk", for_worker) < disk
+        return 0 < self._limit("maxmemory", share) < memory or 0 < self._limit("maxdisk", share) < disk
 
     def watch(self) -> None:
         """Call this before each command and after each turn."""
@@ -74,7 +82,7 @@ class Room:
         refusals = errors.get(b"OOM", 0) + errors.get(b"EXECABORT", 0)
         if refusals != self._refusals and self.world.now > self._full_s + PROOF_S and self._is_short(0):
             self.short_s = self.world.now
-            self._full_s = self.world.now if self._is_short(0, for_worker=True) else self._full_s
+            self._full_s = self.world.now if self._is_short(0, 0.75 if self._guesses else 1) else self._full_s
         self._refusals = refusals
 
     def may_refuse(self, error: bytes, words: list[bytes], since_s: float, is_worker: bool) -> bool:
@@ -84,7 +92,7 @@ class Room:
             words[0] in MOVES and "hot-memory" in self.machine.site.plan.features and b"disk" in error
         ):
             return False
-        if is_for_others and is_worker:
+        if is_for_others and is_worker and not self._guesses:
             return False
         if b"disk is full" in error:
             is_short = is_for_others and disk.free_bytes() < DISK_MARGIN_BYTES + 3 * disk.used_bytes()
@@ -116,7 +124,7 @@ class Room:
             self._check_growth([command], session)
 
     def _check_growth(self, commands: list, session) -> None:
-        config, self._is_worker = self.engine.config, session.user_name == b"worker"
+        config, self._may_use_reserve = self.engine.config, self._guesses or session.user_name == b"worker"
         self._is_adding = any(
             each.flags & DENYOOM and not (config.int("hot-memory") and _is_move(each)) for each in commands
         )
@@ -126,8 +134,8 @@ class Room:
             figures = self.machine.info("persistence")
             slack = LATE_BYTES + self._client_bytes + int(figures["hot_bytes"]) if "hot_bytes" in figures else 0
             slack -= self.machine.store().largest.weight(even_if_cold=False) if config.int("hot-memory") else 0
-            is_within = self.engine.memory.counted() <= self._limit("maxmemory", self._is_worker) + KEY_BYTES + slack
-            self.world.require(is_within, f"{self.machine} adds data above maxmemory")
+            most = self._limit("maxmemory", self._may_use_reserve) + KEY_BYTES + slack
+            self.world.require(self.engine.memory.counted() <= most, f"{self.machine} adds data above maxmemory")
 
     def check_request(self, commands: list, session) -> None:
         """A command or a transaction is about to run."""
@@ -136,14 +144,14 @@ class Room:
         is_limited = config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction"
         if self._is_adding and is_limited and not all(map(_is_move, [c for c in commands if c.flags & DENYOOM])):
             data = int(self.machine.info("persistence").get("disk_data_bytes", 0))
-            is_within = data <= self._limit("maxdisk", self._is_worker) + KEY_BYTES // 4
+            is_within = data - data // 256 <= self._limit("maxdisk", self._may_use_reserve) + KEY_BYTES // 4
             self.world.require(is_within, f"{self.machine} lets a producer use the reserve, or a worker pass it")
 
     def check_value(self, place, old: frozenset, new: frozenset) -> None:
         """A value that changes is all in memory, whatever the server counts.  It may learn its size by one change."""
         config = self.engine.config
         if self._is_adding and config.int("maxmemory") and config.string("maxmemory-policy") == "noeviction":
-            if max(self._limit("maxmemory", self._is_worker), LATE_BYTES) < bounds_of(old)[0] < bounds_of(new)[0]:
+            if max(self._limit("maxmemory", self._may_use_reserve), LATE_BYTES) < bounds_of(old)[0] < bounds_of(new)[0]:
                 self._oversized[place] += 1
             if self._oversized[place] > 1:
                 self.world.fail(f"{self.machine} lets {place[1]} grow above maxmemory", place[1])

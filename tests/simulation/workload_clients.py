@@ -25,7 +25,7 @@ class Writer(Worker):
 
 
 class Consumer(Writer):
-    """Its user has the rule use-reserve."""
+    """Its user has the rule use-reserve, except with the feature `guess`."""
 
     def greeting(self) -> list:
         return [f"HELLO {self.resp} AUTH worker secret", *super().greeting()[1:]]
@@ -51,7 +51,7 @@ class Reader(Writer):
 
 
 class StaleReader(Writer):
-    """While two servers action as the primary, it writes to the newer one, and reads that key from the older."""
+    """While two servers act as the primary, it writes to the newer one, and reads that key from the older."""
 
     def pause_s(self) -> float:
         return self.chance.uniform(0.02, 0.1)

@@ -5,7 +5,7 @@ What a workload leaves open is drawn as for any seed.  Each seed leaves out a pa
 """
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 
 @dataclass(frozen=True)
@@ -272,6 +272,8 @@ WORKLOADS = {
         marks="query|shards",
     ),
 }
+_FULL = WORKLOADS["full-queues"]
+WORKLOADS["guessed-workers"] = replace(_FULL, features=f"{_FULL.features} guess", clients="Writer Consumer Producer")
 #: A seed has the workload at its remainder, if that workload has its installation.
 ORDER = [*WORKLOADS, "anything"]
 
