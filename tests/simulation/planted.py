@@ -170,6 +170,7 @@ CHANGES = {
         Change("scripting/commands.py", "if len(argv[1]) != 40:", "if len(argv[1]) != 40 or ctx.client.id % 2:")
     ],
     "unchecked-producers": [Change("refusals.py", "if session.uses_reserve() else 0", "")],
+    "unguessed-workers": [Change("workers.py", "return OF_WORKER", "return 0")],
     "uncounted-fields": [
         Change("hashes.py", "def memory(self) -> int:", "def memory(self) -> int:\n        return 100")
     ],

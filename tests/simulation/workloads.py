@@ -272,8 +272,14 @@ WORKLOADS = {
         marks="query|shards",
     ),
 }
-_FULL = WORKLOADS["full-queues"]
-WORKLOADS["guessed-workers"] = replace(_FULL, features=f"{_FULL.features} guess", clients="Writer Consumer Producer")
+# Its reserve is several times the slack of the checks in room.py.
+WORKLOADS["guessed-workers"] = replace(
+    WORKLOADS["full-queues"],
+    features="log hot-memory scripts transactions tiny maxdisk guess",
+    without="flushes bulk flood save-points events maxmemory",
+    settings="hot-memory=40000; maxdisk=160000; maxmemory-policy=noeviction; rdbcompression=yes|no",
+    clients="Writer Consumer Producer",
+)
 #: A seed has the workload at its remainder, if that workload has its installation.
 ORDER = [*WORKLOADS, "anything"]
 
