@@ -22,12 +22,15 @@ NIGHTLY ?=
 # Every pip that is called from here, and those that build packages for it, installs these versions: `make pins`.
 export PIP_CONSTRAINT := $(CURDIR)/tests/constraints.txt
 export PIP_BUILD_CONSTRAINT := $(PIP_CONSTRAINT)
+# For a build with the tools of the environment itself, where pip refuses such constraints.
+NOT_ISOLATED := PIP_BUILD_CONSTRAINT=
 # Container images often set this; each of the many processes that tests start would compile the source again.
 unexport PYTHONDONTWRITEBYTECODE
 
 RUN_VENV := .venv
 TEST_VENV := build/venv
 PY := $(TEST_VENV)/bin/python
+SYSTEM_PY := build/system-venv/bin/python
 # Written from the declarations of the commands.
 CLIENT_METHODS := miniredis/client/methods.py
 SOURCES := setup.py setup.cfg pyproject.toml tools/compiler/hot_functions.txt $(filter-out $(CLIENT_METHODS) miniredis/client/table.py,\
@@ -43,6 +46,9 @@ MAKEFLAGS += --no-print-directory
 # $(call pip,PYTHON,WORDS): quiet; where it fails, the end of its output.  pip's own --log makes it slow.
 pip = $(1) -m pip --disable-pip-version-check $(2) >> build/pip.log 2>&1 \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
+# $(call install,PYTHON,WORDS): uv takes a sixth of pip's time.  Where it is missing or fails, pip does the work.
+install = $(TEST_VENV)/bin/uv pip install --python $(1) -c $(PIP_CONSTRAINT) $(2) >> build/pip.log 2>&1 \
+	|| { $(1) -m ensurepip >> build/pip.log 2>&1; $(call pip,$(1),install --no-compile --progress-bar off $(2)); }
 
 # Without this, each call of make tries its built-in rules on every source file.
 .SUFFIXES:
@@ -57,7 +63,7 @@ run: $(RUN_VENV)/installed
 	@exec $(RUN_VENV)/bin/miniredis-server --bind $(BIND) --port $(PORT)
 
 $(RUN_VENV)/installed: $(SOURCES) tests/constraints.txt
-	@$(PYTHON) tools/install.py $(RUN_VENV)
+	@$(NOT_ISOLATED) $(PYTHON) tools/install.py $(RUN_VENV)
 	@touch $@
 
 # A comment with two signs describes one of the usual targets, and one with three a rarer target.
@@ -147,19 +153,21 @@ build/compiled/installed: build/dist/installed
 	@$(call pip,$(PY),install --no-deps --target build/compiled build/dist/*.whl)
 	@touch $@
 
+# uv does not read the settings of pip, so it is left out if they name another index.
 $(TEST_VENV)/installed: setup.cfg tests/constraints.txt tests/requirements.py
-	@test -x $(PY) || { echo "making the virtual environment $(TEST_VENV)"; $(PYTHON) -m venv $(TEST_VENV); }
+	@test -x $(PY) || { echo "making the virtual environment $(TEST_VENV)"; $(PYTHON) -m venv --without-pip $(TEST_VENV); }
 	@echo "installing what the quick tests need"
 	@$(PY) tests/requirements.py quick > build/requirements.txt
 	@$(PY) -m compileall -q miniredis & \
-	$(call pip,$(PY),install --no-compile --progress-bar off setuptools wheel -r build/requirements.txt); wait
+	{ $(PYTHON) -m pip config list | grep '\.index-url' || $(PYTHON) -m pip --python $(PY) install --only-binary uv uv; } \
+	>> build/pip.log 2>&1; $(call install,$(PY),pip setuptools wheel -r build/requirements.txt); wait
 	@touch $@
 
 $(TEST_VENV)/complete: $(TEST_VENV)/installed tests/reference_servers.py tests/debian_packages.sh
 	@sh tests/debian_packages.sh redis-server redis-tools redis-sentinel
 	@echo "installing what the other tests need"
 	@$(PY) tests/requirements.py test > build/requirements-test.txt
-	@$(call pip,$(PY),install --no-compile --progress-bar off -r build/requirements-test.txt)
+	@$(call install,$(PY),-r build/requirements-test.txt)
 	@$(PY) tests/reference_servers.py
 	@touch $@
 
@@ -173,7 +181,7 @@ system: build/dist/installed $(TEST_VENV)/system
 
 ## thorough: the tests of CI that `make test` leaves out
 thorough:
-	@$(MAKE) -j 2 $(TEST_VENV)/system build/compiled/installed
+	@$(MAKE) -j 2 build/compiled/installed $(TEST_VENV)/system types-windows
 	@$(MAKE) -j 2 simulations serial
 
 clients:
@@ -194,7 +202,6 @@ sanitizing:
 	@nice -n 10 $(MAKE) sanitize
 
 computing:
-	@nice -n 10 $(MAKE) types-windows
 	@nice -n 10 $(MAKE) compiled
 
 ### nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients and systems
@@ -233,14 +240,15 @@ processes: build/dist/installed $(TEST_VENV)/system
 alone: build/dist/installed $(TEST_VENV)/system
 	@MAKEFLAGS= $(call tier,alone)
 
-# The wheel as a user gets it, in an environment of its own.
+# The wheel as a user gets it, in an environment of its own.  pip installs it; the tests of libraries get no byte code.
 build/dist/installed: $(TEST_VENV)/installed $(SOURCES)
 	@echo "compiling the wheel that users get"
 	@rm -rf build/dist && mkdir -p build/dist
-	@MINIREDIS_COMPILE=1 $(call pip,$(PY),wheel --no-deps --no-build-isolation -w build/dist .)
-	@test -x build/system-venv/bin/python || $(PYTHON) -m venv build/system-venv
-	@$(call pip,build/system-venv/bin/python,install --force-reinstall --no-deps build/dist/*.whl)
-	@$(call pip,build/system-venv/bin/python,install build/dist/*.whl)
+	@MINIREDIS_COMPILE=1 $(NOT_ISOLATED) $(call pip,$(PY),wheel --no-deps --no-build-isolation -w build/dist .)
+	@test -x $(SYSTEM_PY) || $(PYTHON) -m venv --without-pip build/system-venv
+	@$(call install,$(SYSTEM_PY),pip build/dist/*.whl)
+	@$(call pip,$(SYSTEM_PY),install --force-reinstall --no-deps build/dist/*.whl)
+	@$(SYSTEM_PY) -m compileall -q -j 0 -x 'site-packages/(pip/|.*/tests?/)' build/system-venv/lib
 	@touch $@
 
 ### sanitize: the tests of the C code and the fuzz targets with ASan and UBSan; fails if a C function is never called
@@ -249,7 +257,7 @@ sanitize: $(CLIENT_METHODS) $(TEST_VENV)/complete
 
 ### sanitize-whole: the whole compiled build with both sanitizers and leak detection
 sanitize-whole: $(CLIENT_METHODS)
-	@MAKEFLAGS= PYTHONPATH=. $(PY) tests/sanitize.py --whole --no-skips -q $(ARGS)
+	@MAKEFLAGS= PYTHONPATH=. $(NOT_ISOLATED) $(PY) tests/sanitize.py --whole --no-skips -q $(ARGS)
 
 ### profile: find the functions that the C compiler is to optimise fully; writes tools/compiler/hot_functions.txt
 profile: build/compiled/installed

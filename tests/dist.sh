@@ -8,8 +8,8 @@ build=$2
 rm -rf dist build/try
 mkdir -p dist build/try
 "$build" -c 'from setuptools import build_meta; build_meta.build_sdist("dist")' >build/sdist.log 2>&1
-MINIREDIS_COMPILE=1 "$build" -m pip wheel -qq --no-deps --no-build-isolation -w dist .
-MINIREDIS_COMPILE=0 "$build" -m pip wheel -qq --no-deps --no-build-isolation -w dist .
+MINIREDIS_COMPILE=1 PIP_BUILD_CONSTRAINT= "$build" -m pip wheel -qq --no-deps --no-build-isolation -w dist .
+MINIREDIS_COMPILE=0 PIP_BUILD_CONSTRAINT= "$build" -m pip wheel -qq --no-deps --no-build-isolation -w dist .
 for file in dist/*; do
     venv=build/try/$(basename "$file")
     "$python" -m venv "$venv"

@@ -6,13 +6,11 @@ together, so the environment of each has its own file in `tests/system/clients/`
 
 from __future__ import annotations
 
-import configparser
 import subprocess
 import sys
-import tomllib
 from pathlib import Path
 
-from requirements import requirements
+from requirements import TO_BUILD, all_requirements
 
 ROOT = Path(__file__).resolve().parent.parent
 CONSTRAINTS = ROOT / "tests" / "constraints.txt"
@@ -50,14 +48,6 @@ ENVIRONMENTS = {
 NODE = ["bullmq", "ioredis"]
 
 
-def everything() -> list[str]:
-    """Everything that is needed to run, test, document, measure and build."""
-    config = configparser.ConfigParser()
-    config.read(ROOT / "setup.cfg")
-    build = tomllib.loads((ROOT / "pyproject.toml").read_text())["build-system"]["requires"]
-    return [*requirements(list(config["options.extras_require"])), *build, "wheel"]
-
-
 def pin(wanted: list[str], target: Path) -> None:
     """Pin the newest versions that can be installed together on every supported Python.
 
@@ -76,7 +66,7 @@ def pin_node() -> None:
 
 
 if __name__ == "__main__":
-    pin(everything(), CONSTRAINTS)
+    pin([*all_requirements(), *TO_BUILD, "pip", "wheel"], CONSTRAINTS)
     for name, wanted in ENVIRONMENTS.items():
         pin(wanted, CLIENTS / f"{name}.txt")
     pin_node()

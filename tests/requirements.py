@@ -9,16 +9,19 @@ from __future__ import annotations
 import configparser
 import re
 import sys
+import tomllib
 from pathlib import Path
 
 TESTS = Path(__file__).resolve().parent
+SETUP = configparser.ConfigParser()
+SETUP.read(TESTS.parent / "setup.cfg")
+#: What pip installs to build the package.
+TO_BUILD: list[str] = tomllib.loads((TESTS.parent / "pyproject.toml").read_text())["build-system"]["requires"]
 
 
 def requirements(extras: list[str], lowest: bool = False) -> list[str]:
-    config = configparser.ConfigParser()
-    config.read(TESTS.parent / "setup.cfg")
-    needed = _lines(config["options"]["install_requires"])
-    others = [line for extra in extras for line in _lines(config["options.extras_require"][extra])]
+    needed = _lines(SETUP["options"]["install_requires"])
+    others = [line for extra in extras for line in _lines(SETUP["options.extras_require"][extra])]
     if lowest:
         # The tests need a newer redis-py than the package; tests/system runs the older ones.
         needed = [line if _name(line) == "redis" else line.replace(">=", "==", 1) for line in needed]
@@ -26,8 +29,12 @@ def requirements(extras: list[str], lowest: bool = False) -> list[str]:
     return needed + others
 
 
+def all_requirements() -> list[str]:
+    return requirements(list(SETUP["options.extras_require"]))
+
+
 def supported_pythons() -> list[str]:
-    return re.findall(r"Python :: (3\.\d+)", (TESTS.parent / "setup.cfg").read_text())
+    return re.findall(r"Python :: (3\.\d+)", SETUP["metadata"]["classifiers"])
 
 
 def _lines(text: str) -> list[str]:

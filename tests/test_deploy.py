@@ -5,7 +5,6 @@ tests/system runs systemd's own check of the units and the steps of the Dockerfi
 
 from __future__ import annotations
 
-import configparser
 import json
 import os
 import re
@@ -19,6 +18,7 @@ import yaml
 from miniredis import __version__
 from miniredis.config.arguments import parse_arguments
 from miniredis.config.config import Config
+from requirements import SETUP, supported_pythons
 
 ROOT = Path(__file__).resolve().parent.parent
 DEPLOY = ROOT / "deploy"
@@ -103,10 +103,8 @@ def test_the_socket_unit_passes_sockets_with_the_expected_name() -> None:
 
 
 def console_scripts() -> set[str]:
-    setup = configparser.ConfigParser()
-    setup.read(ROOT / "setup.cfg")
     return {
-        line.split("=")[0].strip() for line in setup["options.entry_points"]["console_scripts"].strip().splitlines()
+        line.split("=")[0].strip() for line in SETUP["options.entry_points"]["console_scripts"].strip().splitlines()
     }
 
 
@@ -297,11 +295,8 @@ def test_workflows_call_existing_make_targets(path: Path) -> None:
 
 
 def test_ci_tests_every_python_compiled_and_pure_on_both_systems() -> None:
-    setup = configparser.ConfigParser()
-    setup.read(ROOT / "setup.cfg")
-    supported = set(re.findall(r"Python :: (3\.\d+)", setup["metadata"]["classifiers"]))
     matrix = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["builds"]["strategy"]["matrix"]
-    assert set(matrix["python"]) == supported
+    assert set(matrix["python"]) == set(supported_pythons())
     assert set(matrix["compile"]) == {"0", "1"}
     assert {each.split("-")[0] for each in matrix["os"]} == {"ubuntu", "macos"}
 
@@ -317,9 +312,7 @@ def test_releases_are_published_without_a_stored_secret() -> None:
 
 
 def test_the_package_version_is_defined_in_one_place() -> None:
-    setup = configparser.ConfigParser()
-    setup.read(ROOT / "setup.cfg")
-    assert setup["metadata"]["version"] == "attr: miniredis.__version__"
+    assert SETUP["metadata"]["version"] == "attr: miniredis.__version__"
     version = re.search('__version__ = "([^"]+)"', (ROOT / "miniredis/__init__.py").read_text())
     assert version
     assert version[1] not in (ROOT / "pyproject.toml").read_text()

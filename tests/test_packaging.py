@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import ast
-import configparser
-import re
 import sys
-import tomllib
 from pathlib import Path
 
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from requirements import SETUP, TO_BUILD, all_requirements, requirements
 from syntax_trees import nodes_of, tree_of
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -42,16 +40,6 @@ OPTIONAL = {
 }
 
 
-def setup_cfg() -> configparser.ConfigParser:
-    config = configparser.ConfigParser()
-    config.read(ROOT / "setup.cfg")
-    return config
-
-
-def requirement_names(text: str) -> list[str]:
-    return [re.split(r"[\[<>=!~; ]", line.strip())[0] for line in text.splitlines() if line.strip()]
-
-
 def imported_from_elsewhere() -> set[str]:
     """Top-level names of the libraries that the package imports."""
     found = set()
@@ -67,13 +55,13 @@ def imported_from_elsewhere() -> set[str]:
 
 
 def test_every_folder_is_in_the_package_list() -> None:
-    listed = setup_cfg()["options"]["packages"].split()
+    listed = SETUP["options"]["packages"].split()
     folders = [".".join(path.parent.relative_to(ROOT).parts) for path in (ROOT / "miniredis").rglob("__init__.py")]
     assert sorted(listed) == sorted([*folders, "twisted.plugins"])
 
 
 def test_every_data_file_is_in_the_package() -> None:
-    patterns = setup_cfg()["options.package_data"]
+    patterns = SETUP["options.package_data"]
     shipped = {
         path
         for package, globs in patterns.items()
@@ -86,7 +74,7 @@ def test_every_data_file_is_in_the_package() -> None:
 
 
 def test_requirements_equal_the_imported_libraries() -> None:
-    required = requirement_names(setup_cfg()["options"]["install_requires"])
+    required = [Requirement(line).name for line in requirements([])]
     imports = {name: IMPORTED_AS.get(name, {name.replace("-", "_")}) for name in required}
     imported = imported_from_elsewhere()
     assert imported - set().union(*imports.values()) == set(), "imported, not required"
@@ -101,10 +89,7 @@ def test_every_requirement_is_pinned_for_tests() -> None:
         if not line.startswith("#"):
             name, _, version = line.partition(";")[0].strip().partition("==")
             pins.setdefault(name, []).append(version)
-    config = setup_cfg()
-    build = tomllib.loads((ROOT / "pyproject.toml").read_text())["build-system"]["requires"]
-    texts = [config["options"]["install_requires"], *config["options.extras_require"].values(), *build]
-    wanted = [Requirement(line) for text in texts for line in text.splitlines() if line.strip()]
+    wanted = map(Requirement, [*all_requirements(), *TO_BUILD])
     wrong = [
         str(each)
         for each in wanted
@@ -117,7 +102,4 @@ def test_every_requirement_is_pinned_for_tests() -> None:
 
 
 def test_every_requirement_has_a_minimum_version() -> None:
-    config = setup_cfg()
-    texts = [config["options"]["install_requires"], *config["options.extras_require"].values()]
-    lines = [line.strip() for text in texts for line in text.splitlines() if line.strip()]
-    assert [line for line in lines if ">=" not in line] == []
+    assert [line for line in all_requirements() if ">=" not in line] == []

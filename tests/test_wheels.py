@@ -9,12 +9,11 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-import tomllib
 from pathlib import Path
 
 import pytest
 
-from requirements import requirements, supported_pythons
+from requirements import TO_BUILD, requirements, supported_pythons
 
 ROOT = Path(__file__).resolve().parent.parent
 PYTHONS = supported_pythons()
@@ -25,7 +24,6 @@ PLATFORMS = [
     for system in ("manylinux_2_28", "unknown-linux-musl", "apple-darwin", "pc-windows-msvc")
 ]
 NEEDS_NO_WHEEL = {"zope-interface": "it installs as plain Python if its C code cannot be compiled"}
-TO_BUILD = tomllib.loads((ROOT / "pyproject.toml").read_text())["build-system"]["requires"]
 
 
 def resolve(wanted: list[str], python: str, platform: str, *options: str) -> list[str]:
