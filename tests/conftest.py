@@ -59,16 +59,19 @@ def pytest_configure(config: pytest.Config) -> None:
     config.stash[COUNTS] = Counter()
 
 
-def pytest_sessionstart() -> None:
+def pytest_sessionstart(session: pytest.Session) -> None:
     """Import all modules: Hypothesis draws constants from imported ones, so that each run draws the same.
 
-    Tests of an installed package have no source package to import, and those for Windows do not use Hypothesis.
+    Tests of an installed package have no source package to import, and those for Windows do not use Hypothesis.  The
+    process that leads the workers of pytest-xdist runs no test.
     """
     package = find_spec("miniredis")
-    if package is not None and sys.platform != "win32":
-        for module in walk_packages(package.submodule_search_locations, "miniredis."):
-            if not module.name.startswith("miniredis.operating_system.win"):  # they load only on Windows
-                import_module(module.name)
+    if package is not None and sys.platform != "win32" and not session.config.pluginmanager.has_plugin("dsession"):
+        gc.disable()  # until the end of the collection
+        with one_worker_at_a_time(Path(__file__), session.config):  # the first one writes the byte code
+            for module in walk_packages(package.submodule_search_locations, "miniredis."):
+                if not module.name.startswith("miniredis.operating_system.win"):  # they load only on Windows
+                    import_module(module.name)
 
 
 @pytest.hookimpl(wrapper=True)

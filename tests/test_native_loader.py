@@ -69,7 +69,7 @@ from miniredis.native import from_native
 reveal_type(from_native("clock", "monotonic_ns", None))
 from_native("clock", "misspelt", None)
 """
-    command = [sys.executable, "-m", "mypy", "--follow-imports", "silent", "-c", program]
+    command = [sys.executable, "-m", "mypy", "-c", program]
     said = subprocess.run(command, capture_output=True, text=True, cwd=ROOT, timeout=250).stdout
     assert re.search(r"Revealed type is .*def \(\) -> .*int.* \| None", said), said
     assert ":5: error: from_native needs" in said
