@@ -18,6 +18,7 @@ SECONDS = 20
 FLAGS = (
     "--headless",
     "--no-sandbox",
+    "--single-process",  # a page then takes a quarter less time
     "--disable-gpu",
     "--disable-quic",
     "--no-first-run",
@@ -29,10 +30,13 @@ FLAGS = (
 )
 DESKTOP = (1280, 860)
 PHONE = (390, 844)
-#: The first visible element for a selector and a text.  To ask selenium about each element takes many times as long.
-FIRST_SHOWN = """
-    const [selector, text] = arguments;
-    return [...document.querySelectorAll(selector)].find((each) => {
+#: The visible elements for a selector and a text.  To ask selenium about each element takes many times as long.
+SHOWN = """
+    const [by, selector, text] = arguments;
+    const path = by === "xpath" && document.evaluate(selector, document, null, XPathResult.ORDERED_NODE_SNAPSHOT_TYPE);
+    const found = path ? Array.from({ length: path.snapshotLength }, (_, at) => path.snapshotItem(at))
+        : [...document.querySelectorAll(selector)];
+    return found.filter((each) => {
         const drawn = each.closest("select") ?? each;
         const box = drawn.getBoundingClientRect();
         const isShown = drawn.checkVisibility({ opacityProperty: true, visibilityProperty: true });
@@ -44,9 +48,9 @@ FIRST_SHOWN = """
 class Found(WebElement):
     """An element that is looked for again if the page has drawn it anew, as live tables do every second."""
 
-    def __init__(self, browser: Browser, selector: str, text: str | None = None) -> None:
+    def __init__(self, browser: Browser, by: str, selector: str, text: str | None = None) -> None:
         self._browser = browser
-        self._look = lambda: browser.driver.execute_script(FIRST_SHOWN, selector, text)
+        self._look = lambda: next(iter(browser.shown(by, selector, text)), None)
         super().__init__(browser.driver, browser.wait(self._look).id)
 
     def _use(self, action: Callable[[WebElement], Any]) -> Any:
@@ -101,24 +105,17 @@ class Browser:
 
     def find(self, selector: str) -> WebElement:
         """The element once it is there and visible."""
-        return Found(self, selector)
+        return Found(self, By.CSS_SELECTOR, selector)
 
     def button(self, label: str) -> WebElement:
-        return Found(self, "button", label)
+        return Found(self, By.CSS_SELECTOR, "button", label)
 
-    def shown(self, by: str, selector: str) -> list[WebElement]:
-        return [each for each in self.driver.find_elements(by, selector) if each.is_displayed()]
+    def shown(self, by: str, selector: str, text: str | None = None) -> list[WebElement]:
+        return self.driver.execute_script(SHOWN, by, selector, text)
 
     def press(self, path: str) -> None:
         """Click what an XPath finds, however often the page draws it anew meanwhile."""
-
-        def pressed() -> bool:
-            found = self.shown(By.XPATH, path)
-            if found:
-                found[0].click()
-            return bool(found)
-
-        self.wait(pressed)
+        Found(self, By.XPATH, path).click()
 
     def field(self, name: str) -> WebElement:
         return self.find(f"dialog [name={name}]")
