@@ -9,18 +9,29 @@ from __future__ import annotations
 import os
 import subprocess
 from collections.abc import Callable, Iterator
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 import reference_servers
 
-from oracle.servers import ServerProcess
+from oracle.servers import ServerProcess, die_with_parent, redis8_server, redis_server, valkey_server
+from system import forks
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 #: Where the wheel is installed.
 ENVIRONMENT = Path(os.environ.get("MINIREDIS_ENVIRONMENT", ROOT / "build" / "system-venv"))
 WORDS = ["--port", "{port}", "--bind", "127.0.0.1", "--dir", "{dir}", "--save", "", "--enable-debug-command", "yes"]
+AT_ONCE = ("--repl-diskless-sync-delay", "0")
+REAL_SERVERS = {"redis": redis8_server, "redis 7.0": redis_server, "valkey": valkey_server}
+#: These tests are about the start of the programs, or measure their memory.  The servers of all others are forked.
+STARTED_ANEW = (
+    *("/deployment/", "test_console_http.py", "test_figures.py", "test_load.py", "test_process.py"),
+    *("test_replication_weight.py", "test_soak.py", "test_steady_work.py"),
+)
+
+Start = Callable[..., ServerProcess]
 
 
 def program(name: str) -> str:
@@ -37,6 +48,28 @@ def tools_of_redis8() -> Iterator[None]:
         yield
 
 
+@cache
+def parents() -> forks.Parents:
+    return forks.Parents(program("python"), die_with_parent)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def servers_are_forked(request: pytest.FixtureRequest) -> Iterator[None]:
+    start_anew, forked = ServerProcess._run, list(map(program, forks.PROGRAMS))
+
+    def run(server: ServerProcess) -> subprocess.Popen[bytes]:
+        words = [word.format(port=server.port, dir=server.folder) for word in server.command]
+        network, words = (words[3], words[4:]) if words[:3] == ["ip", "netns", "exec"] else ("", words)
+        if words[0] not in forked or server._env:
+            return start_anew(server)
+        return parents().fork(words, network, str(server.folder), server._output)
+
+    with pytest.MonkeyPatch.context() as patched:
+        if not any(place in request.node.nodeid for place in STARTED_ANEW):
+            patched.setattr(ServerProcess, "_run", run)
+        yield
+
+
 @pytest.fixture(scope="session")
 def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The certificates that miniredis-gencert makes."""
@@ -46,7 +79,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture
-def start() -> Iterator[Callable[..., ServerProcess]]:
+def start() -> Iterator[Start]:
     """`start("--maxmemory", "10mb")` starts a server of ours and waits until it answers."""
     running: list[ServerProcess] = []
 
@@ -59,6 +92,22 @@ def start() -> Iterator[Callable[..., ServerProcess]]:
 
     yield start_one
     for server in running:
+        server.remove()
+
+
+@pytest.fixture
+def serve(start: Start) -> Iterator[Start]:
+    """`serve("redis", "--option", "value")`: a server of that kind, or "ours", without the delay before a sync."""
+    real: list[ServerProcess] = []
+
+    def serve_one(kind: str, *words: str) -> ServerProcess:
+        if kind == "ours":
+            return start(*AT_ONCE, *words)
+        real.append(REAL_SERVERS[kind](*AT_ONCE, "--hz", "100", *words))  # a blocked command ends only at a tick
+        return real[-1]
+
+    yield serve_one
+    for server in real:
         server.remove()
 
 

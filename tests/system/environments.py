@@ -10,18 +10,18 @@ import fcntl
 import shutil
 import subprocess
 import sys
-import tomllib
 import venv
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from requirements import requirements
+from requirements import TO_BUILD, requirements
 
 from system.conftest import ROOT
 
 PINS = Path(__file__).with_name("clients")
+CONSTRAINTS = ROOT / "tests" / "constraints.txt"
 CLIENTS = ROOT / "build" / "clients"
 
 
@@ -30,15 +30,20 @@ def _install(*words: str | Path) -> None:
     subprocess.run([sys.executable, "-m", "uv", "pip", "install", "-q", "--no-deps", *words], check=True)
 
 
+def new_environment(folder: Path, *words: str | Path) -> None:
+    venv.create(folder, symlinks=True)
+    _install("--python", folder, *words)
+
+
 def python_environment(name: str) -> Path:
     """The bin folder of the virtual environment that clients/NAME.txt describes."""
     pins = PINS / f"{name}.txt"
+    return _made(name, pins.read_text(), lambda folder: new_environment(folder, "-r", pins)) / "bin"
 
-    def install(folder: Path) -> None:
-        venv.create(folder, symlinks=True)
-        _install("--python", folder, "-r", pins)
 
-    return _made(name, pins.read_text(), install) / "bin"
+def site_packages(name: str) -> Path:
+    """A folder for PYTHONPATH with the packages of that environment."""
+    return next(python_environment(name).parent.glob("lib/python*/site-packages"))
 
 
 def redis_py(version: str) -> Path:
@@ -63,16 +68,13 @@ def node_environment() -> Path:
 
 def offline_pip(*more: str) -> dict[str, str]:
     """The variables with which pip takes wheels from a folder: those that build and run the package, and `more`."""
-    with (ROOT / "pyproject.toml").open("rb") as file:
-        building: list[str] = tomllib.load(file)["build-system"]["requires"]
-    wanted = [*requirements([]), *building, *more]
-    pins = ROOT / "tests" / "constraints.txt"
+    wanted = [*requirements([]), *TO_BUILD, *more]
 
     def gather(folder: Path) -> None:
-        command = [sys.executable, "-m", "pip", "wheel", "-qq", "-c", str(pins), "-w", str(folder), *wanted]
+        command = [sys.executable, "-m", "pip", "wheel", "-qq", "-c", CONSTRAINTS, "-w", str(folder), *wanted]
         subprocess.run(command, check=True)
 
-    folder = _made("-".join(["wheels", *more]), "\n".join(wanted) + pins.read_text(), gather)
+    folder = _made("-".join(["wheels", *more]), "\n".join(wanted) + CONSTRAINTS.read_text(), gather)
     return {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(folder), "PIP_COMPILE": "0"}  # Python compiles what it imports
 
 

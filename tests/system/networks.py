@@ -5,11 +5,10 @@ from __future__ import annotations
 import ctypes
 import os
 import subprocess
-import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from oracle.wire import SocketConnection
-
-CLONE_NEWNET = 0x40000000
+from system.forks import CLONE_NEWNET
 
 
 def ip(*words: str, check: bool = True) -> None:
@@ -59,16 +58,8 @@ class Networks:
 
     def connect(self, number: int, host: str, port: int) -> SocketConnection:
         """A client that runs on host `number`: a socket stays in the network it was made in."""
-        found: list[SocketConnection] = []
-
-        def dial() -> None:
-            self.enter(number)
-            found.append(SocketConnection((host, port)))
-
-        thread = threading.Thread(target=dial)
-        thread.start()
-        thread.join()
-        return found[0]
+        with ThreadPoolExecutor(1, initializer=self.enter, initargs=[number]) as thread:
+            return thread.submit(SocketConnection, (host, port)).result()
 
     def remove(self) -> None:
         for number in range(1, self.count + 1):

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import os
-import signal
 import socket
 import subprocess
 import time
 from collections.abc import Callable
+from contextlib import closing
 
 import reference_servers
 
@@ -63,6 +63,45 @@ def until(condition: Callable[[], object], what: str = "not reached", seconds: f
         time.sleep(min(0.02 + 3 * (time.monotonic() - asked), 0.1))
 
 
+def first_connection(port: int) -> SocketConnection:
+    """To a program that has just been started."""
+    deadline = time.monotonic() + 20
+    while True:
+        try:
+            return SocketConnection(("127.0.0.1", port))
+        except OSError:
+            assert time.monotonic() < deadline
+            time.sleep(0.01)
+
+
+def kill(*servers: ServerProcess) -> None:
+    for server in servers:
+        server.process.kill()
+    for server in servers:
+        server.process.wait()
+
+
+def printed(server: ServerProcess, *words: str, check: bool = True) -> str:
+    """What redis-cli prints for one command; without `check`, nothing if the server does not answer.
+
+    Tests ask again and again until the nodes agree; a process for each question would take most of the time.
+    """
+    try:
+        with closing(server.connect()) as connection:
+            if password := os.environ.get("REDISCLI_AUTH"):
+                connection(b"AUTH", password.encode())
+            return shown(connection(*[word.encode() for word in words]))
+    except (OSError, AssertionError):
+        if check:
+            raise
+        return ""
+
+
+def wait_in_step(*replicas: ServerProcess) -> None:
+    """Each has a method `cli`."""
+    until(lambda: all("link_status:up" in each.cli("INFO", "replication") for each in replicas), "no sync")
+
+
 class NodeProcess(ServerProcess):
     """A node; `prefix` are words before its command, such as those that enter a network.
 
@@ -78,7 +117,6 @@ class NodeProcess(ServerProcess):
             "--save", "", "--cluster-enabled", "yes", "--cluster-node-timeout", str(TIMEOUT_MS),
             "--protected-mode", "no", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0", *words,
         ]  # fmt: skip
-        self.command = command
         super().__init__(command)
         self.port = self.node_port
 
@@ -86,23 +124,7 @@ class NodeProcess(ServerProcess):
     def address(self) -> str:
         return f"{self.host}:{self.port}"
 
-    def cli(self, *words: str, check: bool = True) -> str:
-        """What redis-cli prints for one command.
-
-        Tests ask again and again until the nodes agree; a process for each question would take most of the time.
-        """
-        try:
-            connection = self.connect()
-            try:
-                if password := os.environ.get("REDISCLI_AUTH"):
-                    connection(b"AUTH", password.encode())
-                return shown(connection(*[word.encode() for word in words]))
-            finally:
-                connection.close()
-        except (OSError, AssertionError):
-            if check:
-                raise
-            return ""
+    cli = printed
 
     def connect(self) -> SocketConnection:
         return SocketConnection((self.host, self.port))
@@ -117,14 +139,18 @@ class NodeProcess(ServerProcess):
     def id(self) -> str:
         return self.cli("CLUSTER", "MYID").strip()
 
-    def kill(self) -> None:
-        self.process.send_signal(signal.SIGKILL)
-        self.process.wait()
+    def serves(self, key: str) -> bool:
+        return self.cli("EXISTS", key, check=False).strip() in ("0", "1")
 
-    def restart(self) -> None:
-        """The same node again, with its folder."""
-        words = [word.format(port=self.port, dir=self.folder) for word in self.command]
-        self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=self._output, stderr=subprocess.STDOUT)
+    def reshard(self, source: str, target: NodeProcess, slots: int) -> None:
+        """Let redis-cli move so many slots from the node with this id."""
+        words = ["--cluster-from", source, "--cluster-to", target.id(), "--cluster-slots", str(slots), "--cluster-yes"]
+        run_cli("--cluster", "reshard", self.address, *words)
+
+
+def own_slots(node: ServerProcess) -> list[str]:
+    """The slots and ranges of a node with a method `cli`."""
+    return node.cli("CLUSTER", "NODES").split("myself")[1].split("\n")[0].split(" connected ")[1].split()
 
 
 def shown(reply: bytes) -> str:
@@ -175,8 +201,13 @@ class Nodes:
         run_cli("--cluster", "create", *[process.address for process in processes], "--cluster-replicas",
                 str(replicas), "--cluster-yes")  # fmt: skip
         self.wait_ok()
-        for process in processes[len(processes) // (1 + replicas) :]:
-            until(lambda process=process: "link_status:up" in process.cli("INFO", "replication"), "no sync")  # type: ignore[misc]
+        wait_in_step(*processes[len(processes) // (1 + replicas) :])
+
+    def __enter__(self) -> Nodes:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.remove()
 
     def wait_ok(self) -> None:
         for process in self.alive():
@@ -187,11 +218,7 @@ class Nodes:
 
     def owner_of(self, key: str) -> NodeProcess:
         """The process that serves a key."""
-        for process in self.alive():
-            with_key = process.cli("EXISTS", key)
-            if with_key.strip() in ("0", "1"):
-                return process
-        raise AssertionError(f"nobody serves {key}")
+        return next(process for process in self.alive() if process.serves(key))
 
     def check(self) -> str:
         wait_agreed(self.alive()[0].address)

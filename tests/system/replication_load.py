@@ -153,6 +153,11 @@ class Load:
         self.socket.close()
 
 
+def run_load(server: ServerProcess, seed: int, count: int) -> None:
+    with closing(Load(server.port, seed)) as load:
+        load.run(count)
+
+
 class BreakingLink:
     """A TCP proxy to a port; `cut` ends every connection through it, in the middle of whatever it carries.
 
@@ -216,11 +221,8 @@ class BreakingLink:
 
 def ask(server: ServerProcess, *words: object) -> bytes:
     """One command over a connection of its own; the raw reply."""
-    client = server.connect()
-    try:
+    with closing(server.connect()) as client:
         return client(*[word if isinstance(word, bytes) else str(word).encode() for word in words])
-    finally:
-        client.close()
 
 
 def info(server: ServerProcess, field: str, section: str = "replication") -> str:
@@ -230,6 +232,12 @@ def info(server: ServerProcess, field: str, section: str = "replication") -> str
         if name == field:
             return value
     return ""
+
+
+def settings(server: ServerProcess) -> dict[str, str]:
+    """All that CONFIG GET tells."""
+    words = ask(server, "CONFIG", "GET", "*").decode().split("\r\n")[2::2]  # each behind its length
+    return dict(zip(words[::2], words[1::2], strict=True))
 
 
 def follow(replica: ServerProcess, port: int) -> None:
@@ -252,5 +260,5 @@ def until_same(*servers: ServerProcess) -> None:
     def is_same() -> bool:
         return len({digest(server) for server in servers}) == 1
 
-    until(is_same, "\n".join(f"{server.port}: {digest(server)!r}\n{server.output[-1500:]}" for server in servers))
+    until(is_same, "\n".join(f"{server.port}:\n{server.output[-1500:]}" for server in servers))
     assert digest(servers[0]) != b"+" + b"0" * 40 + b"\r\n"

@@ -3,37 +3,28 @@
 from __future__ import annotations
 
 import random
-import signal
 import socket
 import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 from redis.cluster import RedisCluster
 
-from oracle.servers import die_with_parent
 from oracle.wire import SocketConnection
 from system.conftest import program
-from system.nodes import TIMEOUT_MS, NodeProcess, Nodes, free_node_ports, run_cli, until, wait_agreed
-
-
-@pytest.fixture(scope="module")
-def nodes() -> Iterator[Nodes]:
-    """Three primaries."""
-    running = Nodes([NodeProcess() for _ in range(3)], 0)
-    yield running
-    running.remove()
+from system.nodes import TIMEOUT_MS, NodeProcess, Nodes, free_node_ports, kill, own_slots, run_cli, until, wait_agreed
+from system.programs import local_cluster, output_of, running
 
 
 @pytest.fixture
 def pairs() -> Iterator[Nodes]:
     """Three primaries, each with a replica."""
-    running = Nodes([NodeProcess("--appendonly", "yes") for _ in range(6)], 1)
-    yield running
-    running.remove()
+    with Nodes([NodeProcess("--appendonly", "yes") for _ in range(6)], 1) as nodes:
+        yield nodes
 
 
 def client(nodes: Nodes, protocol: int = 2) -> RedisCluster:
@@ -47,7 +38,6 @@ class Load:
         self.errors: list[str] = []
         self.written: dict[str, str] = {}
         self.done = 0
-        self.longest_gap_s = 0.0
         self._stop = threading.Event()
         self._threads = [
             threading.Thread(target=self._run, args=(client(nodes, protocol), number)) for number in range(clients)
@@ -79,8 +69,50 @@ class Load:
             except Exception as problem:
                 self.errors.append(repr(problem))
 
-    def lost(self, cluster: RedisCluster) -> list[str]:
-        return [key for key, value in self.written.items() if cluster.get(key) != value.encode()]
+    def wait_for(self, more: int) -> None:
+        goal = self.done + more
+        until(lambda: self.done > goal, "no load")
+
+
+@contextmanager
+def unharmed_load(nodes: Nodes, protocol: int = 2, clients: int = 2) -> Iterator[None]:
+    """Clients work before, during and after the block.  None of their commands may fail, and no write may be lost."""
+    with Load(nodes, protocol, clients) as load:
+        load.wait_for(200)
+        yield
+        load.wait_for(100)
+    assert load.errors == []
+    cluster = client(nodes)
+    assert [key for key, value in load.written.items() if cluster.get(key) != value.encode()] == []
+
+
+@contextmanager
+def extra_node(nodes: Nodes) -> Iterator[NodeProcess]:
+    """A fourth primary, which redis-cli adds and removes."""
+    first, extra = nodes.processes[0], NodeProcess()
+    try:
+        extra.wait_ready()
+        run_cli("--cluster", "add-node", extra.address, first.address)
+        # A move is refused by who has not heard of the target.
+        until(lambda: all(extra.id() in each.cli("CLUSTER", "NODES") for each in nodes.processes), "not known")
+        wait_agreed(first.address)
+        yield extra
+        run_cli("--cluster", "del-node", first.address, extra.id())
+        until(lambda: "3 masters" in run_cli("--cluster", "info", first.address), "it was not removed")
+    finally:
+        extra.remove()
+
+
+@contextmanager
+def benchmark(nodes: Nodes, requests: int) -> Iterator[None]:
+    """redis-benchmark writes beside the block, and ends well."""
+    words = ["--cluster", "-p", str(nodes.processes[0].port), "-n", str(requests), "-r", "2000", "-t", "set", "-q"]
+    with running("redis-benchmark", *words, stderr=subprocess.STDOUT) as process:
+        yield
+        output, _ = process.communicate(timeout=120)
+    assert process.returncode == 0, output[-1000:]
+    assert "requests per second" in output
+    assert "All 16384 slots covered" in nodes.check()
 
 
 def test_redis_cli_manages_it(nodes: Nodes) -> None:
@@ -95,25 +127,12 @@ def test_redis_cli_manages_it(nodes: Nodes) -> None:
 
 def test_nodes_are_added_and_removed(nodes: Nodes) -> None:
     first = nodes.processes[0]
-    extra = NodeProcess()
-    try:
-        extra.wait_ready()
-        run_cli("--cluster", "add-node", extra.address, first.address)
-        for process in nodes.processes:
-            # A move is refused by who has not heard of the target.
-            until(lambda process=process: extra.id() in process.cli("CLUSTER", "NODES"), "not known")  # type: ignore[misc]
-        wait_agreed(first.address)
+    with extra_node(nodes) as extra:
         assert "4 masters" in run_cli("--cluster", "info", first.address)
-        run_cli("--cluster", "reshard", first.address, "--cluster-from", first.id(), "--cluster-to", extra.id(),
-                "--cluster-slots", "10", "--cluster-yes")  # fmt: skip
+        first.reshard(first.id(), extra, 10)
         assert "All 16384 slots covered" in nodes.check()
         assert "10 slots" in run_cli("--cluster", "info", first.address)
-        run_cli("--cluster", "reshard", first.address, "--cluster-from", extra.id(), "--cluster-to", first.id(),
-                "--cluster-slots", "10", "--cluster-yes")  # fmt: skip
-        run_cli("--cluster", "del-node", first.address, extra.id())
-        until(lambda: "3 masters" in run_cli("--cluster", "info", first.address), "it was not removed")
-    finally:
-        extra.remove()
+        first.reshard(extra.id(), first, 10)
 
 
 def test_a_slot_left_open_is_fixed(nodes: Nodes) -> None:
@@ -152,7 +171,7 @@ def test_slots_that_nobody_serves_are_covered_again(nodes: Nodes) -> None:
     for process in nodes.processes:  # its owner before the others, which it would tell again that it has it
         process.cli("CLUSTER", "DELSLOTS", slot)
     for process in nodes.processes:
-        until(lambda process=process: process.state() == "fail", "it does not miss the slot")  # type: ignore[misc]
+        until(lambda process=process: process.state() == "fail", "it does not miss the slot")
     assert "Not all 16384 slots are covered" in run_cli("--cluster", "check", first.address, check=False)
     run_cli("--cluster", "fix", first.address, stdin="yes\n")
     nodes.wait_ok()
@@ -168,85 +187,44 @@ def test_its_data_is_backed_up(nodes: Nodes, tmp_path: Path) -> None:
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_a_reshard_under_load_fails_no_command(nodes: Nodes, protocol: int) -> None:
     first, second, _ = nodes.processes
-    with Load(nodes, protocol) as load:
-        until(lambda: load.done > 200, "no load")
-        run_cli("--cluster", "reshard", first.address, "--cluster-from", first.id(), "--cluster-to", second.id(),
-                "--cluster-slots", "100", "--cluster-yes")  # fmt: skip
+    with unharmed_load(nodes, protocol):
+        first.reshard(first.id(), second, 100)
         wait_agreed(first.address)
         run_cli("--cluster", "rebalance", first.address, "--cluster-threshold", "1")
-        done = load.done
-        until(lambda: load.done > done + 100, "no load")
-    assert load.errors == []
-    assert load.lost(client(nodes)) == []
 
 
 def test_slots_move_at_once_under_load(nodes: Nodes) -> None:
     first, second, _ = nodes.processes
-    with Load(nodes) as load:
-        until(lambda: load.done > 200, "no load")
+    with unharmed_load(nodes):
         for source, target in ((first, second), (second, first)):
-            ranges = source.cli("CLUSTER", "NODES").split("myself")[1].split("\n")[0].split(" connected ")[1].split()
-            low, high = ranges[0].split("-")
+            low, high = own_slots(source)[0].split("-")
             middle = str((int(low) + int(high)) // 2)
             source.cli("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", low, middle, "NODE", target.id())
-            until(lambda source=source: "success" in source.cli("CLUSTER", "GETSLOTMIGRATIONS"), "it does not end")  # type: ignore[misc]
-        done = load.done
-        until(lambda: load.done > done + 100, "no load")
-    assert load.errors == []
-    assert load.lost(client(nodes)) == []
+            until(lambda source=source: "success" in source.cli("CLUSTER", "GETSLOTMIGRATIONS"), "it does not end")
     assert "All 16384 slots covered" in nodes.check()
 
 
 def test_redis_benchmark_knows_the_nodes(nodes: Nodes) -> None:
-    done = subprocess.run(
-        ["redis-benchmark", "--cluster", "-p", str(nodes.processes[0].port), "-n", "20000", "-r", "1000", "-t",
-         "set,get", "-q"],
-        capture_output=True, text=True, timeout=120, check=True,
-    )  # fmt: skip
-    assert "Cluster has 3 master nodes" in done.stdout
-    assert done.stdout.count("requests per second") == 2
+    port = str(nodes.processes[0].port)
+    output = output_of("redis-benchmark", "--cluster", "-p", port, "-n", "20000", "-r", "1000", "-t", "set,get", "-q")
+    assert "Cluster has 3 master nodes" in output
+    assert output.count("requests per second") == 2
 
 
 def test_slots_move_while_redis_benchmark_runs(nodes: Nodes) -> None:
     first, second, _ = nodes.processes
-    running = subprocess.Popen(
-        ["redis-benchmark", "--cluster", "-p", str(first.port), "-n", "50000", "-r", "2000", "-t", "set", "-q"],
-        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent,
-    )  # fmt: skip
-    run_cli("--cluster", "reshard", first.address, "--cluster-from", second.id(), "--cluster-to", first.id(),
-            "--cluster-slots", "50", "--cluster-yes")  # fmt: skip
-    output, _ = running.communicate(timeout=120)
-    assert running.returncode == 0, output[-1000:]
-    assert "requests per second" in output
-    assert "All 16384 slots covered" in nodes.check()
+    with benchmark(nodes, 50_000):
+        first.reshard(second.id(), first, 50)
 
 
 @pytest.mark.timeout(300)
 @pytest.mark.nightly
 def test_it_is_managed_while_redis_benchmark_runs(nodes: Nodes) -> None:
     first = nodes.processes[0]
-    running = subprocess.Popen(
-        ["redis-benchmark", "--cluster", "-p", str(first.port), "-n", "100000", "-r", "2000", "-t", "set", "-q"],
-        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent,
-    )  # fmt: skip
-    extra = NodeProcess()
-    try:
-        extra.wait_ready()
-        run_cli("--cluster", "add-node", extra.address, first.address)
-        for process in nodes.processes:
-            until(lambda process=process: extra.id() in process.cli("CLUSTER", "NODES"), "not known")  # type: ignore[misc]
-        wait_agreed(first.address)
+    with benchmark(nodes, 100_000), extra_node(nodes):
         assert run_cli("--cluster", "call", first.address, "PING").count("PONG") == 4
         assert "New node timeout set" in run_cli("--cluster", "set-timeout", first.address, str(TIMEOUT_MS))
         run_cli("--cluster", "rebalance", first.address, "--cluster-threshold", "1")
-        run_cli("--cluster", "del-node", first.address, extra.id())
-        until(lambda: "3 masters" in run_cli("--cluster", "info", first.address), "it was not removed")
-        output, _ = running.communicate(timeout=120)
-    finally:
-        extra.remove()
-    assert running.returncode == 0, output[-1000:]
-    assert "requests per second" in output
-    assert "All 16384 slots covered" in nodes.check()
 
 
 @pytest.mark.alone
@@ -256,8 +234,8 @@ def test_a_killed_primary_is_back_within_two_node_timeouts(pairs: Nodes, count: 
     victim = pairs.owner_of("key")
     others = [process for process in pairs.processes if process is not victim]
     with Load(pairs) as load:
-        until(lambda: load.done > 100, "no load")
-        victim.kill()
+        load.wait_for(100)
+        kill(victim)
         killed = time.monotonic()
         connections: dict[int, SocketConnection] = {process.port: process.connect() for process in others}
 
@@ -268,41 +246,23 @@ def test_a_killed_primary_is_back_within_two_node_timeouts(pairs: Nodes, count: 
         gap_s = time.monotonic() - killed
     count("kills", 1)
     assert gap_s < 2 * TIMEOUT_MS / 1000, f"back after {gap_s:.2f} s"
-    victim.restart()
+    victim.start_again()
     until(lambda: "myself,slave" in victim.cli("CLUSTER", "NODES", check=False), "it does not come back as a replica")
     pairs.wait_ok()
 
 
 def test_a_manual_failover_loses_nothing(pairs: Nodes) -> None:
     replica = pairs.processes[3]
-    with Load(pairs) as load:
-        until(lambda: load.done > 100, "no load")
+    with unharmed_load(pairs):
         assert replica.cli("CLUSTER", "FAILOVER").strip() == "OK"
         until(lambda: "myself,master" in replica.cli("CLUSTER", "NODES"), "it did not take over", 10)
-        done = load.done
-        until(lambda: load.done > done + 100, "no load")
-    assert load.errors == []
-    assert load.lost(client(pairs)) == []
 
 
 def test_one_command_brings_up_a_cluster() -> None:
     port = free_node_ports(3)
-    parent = subprocess.Popen(
-        [program("miniredis-cluster"), "3", "--port", str(port), "--bind", "127.0.0.1"],
-        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent,
-    )  # fmt: skip
-    try:
-        assert parent.stdout is not None
-        lines: list[str] = []
-        for line in parent.stdout:
-            lines.append(line)
-            if "ready" in line:
-                break
-        assert "3 nodes" in lines[-1], lines
+    with local_cluster("3", "--port", str(port), "--bind", "127.0.0.1") as ready:
+        assert "3 nodes" in ready
         assert run_cli("-c", "-p", str(port), "SET", "k", "v").strip() == "OK"
-    finally:
-        parent.send_signal(signal.SIGTERM)
-        assert parent.wait(30) == 0
     for number in range(3):
         with pytest.raises(OSError, match="refused"):
             SocketConnection(("127.0.0.1", port + number))

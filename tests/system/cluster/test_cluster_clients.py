@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Iterator
+from contextlib import AbstractContextManager
 
 import pytest
 
 from budget import nightly_except
 
 from system.environments import node_environment, python_environment
-from system.nodes import NodeProcess, Nodes, run_cli, wait_agreed
+from system.nodes import Nodes, wait_agreed
+from system.programs import running
 
 GLIDE = """
 import asyncio, sys
@@ -50,53 +51,35 @@ client.on('ready', () => console.log('ready'));
 """
 
 
-@pytest.fixture(scope="module")
-def nodes() -> Iterator[Nodes]:
-    running = Nodes([NodeProcess() for _ in range(3)], 0)
-    yield running
-    running.remove()
-
-
-def expect(running: subprocess.Popen[str], word: str) -> None:
+def expect(process: subprocess.Popen[str], word: str) -> None:
     """Read up to a line with this word; clients log there what they were told of slots that moved."""
-    assert running.stdout is not None
     lines: list[str] = []
-    for line in running.stdout:
+    for line in process.stdout:
         if line == word + "\n":
             return
         lines.append(line)
     raise AssertionError("".join(lines))
 
 
-def started(client: str, port: int) -> subprocess.Popen[str]:
+def started(client: str, port: int) -> AbstractContextManager[subprocess.Popen[str]]:
     if client == "valkey-glide":
-        folder = python_environment(client)
-        command = [str(folder / "python"), "-c", GLIDE, str(port)]
-    else:
-        folder = node_environment()
-        command = ["node", "-e", IOREDIS, str(port)]
-    return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1, cwd=folder)
+        return running(str(python_environment(client) / "python"), "-c", GLIDE, str(port))
+    return running("node", "-e", IOREDIS, str(port), cwd=node_environment())
 
 
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("client", nightly_except(["valkey-glide", "ioredis"], "ioredis"))
 def test_a_client_follows_slots_that_move(nodes: Nodes, client: str) -> None:
     first, second, _ = nodes.processes
-    running = started(client, first.port)
-    assert running.stdin is not None
-    try:
-        expect(running, "ready")
+    with started(client, first.port) as process:
+        expect(process, "ready")
         for turn in range(2):
-            running.stdin.write(f"turn {turn} \n")
-            expect(running, "done")
+            process.stdin.write(f"turn {turn} \n")
+            expect(process, "done")
             source, target = (first, second) if turn == 0 else (second, first)
             wait_agreed(first.address)
-            run_cli("--cluster", "reshard", first.address, "--cluster-from", source.id(), "--cluster-to", target.id(),
-                    "--cluster-slots", "50", "--cluster-yes")  # fmt: skip
-        running.stdin.write("last turn \n")
-        expect(running, "done")
-        running.stdin.close()
-        assert running.wait(30) == 0
-    finally:
-        running.kill()
-        running.wait()
+            first.reshard(source.id(), target, 50)
+        process.stdin.write("last turn \n")
+        expect(process, "done")
+        process.stdin.close()
+        assert process.wait(30) == 0

@@ -8,10 +8,9 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
 from system.networks import Networks
-from system.nodes import TIMEOUT_MS, NodeProcess, shared_view, until
+from system.nodes import TIMEOUT_MS, NodeProcess, shared_view, until, wait_in_step
 
 pytestmark = pytest.mark.alone
 
@@ -32,17 +31,10 @@ class HostedNode(NodeProcess):
         return self.networks.connect(self.number, self.host, self.port)
 
     def wait_ready(self) -> None:
-        def answers() -> bool:
-            try:
-                return self.cli("PING", check=False).strip() == "PONG"
-            except subprocess.SubprocessError:
-                return False
+        until(lambda: self.cli("PING") == "PONG\n", "no answer")
 
-        until(answers, "no answer")
-
-    def cli(self, *words: str, check: bool = True) -> str:
-        command = [*self.networks.prefix(self.number), "redis-cli", "-h", self.host, "-p", str(self.port), *words]
-        return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False).stdout
+    def cli(self, *words: str) -> str:
+        return super().cli(*words, check=False)
 
 
 @pytest.fixture
@@ -58,14 +50,12 @@ def hosts(request: pytest.FixtureRequest) -> Iterator[list[HostedNode]]:
         command = ["redis-cli", "--cluster", "create", *[node.address for node in nodes], "--cluster-replicas", "1",
                    "--cluster-yes"]  # fmt: skip
         subprocess.run([*networks.prefix(1), *command], check=True, capture_output=True, timeout=120)
-        for node in nodes:
-            until(lambda node=node: node.state() == "ok", "not ok")  # type: ignore[misc]
-        for node in nodes[3:]:
-            until(lambda node=node: "link_status:up" in node.cli("INFO", "replication"), "no sync")  # type: ignore[misc]
+        until(lambda: all(node.state() == "ok" for node in nodes), "not ok")
+        wait_in_step(*nodes[3:])
         yield nodes
     finally:
         for node in nodes:
-            ServerProcess.remove(node)
+            node.remove()
         networks.remove()
 
 
@@ -120,7 +110,7 @@ def test_an_isolated_primary_stops_and_its_replica_goes_on(
     networks.plug(victim.number, 0)
     until(lambda: "myself,slave" in victim.cli("CLUSTER", "NODES"), "it does not follow")
     for node in hosts:
-        until(lambda node=node: node.state() == "ok", "not ok")  # type: ignore[misc]
+        until(lambda node=node: node.state() == "ok", "not ok")
     lost = [key for key in acknowledged if outside(b"EXISTS", key) != b":1\r\n"]
     assert lost == []
 

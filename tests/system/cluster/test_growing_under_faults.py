@@ -13,7 +13,7 @@ import pytest
 import redis
 from redis.crc import key_slot
 
-from system.nodes import TIMEOUT_MS, NodeProcess, Nodes, run_cli, until
+from system.nodes import TIMEOUT_MS, NodeProcess, Nodes, kill, run_cli, until
 
 ROUNDS = 10
 OPTIONS = ("--min-sync-replicas", "1", "--appendonly", "yes", "--search-on-timeout", "fail")
@@ -122,9 +122,9 @@ class Trial(Nodes):
         lasts_s = self.chance.choice([0.2, 2]) * TIMEOUT_MS / 1000
         if self.chance.random() < 0.5:
             self.counts["kills"] += 1
-            victim.kill()
+            kill(victim)
             time.sleep(lasts_s)
-            victim.restart()
+            victim.start_again()
         else:
             self.counts["stops"] += 1
             victim.process.send_signal(signal.SIGSTOP)

@@ -12,7 +12,7 @@ from redis.cluster import RedisCluster
 from budget import nightly_except
 
 from oracle.wire import SocketConnection
-from system.nodes import NodeProcess, Nodes, run_cli, shared_view, until
+from system.nodes import NodeProcess, Nodes, kill, own_slots, run_cli, shared_view, until, wait_in_step
 
 OURS = ""
 
@@ -28,8 +28,7 @@ class MixedNodes(Nodes):
         pairs = list(zip(self.processes[:3], self.processes[3:], strict=True))
         for primary, replica in pairs:
             assert replica.cli("CLUSTER", "REPLICATE", primary.id()) == "OK\n"
-        for _, replica in pairs:
-            until(lambda replica=replica: "link_status:up" in replica.cli("INFO", "replication"), "no sync")
+        wait_in_step(*self.processes[3:])
         self.wait_same()
 
     def pictures(self) -> set[str]:
@@ -43,9 +42,8 @@ class MixedNodes(Nodes):
 
 @pytest.fixture(scope="module", params=nightly_except(["redis8", "valkey"], "redis8"))
 def mixed(request: pytest.FixtureRequest) -> Iterator[MixedNodes]:
-    running = MixedNodes(request.param)
-    yield running
-    running.remove()
+    with MixedNodes(request.param) as running:
+        yield running
 
 
 def fill(nodes: Nodes, count: int = 300) -> RedisCluster:
@@ -64,7 +62,7 @@ def test_all_nodes_show_the_same_cluster(mixed: MixedNodes) -> None:
     assert "All 16384 slots covered" in mixed.check()
     assert_whole(fill(mixed))
     for command in ("CLUSTER SLOTS", "CLUSTER SHARDS"):
-        until(lambda command=command: len({_shown(process, command) for process in mixed.processes}) == 1, command)  # type: ignore[misc]
+        until(lambda command=command: len({_shown(process, command) for process in mixed.processes}) == 1, command)
 
 
 def _shown(process: NodeProcess, command: str) -> str:
@@ -94,7 +92,7 @@ def test_published_messages_reach_clients_of_all_nodes(mixed: MixedNodes) -> Non
 
 def test_messages_of_a_shard_reach_its_replica(mixed: MixedNodes) -> None:
     for primary, replica in zip(mixed.processes[:3], mixed.processes[3:], strict=True):
-        channel = next(name for name in map(str, range(1000)) if _serves(primary, name))
+        channel = next(name for name in map(str, range(1000)) if primary.serves(name))
         listening = replica.connect()
         listening(b"READONLY")
         listening(b"SSUBSCRIBE", channel.encode())
@@ -103,17 +101,13 @@ def test_messages_of_a_shard_reach_its_replica(mixed: MixedNodes) -> None:
         listening.close()
 
 
-def _serves(process: NodeProcess, key: str) -> bool:
-    return process.cli("EXISTS", key).strip() in ("0", "1")
-
-
 def test_primaries_and_replicas_change_places(mixed: MixedNodes) -> None:
     cluster = fill(mixed)
     for primary, replica in zip(mixed.processes[:2], mixed.processes[3:5], strict=True):
         for new in (replica, primary):
-            until(lambda new=new: "link_status:up" in new.cli("INFO", "replication"), "no sync")  # type: ignore[misc]
+            wait_in_step(new)
             assert new.cli("CLUSTER", "FAILOVER").strip() == "OK"
-            until(lambda new=new: new.cli("ROLE").startswith("master"), "it did not take over", 20)  # type: ignore[misc]
+            until(lambda new=new: new.cli("ROLE").startswith("master"), "it did not take over", 20)
             mixed.wait_same()
     assert_whole(cluster)
 
@@ -127,19 +121,19 @@ def test_a_frozen_or_killed_primary_is_replaced_by_a_replica_of_the_other_kind(m
     cluster = fill(mixed)
     frozen = mixed.processes[1 if mixed.theirs == "redis8" else 0]
     for primary, replica in zip(mixed.processes[:2], mixed.processes[3:5], strict=True):
-        until(lambda pair=(primary, replica): _is_in_step(*pair), "writes are on their way")  # type: ignore[misc]
+        until(lambda pair=(primary, replica): _is_in_step(*pair), "writes are on their way")
         is_frozen = primary is frozen
         if is_frozen:
             primary.process.send_signal(signal.SIGSTOP)
         else:
-            primary.kill()
-        until(lambda replica=replica: replica.cli("ROLE").startswith("master"), "nobody took over", 30)  # type: ignore[misc]
+            kill(primary)
+        until(lambda replica=replica: replica.cli("ROLE").startswith("master"), "nobody took over", 30)
         if is_frozen:
             primary.process.send_signal(signal.SIGCONT)
         else:
-            primary.restart()
+            primary.start_again()
         primary.wait_ready()
-        until(lambda primary=primary: "link_status:up" in primary.cli("INFO", "replication"), "no sync")  # type: ignore[misc]
+        wait_in_step(primary)
         mixed.wait_same()
     assert_whole(cluster)
 
@@ -159,10 +153,9 @@ def test_redis_cli_moves_slots_and_nodes(mixed: MixedNodes) -> None:
         run_cli("--cluster", "add-node", extra.address, first.address)
         mixed.processes.append(extra)
         mixed.wait_same()
-        run_cli("--cluster", "reshard", first.address, "--cluster-from", "all", "--cluster-to", extra.id(),
-                "--cluster-slots", "15", "--cluster-yes")  # fmt: skip
+        first.reshard("all", extra, 15)
         mixed.wait_same()
-        assert len(extra.cli("CLUSTER", "NODES").split("myself")[1].split("\n")[0].split(" connected ")[1].split()) == 3
+        assert len(own_slots(extra)) == 3
         assert_whole(cluster)
         run_cli("--cluster", "rebalance", first.address, "--cluster-weight", f"{extra.id()}=0")
         mixed.wait_same()
@@ -181,7 +174,7 @@ def test_a_slot_left_open_is_fixed(mixed: MixedNodes) -> None:
     theirs, ours = (
         next(process for process in mixed.processes if _is_owner(process, is_ours)) for is_ours in (False, True)
     )
-    slot = theirs.cli("CLUSTER", "NODES").split("myself")[1].split("\n")[0].split(" connected ")[1].split("-")[0]
+    slot = own_slots(theirs)[0].split("-")[0]
     assert theirs.cli("CLUSTER", "SETSLOT", slot, "MIGRATING", ours.id()).strip() == "OK"
     assert ours.cli("CLUSTER", "SETSLOT", slot, "IMPORTING", theirs.id()).strip() == "OK"
     run_cli("--cluster", "fix", ours.address, "--cluster-yes")
@@ -233,9 +226,9 @@ def test_a_replica_moves_to_a_primary_of_the_other_kind_that_has_none(mixed: Mix
         assert replica.cli("CLUSTER", "REPLICATE", primary.id()) == "OK\n"
     mixed.wait_same()
     assert len(movable) == 2
-    last.kill()
+    kill(last)
     until(lambda: any(_follows(process, orphan) for process in movable), "none has moved")
-    last.restart()
+    last.start_again()
     last.wait_ready()
     mixed.wait_same()
     assert_whole(cluster)

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from system.cluster.test_cluster import Load, client
-from system.nodes import NodeProcess, Nodes, run_cli, until, wait_agreed
+from system.cluster.test_cluster import unharmed_load
+from system.nodes import NodeProcess, Nodes, run_cli, until, wait_agreed, wait_in_step
 
 #: Keys of slot 0, of every type that all three have.
 TYPES = """
@@ -45,15 +45,11 @@ class Mixed(Nodes):
         key = KEYS_OF[slots[0]]
         for node in self.processes:
             is_owner = node is target
-            until(lambda node=node, is_owner=is_owner: serves(node, key) == is_owner, reported(source, target))
+            until(lambda node=node, is_owner=is_owner: node.serves(key) == is_owner, reported(source, target))
 
 
 #: A key of each slot with which a range begins here.
 KEYS_OF = {0: "{06S}", 100: "5fc9"}
-
-
-def serves(node: NodeProcess, key: str) -> bool:
-    return node.cli("EXISTS", key, check=False).strip() in ("0", "1")
 
 
 def reported(*nodes: NodeProcess) -> str:
@@ -63,9 +59,8 @@ def reported(*nodes: NodeProcess) -> str:
 
 @pytest.fixture(scope="module", params=["redis8", "valkey"])
 def mixed(request: pytest.FixtureRequest) -> Iterator[Mixed]:
-    running = Mixed(request.param)
-    yield running
-    running.remove()
+    with Mixed(request.param) as running:
+        yield running
 
 
 def digests(node: NodeProcess) -> dict[str, str]:
@@ -115,7 +110,7 @@ def test_replicas_of_the_other_kind_get_what_comes_and_goes(mixed: Mixed) -> Non
             replica.wait_ready()
             run_cli("--cluster", "add-node", replica.address, primary.address, "--cluster-slave",
                     "--cluster-master-id", primary.id())  # fmt: skip
-            until(lambda replica=replica: "link_status:up" in replica.cli("INFO", "replication"), "no sync")  # type: ignore[misc]
+            wait_in_step(replica)
         assert ours.cli("HSET", "{06S}hash", "f", "v").strip() == "1"
         for source, target in ((ours, other), (other, ours)):
             mixed.move(source, target, 0, 10, is_asked_for=target is ours or mixed.theirs == "redis8")
@@ -141,30 +136,19 @@ def test_replicas_of_the_other_kind_get_what_comes_and_goes(mixed: Mixed) -> Non
 def test_slots_move_at_once_under_load(mixed: Mixed) -> None:
     ours, other = mixed.ours, mixed.other
     is_redis = mixed.theirs == "redis8"
-    with Load(mixed, clients=3) as load:
-        until(lambda: load.done > 200, "no load")
+    with unharmed_load(mixed, clients=3):
         mixed.move(ours, other, 100, 3000, is_asked_for=is_redis)
         mixed.move(other, ours, 100, 3000, is_asked_for=True)
-        done = load.done
-        until(lambda: load.done > done + 100, "no load")
-    assert load.errors == []
-    assert load.lost(client(mixed)) == []
     assert "All 16384 slots covered" in mixed.check()
 
 
 def test_redis_cli_reshards_under_load(mixed: Mixed) -> None:
     ours, other = mixed.ours, mixed.other
-    with Load(mixed) as load:
-        until(lambda: load.done > 200, "no load")
+    with unharmed_load(mixed):
         for source, target in ((ours, other), (other, ours)):
-            run_cli("--cluster", "reshard", ours.address, "--cluster-from", source.id(), "--cluster-to", target.id(),
-                    "--cluster-slots", "30", "--cluster-yes")  # fmt: skip
+            ours.reshard(source.id(), target, 30)
             wait_agreed(ours.address)
         run_cli("--cluster", "rebalance", ours.address, "--cluster-threshold", "1")
-        done = load.done
-        until(lambda: load.done > done + 100, "no load")
-    assert load.errors == []
-    assert load.lost(client(mixed)) == []
 
 
 @pytest.mark.nightly

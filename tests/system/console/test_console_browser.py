@@ -7,20 +7,20 @@ error, a blocked resource) fails the test. With MINIREDIS_SCREENSHOTS=FOLDER pic
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
+from selenium.webdriver.remote.webelement import WebElement
 
 from oracle.servers import ServerProcess, free_port
 from oracle.wire import SocketConnection
 from system.browsers import DESKTOP, PHONE, Browser
+from system.conftest import Start
 
 pytestmark = pytest.mark.usefixtures("empty")
-
-Start = Callable[..., ServerProcess]
 
 
 @pytest.fixture
@@ -35,6 +35,17 @@ def open_console(start: Start, browser: Browser) -> Iterator[Start]:
 
     yield make
     assert browser.leave() == []  # before the server ends
+
+
+def retype(field: WebElement, text: str) -> None:
+    field.clear()
+    field.send_keys(text)
+
+
+def confirm(browser: Browser, button: str) -> None:
+    """Click a button that destroys something, and agree."""
+    browser.button(button).click()
+    browser.find("dialog button.danger").click()
 
 
 def test_a_click_reaches_a_button_that_was_drawn_anew(chromium: Browser) -> None:
@@ -70,9 +81,7 @@ def test_a_user_sees_what_its_rules_allow_and_is_gone_when_deleted(browser: Brow
     client(b"ACL", b"SETUSER", b"alice", b"on", b">wonder", b"~app:*", b"+@read", b"-@dangerous")
     client(b"MSET", b"app:1", b"v", b"other:1", b"v")
     browser.open()
-    user = browser.find("[name=user]")
-    user.clear()
-    user.send_keys("alice")
+    retype(browser.find("[name=user]"), "alice")
     browser.find("[name=password]").send_keys("wonder", Keys.ENTER)
     browser.wait_for("NOPERM", ".problem")
     browser.open("keys")
@@ -89,15 +98,12 @@ def test_users_are_made_and_deleted(browser: Browser, open_console: Start) -> No
     browser.open("users")
     browser.button("New user").click()
     browser.field("name").send_keys("bob")
-    rules = browser.field("rules")
-    rules.clear()
-    rules.send_keys("on >builder ~site:* +@all")
+    retype(browser.field("rules"), "on >builder ~site:* +@all")
     browser.button("Create").click()
     browser.wait_for("bob")
     assert client(b"AUTH", b"bob", b"builder") == b"+OK\r\n"
     # The default user cannot be deleted: there is one button only.
-    browser.button("Delete").click()
-    browser.find("dialog button.danger").click()
+    confirm(browser, "Delete")
     browser.wait(lambda: "bob" not in browser.text())
 
 
@@ -136,17 +142,14 @@ def test_keys_are_found_made_changed_and_deleted(browser: Browser, client: Socke
     browser.find(".keylist button").click()
     browser.wait_for("colour", ".detail")
     browser.find(".detail .editable").click()
-    value = browser.field("value")
-    value.clear()
-    value.send_keys("blue")
+    retype(browser.field("value"), "blue")
     browser.button("Save").click()
     browser.wait(lambda: client(b"HGET", b"settings", b"colour") == b"$4\r\nblue\r\n")
     browser.button("TTL").click()
     browser.field("ttl").send_keys("1000")
     browser.button("Save").click()
     browser.wait_for("expires in 16 min", ".detail")
-    browser.button("Delete").click()
-    browser.find("dialog button.danger").click()
+    confirm(browser, "Delete")
     browser.wait(lambda: client(b"EXISTS", b"settings") == b":0\r\n")
 
 
@@ -172,8 +175,7 @@ def test_documents_and_time_series_are_shown_and_changed(browser: Browser, clien
     browser.open("keys/0/doc")
     area = browser.find(".detail textarea")
     assert area.get_property("value") == '{\n  "large": 12345678901234567890\n}'
-    area.clear()
-    area.send_keys('{"a": [1]}')
+    retype(area, '{"a": [1]}')
     browser.button("Save").click()
     browser.wait(lambda: client(b"JSON.GET", b"doc") == b'$9\r\n{"a":[1]}\r\n')
     for second in range(500):
@@ -231,9 +233,7 @@ def test_fields_of_hashes_expire_when_they_are_told_to(browser: Browser, client:
     # Another value leaves the field its time.
     row = "//tr[td[1][text()='short']]"
     browser.press(f"{row}/td[2]/button")
-    value = browser.field("value")
-    value.clear()
-    value.send_keys("changed")
+    retype(browser.field("value"), "changed")
     browser.button("Save").click()
     browser.wait(lambda: client(b"HGET", b"h", b"short") == b"$7\r\nchanged\r\n")
     assert client(b"HTTL", b"h", b"FIELDS", b"1", b"short") not in (b"*1\r\n:-1\r\n", b"*1\r\n:-2\r\n")
@@ -254,9 +254,7 @@ def test_an_entry_of_a_stream_has_as_many_fields_as_are_given(browser: Browser, 
     client(b"XADD", b"log", b"1-1", b"f", b"v")
     browser.open("keys/0/log")
     browser.button("Add an entry").click()
-    identity = browser.field("id")
-    identity.clear()
-    identity.send_keys("2-1")
+    retype(browser.field("id"), "2-1")
     browser.button("Another field").click()
     browser.wait(lambda: len(browser.shown(By.CSS_SELECTOR, "dialog [name=field]")) == 2)
     for at, (name, value) in enumerate((("total", "5"), ("currency", "EUR"))):
@@ -336,9 +334,7 @@ def test_configuration_is_changed_together(browser: Browser, open_console: Start
     browser.open("config")
     browser.find("[data-search]").send_keys("maxmemory")
     for name, value in (("maxmemory", "100mb"), ("maxmemory-policy", "allkeys-lru")):
-        field = browser.find(f"[aria-label={name}]")
-        field.clear()
-        field.send_keys(value)
+        retype(browser.find(f"[aria-label={name}]"), value)
     browser.button("Apply 2").click()
     browser.wait(lambda: b"allkeys-lru" in client(b"CONFIG", b"GET", b"maxmemory-policy"))
     assert b"104857600" in client(b"CONFIG", b"GET", b"maxmemory")
@@ -350,8 +346,7 @@ def test_clients_are_listed_and_killed(browser: Browser, client: SocketConnectio
     browser.find("[data-search]").send_keys("victim")
     browser.wait_for("1 of")
     browser.wait_for("victim")
-    browser.button("Kill").click()
-    browser.find("dialog button.danger").click()
+    confirm(browser, "Kill")
     browser.wait_for("No client matches.")
 
 
@@ -402,8 +397,7 @@ def test_indexes_are_seen_and_queried(browser: Browser, client: SocketConnection
     browser.press("//button[text()='genre']")
     query = browser.find("[aria-label=Query]")
     assert query.get_property("value") == "@genre:{value}"
-    query.clear()
-    query.send_keys("sea @genre:{novel}")
+    retype(query, "sea @genre:{novel}")
     browser.find("[aria-label=Options]").send_keys("SORTBY year DESC", Keys.ENTER)
     browser.wait_for("20 of 30", ".results")
     rows = browser.text(".results tbody").splitlines()
@@ -535,8 +529,7 @@ def test_groups_are_seen_on_a_phone(browser: Browser, client: SocketConnection) 
     browser.find("[aria-label=Options]").send_keys("GROUPBY 1 @genre REDUCE COUNT 0 AS amount", Keys.ENTER)
     browser.wait_for("1 of 1", ".results")
     assert browser.driver.execute_script("return document.documentElement.scrollWidth - window.innerWidth") <= 0
-    browser.button("Delete").click()
-    browser.find("dialog button.danger").click()
+    confirm(browser, "Delete")
     browser.wait_for("There is no index.")
     assert client(b"EXISTS", b"0", b"1", b"2") == b":3\r\n"
 

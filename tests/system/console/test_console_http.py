@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import http.client
 import json
-from collections.abc import Callable
 from urllib.parse import urlencode
 
 import pytest
 
-from oracle.servers import ServerProcess, free_port
-from system.conftest import program
+from oracle.servers import free_port
+from system.conftest import Start, program
 
-Start = Callable[..., ServerProcess]
 COMMANDS = [["miniredis-server"], ["twistd", "-n", "miniredis"]]
 
 

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import base64
 import pickle
-import signal
 import struct
-import subprocess
 import zlib
 from pathlib import Path
 
@@ -14,11 +12,10 @@ import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from oracle.servers import die_with_parent
 from oracle.wire import SocketConnection
 from system.browsers import Browser
-from system.conftest import program
 from system.nodes import free_node_ports
+from system.programs import local_cluster
 
 #: Makes the page hold back its requests for surveys until `release()`.
 HOLD_SURVEYS = """
@@ -191,19 +188,12 @@ def test_a_long_series_keeps_its_peak_and_lists_its_samples(browser: Browser, cl
     assert texts(browser, ".detail td.num")[:4] == ["4999000", "1", "4998000", "0"]
 
 
-def test_the_console_of_a_local_cluster_has_the_keys_of_all_nodes(browser: Browser, tmp_path: Path) -> None:
-    subprocess.run([program("miniredis-gencert"), str(tmp_path)], check=True, capture_output=True)
+def test_the_console_of_a_local_cluster_has_the_keys_of_all_nodes(browser: Browser, files: Path) -> None:
     port, tls_port, web_port = (free_node_ports(3) for _ in range(3))
     words = f"3 --bind 127.0.0.1 --port {port} --tls-port {tls_port} --web-port {web_port} --requirepass secret".split()
     for name, file in (("cert", "redis.crt"), ("key", "redis.key"), ("ca-cert", "ca.crt")):
-        words += [f"--tls-{name}-file", str(tmp_path / file)]
-    parent = subprocess.Popen(
-        [program("miniredis-cluster"), *words, "--tls-cluster", "yes"],
-        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent,
-    )  # fmt: skip
-    try:
-        assert parent.stdout is not None
-        assert any("The cluster is ready" in line for line in parent.stdout)
+        words += [f"--tls-{name}-file", str(files / file)]
+    with local_cluster(*words, "--tls-cluster", "yes"):
         browser.driver.get(f"http://127.0.0.1:{web_port + 1}/")
         browser.find("[name=password]").send_keys("secret", Keys.ENTER)
         browser.press("//nav/a[text()='Command line']")
@@ -223,6 +213,3 @@ def test_the_console_of_a_local_cluster_has_the_keys_of_all_nodes(browser: Brows
         browser.wait_for("There is no key.", ".keylist")
         assert browser.shown(By.CSS_SELECTOR, ".problem") == []
         browser.driver.get("about:blank")
-    finally:
-        parent.send_signal(signal.SIGTERM)
-        parent.wait(30)

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from oracle.servers import ServerProcess, redis_server, valkey_server
-from system.conftest import program
-
-Start = Callable[..., ServerProcess]
+from system.conftest import Start, program
+from system.replication_load import settings
 
 #: Where a server of a test differs from one that the system starts: its place, and who watches it.
 OF_THE_TEST = ["--supervised", "no", "--daemonize", "no", "--pidfile", "", "--logfile", ""]
@@ -28,15 +27,6 @@ io-threads-do-reads no
 dynamic-hz yes
 events-per-io-thread 2
 """
-
-
-def settings(server: ServerProcess) -> dict[str, str]:
-    """All that CONFIG GET tells."""
-    client = server.connect()
-    raw = client(b"CONFIG", b"GET", b"*")
-    client.close()
-    words = [line.decode() for line in raw.split(b"\r\n")[2::2]]  # each behind its length
-    return dict(zip(words[::2], words[1::2], strict=True))
 
 
 def as_file(values: dict[str, str]) -> str:

@@ -8,19 +8,16 @@ import re
 import shutil
 import socket
 import subprocess
-import sys
-import time
-from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 
 from oracle.servers import ServerProcess, free_port
 from oracle.wire import SocketConnection
-from system.conftest import ENVIRONMENT, ROOT, program
-from system.environments import offline_pip
+from system.conftest import ENVIRONMENT, ROOT, Start, program
+from system.environments import CONSTRAINTS, new_environment, offline_pip
+from system.nodes import first_connection
 
-Start = Callable[..., ServerProcess]
 UNITS = sorted([*(ROOT / "deploy").glob("*.service"), *(ROOT / "deploy").glob("*.socket")])
 
 
@@ -56,21 +53,11 @@ def test_a_socket_is_handed_over(start: Start, command: list[str], name: str) ->
     words = [activate, "-l", f"127.0.0.1:{port}", *name.split(), program(command[0]), *command[1:]]
     # The program begins with the first connection, and takes no port of its own.
     server = start(command=words, wait=False)
-    connection = connect(port)
+    connection = first_connection(port)
     assert connection(b"PING") == b"+PONG\r\n"
     with pytest.raises(ConnectionRefusedError):
         SocketConnection(("127.0.0.1", server.port))
     connection.close()
-
-
-def connect(port: int) -> SocketConnection:
-    deadline = time.monotonic() + 20
-    while True:
-        try:
-            return SocketConnection(("127.0.0.1", port))
-        except OSError:
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
 
 
 def test_systemd_hears_when_the_data_is_loaded(tmp_path: Path, start: Start) -> None:
@@ -103,7 +90,7 @@ def test_debian_s_start_stop_daemon_knows_the_server(tmp_path: Path) -> None:
     words = ["--port", str(port), "--bind", "127.0.0.1", "--dir", str(tmp_path), "--save", "", "--daemonize", "yes"]
     starting = [control, "--start", *match, "--startas", program("miniredis-server"), "--", *words]
     assert subprocess.run([*starting, "--pidfile", str(pidfile)], timeout=60).returncode == 0
-    connection = connect(port)
+    connection = first_connection(port)
     try:
         assert connection(b"PING") == b"+PONG\r\n"
         assert subprocess.run([control, "--status", *match], timeout=60).returncode == 0
@@ -124,12 +111,12 @@ def steps() -> list[tuple[str, str]]:
 
 
 @pytest.fixture(scope="module")
-def image(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+def image(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """What the image would hold: an environment into which its wheel was installed. Compiled it is elsewhere."""
     folder = tmp_path_factory.mktemp("image")
     source, wheels = folder / "source", folder / "wheels"
     source.mkdir()
-    subprocess.run([sys.executable, "-m", "venv", str(folder / "venv")], check=True)
+    new_environment(folder / "venv", "-c", CONSTRAINTS, "pip")
     environment = {**os.environ, **offline_pip(), "PATH": f"{folder / 'venv' / 'bin'}:{os.environ['PATH']}"}
     for name, words in steps():
         if name == "COPY" and not words.startswith("--from"):
@@ -146,7 +133,7 @@ def image(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
                 if part.split()[0] in ("pip", "MINIREDIS_COMPILE=1"):
                     part = part.replace("MINIREDIS_COMPILE=1", "MINIREDIS_COMPILE=0").replace("/wheels", str(wheels))
                     subprocess.run(part, shell=True, check=True, cwd=source, env=environment, timeout=600)
-    yield folder
+    return folder
 
 
 @pytest.mark.timeout(900)

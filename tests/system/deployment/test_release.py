@@ -5,7 +5,6 @@ cibuildwheel needs Docker, so its two steps are run directly, with the settings 
 
 from __future__ import annotations
 
-import configparser
 import os
 import runpy
 import shlex
@@ -16,6 +15,8 @@ from pathlib import Path
 
 import pytest
 import yaml
+
+from requirements import SETUP
 
 ROOT = Path(__file__).resolve().parents[3]
 VERSION = runpy.run_path(str(ROOT / "miniredis" / "__init__.py"))["__version__"]
@@ -64,9 +65,7 @@ def runner(tmp_path_factory):
 
 
 def test_the_first_job_builds_an_sdist_and_a_pure_wheel(runner):
-    setup = configparser.ConfigParser()
-    setup.read(ROOT / "setup.cfg")
-    name = f"{setup['metadata']['name'].replace('-', '_')}-{VERSION}"
+    name = f"{SETUP['metadata']['name'].replace('-', '_')}-{VERSION}"
     built = sorted(path.name for path in (runner.checkout / "dist").iterdir())
     assert built == [f"{name}-py3-none-any.whl", f"{name}.tar.gz"]
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
@@ -11,28 +10,22 @@ import pytest
 
 from system.conftest import ROOT, program
 from system.nodes import until
-from system.server.test_tls import TlsProcess
+from system.tls import Secure, TlsProcess, secure, sentinel_file
 from system.unit_limits import command_under
 
+__all__ = ["secure"]  # a fixture
 SERVER = ROOT / "deploy" / "miniredis.service"
 SENTINEL = ROOT / "deploy" / "miniredis-sentinel.service"
-Run = Callable[..., TlsProcess]
 
 
 @pytest.fixture
-def run(files: Path) -> Iterator[Run]:
+def run(secure: Secure) -> Secure:
     """`run(unit, ["program", "word"], "--option", "value")` starts a program of ours as its unit would."""
-    running: list[TlsProcess] = []
 
     def run_one(unit: Path, words: list[str], *options: str) -> TlsProcess:
-        command = command_under(unit, [program(words[0]), *words[1:]])
-        running.append(TlsProcess(files, command, "--tls-replication", "yes", *options))
-        running[-1].wait_ready()
-        return running[-1]
+        return secure(command_under(unit, [program(words[0]), *words[1:]]), "--tls-replication", "yes", *options)
 
-    yield run_one
-    for each in running:
-        each.remove()
+    return run_one
 
 
 def field(server: TlsProcess, name: str) -> str:
@@ -57,7 +50,7 @@ def test_a_restricted_program_is_refused_what_its_unit_forbids() -> None:
     assert done.stdout.split() == ["1", "97", "1"], done.stderr
 
 
-def test_the_server_saves_rewrites_and_feeds_a_replica_in_its_unit(run: Run) -> None:
+def test_the_server_saves_rewrites_and_feeds_a_replica_in_its_unit(run: Secure) -> None:
     primary = run(SERVER, ["miniredis-server"], "--appendonly", "yes", "--repl-diskless-sync-delay", "0")
     assert primary.cli("SET", "k", "v") == "OK\n"
     assert primary.cli("EVAL", "return redis.call('GET', 'k')", "0") == "v\n"
@@ -68,16 +61,13 @@ def test_the_server_saves_rewrites_and_feeds_a_replica_in_its_unit(run: Run) -> 
         primary.cli(command)
         until(partial(ended, primary, running), f"{command} does not end")
         assert field(primary, result) == "ok", primary.output
-    replica = run(SERVER, ["miniredis-server"], "--replicaof", f"127.0.0.1 {primary.tls_port}")
+    replica = run(SERVER, ["miniredis-server"], "--replicaof", f"127.0.0.1 {primary.port}")
     until(lambda: replica.cli("GET", "k") == "v\n", "no replica")
-    assert "Traceback" not in primary.output + replica.output
 
 
-def test_a_sentinel_watches_in_its_unit(run: Run, tmp_path: Path) -> None:
+def test_a_sentinel_watches_in_its_unit(run: Secure, tmp_path: Path) -> None:
     primary = run(SERVER, ["miniredis-server"])
     config = tmp_path / "sentinel.conf"
-    config.write_text(f"sentinel monitor watched 127.0.0.1 {primary.tls_port} 1\n")
-    sentinel = run(SENTINEL, ["miniredis-sentinel", str(config)])
+    sentinel = run(SENTINEL, ["miniredis-sentinel", sentinel_file(config, primary, 1)])
     until(lambda: "status=ok" in sentinel.cli("INFO", "sentinel"), "the primary is not found")
     assert "sentinel myid" in config.read_text(), "its state is not kept"
-    assert "Traceback" not in sentinel.output

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import subprocess
-import time
 from pathlib import Path
 
 import hiredis
@@ -17,7 +15,9 @@ import pytest
 from budget import nightly_except
 
 from system.conftest import ENVIRONMENT, ROOT, program
-from system.environments import PINS, node_environment, python_environment, redis_py
+from system.environments import PINS, node_environment, redis_py, site_packages
+from system.nodes import until
+from system.programs import output_of
 
 PROGRAMS = Path(__file__).parent.with_name("embedded")
 EXAMPLES = ROOT / "examples"
@@ -61,24 +61,14 @@ REDIS_PY = """
 
 def run(environment: str, command: str, folder: Path) -> None:
     """Run a program in the Python with the wheel, with the packages of an environment; nothing may keep running."""
-    run_with(next(python_environment(environment).parent.glob("lib/python*/site-packages")), command, folder)
+    run_with(site_packages(environment), command, folder)
 
 
 def run_with(packages: Path | str, command: str, folder: Path) -> None:
     name, *words = command.split()
-    done = subprocess.run(
-        [program("python"), str(PROGRAMS / name), *words],
-        cwd=folder,
-        env={**os.environ, "HOME": str(folder), "PYTHONPATH": f"{packages}:{EXAMPLES / 'application'}"},
-        capture_output=True,
-        text=True,
-        timeout=200,
-    )
-    assert done.returncode == 0 and done.stdout.endswith("all well\n"), done.stdout[-5000:] + done.stderr[-5000:]
-    deadline = time.monotonic() + 30
-    while f"{folder.resolve()}/data" in subprocess.check_output(["ps", "-A", "-ww", "-o", "args"], text=True):
-        assert time.monotonic() < deadline, "the server still runs"
-        time.sleep(0.05)
+    variables = {"HOME": str(folder), "PYTHONPATH": f"{packages}:{EXAMPLES / 'application'}"}
+    assert output_of(program("python"), PROGRAMS / name, *words, folder=folder, **variables).endswith("all well\n")
+    until(lambda: f"{folder.resolve()}/data" not in output_of("ps", "-A", "-ww", "-o", "args"), "it still runs", 30)
 
 
 @pytest.mark.timeout(300)  # the first run installs
@@ -141,12 +131,5 @@ def test_under_gevent_a_waiting_client_lets_the_server_be_restarted(name: str, t
 def test_a_suite_for_node_controls_clock_and_faults(tmp_path: Path) -> None:
     shutil.copy(EXAMPLES / "testing" / "session.test.js", tmp_path)
     (tmp_path / "node_modules").symlink_to(node_environment() / "node_modules")
-    done = subprocess.run(
-        ["node", "--test", "session.test.js"],
-        cwd=tmp_path,
-        env={**os.environ, "PATH": f"{ENVIRONMENT / 'bin'}:{os.environ['PATH']}"},
-        capture_output=True,
-        text=True,
-        timeout=100,
-    )
-    assert done.returncode == 0 and "end after half an hour" in done.stdout, done.stdout + done.stderr
+    path = f"{ENVIRONMENT / 'bin'}:{os.environ['PATH']}"
+    assert "end after half an hour" in output_of("node", "--test", "session.test.js", folder=tmp_path, PATH=path)

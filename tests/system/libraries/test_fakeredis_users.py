@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import subprocess
 from pathlib import Path
 
 import hiredis
@@ -12,24 +11,16 @@ import pytest
 from budget import nightly_except
 
 from system.conftest import program
-from system.environments import python_environment
+from system.environments import site_packages
+from system.programs import output_of
 
 USERS = Path(__file__).parent.with_name("users")
 
 
 def run(environment: str, folder: Path, *words: str) -> str:
     """Run the Python in which the wheel is installed, with the packages of an environment; return its output."""
-    packages = next(python_environment(environment).parent.glob("lib/python*/site-packages"))
-    done = subprocess.run(
-        [program("python"), "-P", *words],
-        cwd=folder,
-        env={**os.environ, "PYTHONPATH": f"{packages}{os.pathsep}{folder / 'packages'}", "PYTEST_ADDOPTS": ""},
-        capture_output=True,
-        text=True,
-        timeout=100,
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
+    path = f"{site_packages(environment)}{os.pathsep}{folder / 'packages'}"
+    return output_of(program("python"), "-P", *words, folder=folder, PYTHONPATH=path, PYTEST_ADDOPTS="")
 
 
 @pytest.mark.parametrize(

@@ -8,15 +8,16 @@ import pty
 import re
 import select
 import struct
-import subprocess
 import termios
 import time
 from collections.abc import Callable
+from contextlib import closing
 
 import pytest
 
 from oracle.servers import ServerProcess
 from oracle.wire import encode
+from system.programs import running
 
 Cli = Callable[..., str]
 pytestmark = pytest.mark.usefixtures("empty")
@@ -76,8 +77,7 @@ class Terminal:
 
 
 def test_on_a_terminal(server: ServerProcess) -> None:
-    terminal = Terminal(server)
-    try:
+    with closing(Terminal(server)) as terminal:
         terminal.type('set greeting "hello world"')
         terminal.wait_for(r"\nOK\r\n")
         terminal.type("get greeting")
@@ -96,19 +96,14 @@ def test_on_a_terminal(server: ServerProcess) -> None:
         terminal.wait_for(r"\nOK\r\n")
         terminal.type("help getrange")
         terminal.wait_for(r"GETRANGE key start end")
-    finally:
-        terminal.close()
 
 
 def test_resp3_on_a_terminal(server: ServerProcess) -> None:
-    terminal = Terminal(server, "-3")
-    try:
+    with closing(Terminal(server, "-3")) as terminal:
         terminal.type("hset h f v")
         terminal.wait_for(r"\(integer\) 1")
         terminal.type("hgetall h")
         terminal.wait_for(r'1# "f" => "v"')
-    finally:
-        terminal.close()
 
 
 def test_piped_commands(cli: Cli) -> None:
@@ -175,29 +170,15 @@ def test_latency(cli: Cli) -> None:
 
 def test_stat(server: ServerProcess) -> None:
     fill(server, 100)
-    process = subprocess.Popen(
-        ["redis-cli", "-p", str(server.port), "--stat", "-i", "0.1"], stdout=subprocess.PIPE, text=True
-    )
-    try:
-        assert process.stdout is not None
+    with running("redis-cli", "-p", str(server.port), "--stat", "-i", "0.1") as process:
         lines = [process.stdout.readline() for _ in range(5)]
-    finally:
-        process.kill()
-        process.wait()
     assert lines[1].split()[:4] == ["keys", "mem", "clients", "blocked"]
     assert lines[3].split()[0] == "105", lines
 
 
 def test_lua_and_subscriptions(cli: Cli, server: ServerProcess) -> None:
     assert cli("EVAL", "return {KEYS[1], ARGV[1], 42}", "1", "k", "a").split() == ["k", "a", "42"]
-    process = subprocess.Popen(
-        ["stdbuf", "-oL", "redis-cli", "-p", str(server.port), "SUBSCRIBE", "news"], stdout=subprocess.PIPE, text=True
-    )
-    try:
-        assert process.stdout is not None
+    with running("stdbuf", "-oL", "redis-cli", "-p", str(server.port), "SUBSCRIBE", "news") as process:
         assert [process.stdout.readline().strip() for _ in range(3)] == ["subscribe", "news", "1"]
         assert cli("PUBLISH", "news", "hello") == "1\n"
         assert [process.stdout.readline().strip() for _ in range(3)] == ["message", "news", "hello"]
-    finally:
-        process.kill()
-        process.wait()

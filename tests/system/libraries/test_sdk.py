@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -11,14 +11,13 @@ import trustme
 
 from budget import nightly_except
 
-from oracle.servers import PLAIN_OPTIONS, ServerProcess, redis_server
-from system.conftest import program
-from system.nodes import NodeProcess, Nodes, free_node_port, run_cli
-from system.replication.test_sentinel import NAME, OURS, REDIS, Start, Watched, watched
+from system.conftest import Start, program
+from system.nodes import NodeProcess, Nodes, free_node_port
+from system.replication.test_sentinel import NAME, OURS, REDIS, Watched, watched
 
 __all__ = ["watched"]  # a fixture
 SESSION = Path(__file__).parent.with_name("sdk_session.py")
-KINDS = pytest.mark.parametrize("kind", nightly_except(["ours", "redis"], "ours"))
+KINDS = pytest.mark.parametrize("kind", nightly_except(["ours", "redis 7.0"], "ours"))
 
 
 def session(*words: str) -> str:
@@ -29,23 +28,8 @@ def session(*words: str) -> str:
     return done.stdout.strip()
 
 
-@pytest.fixture
-def serve(start: Start) -> Iterator[Callable[..., ServerProcess]]:
-    real: list[ServerProcess] = []
-
-    def serve_one(kind: str, *words: str) -> ServerProcess:
-        if kind == "ours":
-            return start(*words)
-        real.append(redis_server(*words))
-        return real[-1]
-
-    yield serve_one
-    for server in real:
-        server.remove()
-
-
-@pytest.mark.parametrize("kind", ["ours", "redis"])
-def test_every_feature_works_with_one_server(kind: str, serve: Callable[..., ServerProcess]) -> None:
+@pytest.mark.parametrize("kind", ["ours", "redis 7.0"])
+def test_every_feature_works_with_one_server(kind: str, serve: Start) -> None:
     assert session("everything", f"redis://127.0.0.1:{serve(kind).port}") == "all well"
 
 
@@ -56,19 +40,19 @@ def well_typed(printed: str, kind: str) -> None:
 
 
 @KINDS
-def test_every_typed_method_returns_what_it_promises(kind: str, serve: Callable[..., ServerProcess]) -> None:
+def test_every_typed_method_returns_what_it_promises(kind: str, serve: Start) -> None:
     server = serve(kind, "--enable-debug-command", "yes")
     well_typed(session("typed", f"redis://127.0.0.1:{server.port}", kind), kind)
 
 
 @KINDS
-def test_unix_sockets(kind: str, serve: Callable[..., ServerProcess]) -> None:
+def test_unix_sockets(kind: str, serve: Start) -> None:
     server = serve(kind, "--unixsocket", "{dir}/redis.sock")
     assert session("greet", f"unix://{server.folder}/redis.sock") == "PONG"
 
 
 @KINDS
-def test_tls_checks_who_the_server_is(kind: str, serve: Callable[..., ServerProcess], tmp_path: Path) -> None:
+def test_tls_checks_who_the_server_is(kind: str, serve: Start, tmp_path: Path) -> None:
     authority, stranger = trustme.CA(), trustme.CA()
     certificate = authority.issue_cert("localhost")
     own = authority.issue_cert("client.example")
@@ -95,9 +79,7 @@ def test_tls_checks_who_the_server_is(kind: str, serve: Callable[..., ServerProc
 
 
 @KINDS
-def test_a_server_killed_under_load_is_found_again(
-    kind: str, serve: Callable[..., ServerProcess], count: Callable[..., None]
-) -> None:
+def test_a_server_killed_under_load_is_found_again(kind: str, serve: Start, count: Callable[..., None]) -> None:
     server = serve(kind, "--appendonly", "yes", "--appendfsync", "always")
     url = f"redis://127.0.0.1:{server.port}"
     command = [program("python"), str(SESSION), "load", url, str(server.process.pid)]
@@ -113,60 +95,40 @@ def test_a_server_killed_under_load_is_found_again(
     assert done <= value <= done + lost
 
 
-class RedisNode(NodeProcess):
-    """A node of Redis."""
-
-    def __init__(self) -> None:
-        self.node_port = free_node_port()
-        self.host = "127.0.0.1"
-        words = [word.replace("{port}", str(self.node_port)) for word in PLAIN_OPTIONS]
-        ServerProcess.__init__(self, ["redis-server", *words, "--cluster-enabled", "yes"])
-        self.port = self.node_port
+def cluster(kind: str, replicas: int = 0) -> Nodes:
+    return Nodes([NodeProcess(reference="" if kind == "ours" else "redis8") for _ in range(3 + 3 * replicas)], replicas)
 
 
 @KINDS
 def test_every_typed_method_of_nodes_returns_what_it_promises(kind: str) -> None:
-    nodes = Nodes([NodeProcess() if kind == "ours" else RedisNode() for _ in range(3)], 0)
-    try:
+    with cluster(kind) as nodes:
         well_typed(session("typed", f"redis://{nodes.owner_of('a').address}", f"{kind} node"), kind)
-    finally:
-        nodes.remove()
 
 
 @KINDS
 def test_a_cluster_whose_slots_move(kind: str) -> None:
-    nodes = Nodes([NodeProcess() if kind == "ours" else RedisNode() for _ in range(3)], 0)
-    try:
+    with cluster(kind) as nodes:
         first, second = nodes.processes[:2]
         command = [program("python"), str(SESSION), "cluster", f"redis+cluster://{first.address}"]
         client = subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
         )
-        assert client.stdout is not None and client.stdin is not None
         said = client.stdout.readline()
         if said == "all well\n":
             client.stdin.write("3000\n")
             client.stdin.flush()
-            run_cli(
-                "--cluster", "reshard", first.address, "--cluster-from", first.id(), "--cluster-to", second.id(),
-                "--cluster-slots", "100", "--cluster-yes",
-            )  # fmt: skip
+            first.reshard(first.id(), second, 100)
         printed, problems = client.communicate(timeout=100)
         assert (said + printed, client.returncode) == ("all well\nstill well\n", 0), problems
-    finally:
-        nodes.remove()
 
 
 @KINDS
 def test_replicas_of_a_cluster_read_and_the_primary_when_one_is_killed(kind: str, count: Callable[..., None]) -> None:
-    nodes = Nodes([NodeProcess() if kind == "ours" else RedisNode() for _ in range(6)], 1)
-    try:
+    with cluster(kind, replicas=1) as nodes:
         replica = nodes.processes[-1]
         printed = session("replica_reads", f"redis+cluster://{nodes.processes[0].address}", str(replica.process.pid))
         count("kills", 1)
         assert printed == "replicas\nprimaries"
-    finally:
-        nodes.remove()
 
 
 @pytest.mark.parametrize("kinds", [OURS, REDIS], ids=["ours", "redis"])

@@ -1,20 +1,21 @@
-"""Packages that others build on Redis, unmodified, each in an environment of its own: queues, locks, limits, layers.
+"""Packages that others build on Redis, unmodified, each in an environment of its own: queues, locks, limits, search.
 
 What one does stands in users/, as a program that ends with "all well" or with what was wrong.
 """
 
 from __future__ import annotations
 
-import os
-import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 from budget import nightly_except
 
-from oracle.servers import ServerProcess, die_with_parent
+from oracle.servers import ServerProcess
+from system.conftest import Start
 from system.environments import node_environment, python_environment
+from system.programs import output_of
 
 PROGRAMS = Path(__file__).parent.with_name("users")
 
@@ -31,21 +32,21 @@ PYTHON = {
     "django_cache": "django-redis",
     "walrus_containers": "walrus",
 }
+#: The same for packages that search: vectors, agents' memories and object mapping.
+SEARCHING = {
+    "redis_om_models": "redis-om",
+    "redisvl_search": "redisvl",
+    "langgraph_memory": "langgraph",
+    "llama_index_store": "llama-index",
+    "mem0_memories": "mem0",
+}
 NODE = ["bullmq_queue", "ioredis_scripts"]
 
 
 def run(server: ServerProcess, folder: Path, *command: str) -> None:
     """The program gets the server's address in URL, and writes what it writes in the folder."""
-    done = subprocess.run(
-        command,
-        capture_output=True,
-        text=True,
-        timeout=200,
-        cwd=folder,
-        env={**os.environ, "URL": f"redis://127.0.0.1:{server.port}/0", "PYTHONPATH": str(PROGRAMS)},
-        preexec_fn=die_with_parent,
-    )
-    assert done.returncode == 0 and done.stdout.endswith("all well\n"), done.stdout[-5000:] + done.stderr[-5000:]
+    url = f"redis://127.0.0.1:{server.port}/0"
+    assert output_of(*command, folder=folder, URL=url, PYTHONPATH=str(PROGRAMS)).endswith("all well\n")
 
 
 @pytest.mark.timeout(300)  # the first run installs
@@ -62,3 +63,17 @@ def test_of_node(name: str, empty: ServerProcess, tmp_path: Path) -> None:
     program = folder / f"{name}.js"  # node looks for packages from where the program is
     program.write_text((PROGRAMS / f"{name}.js").read_text())
     run(empty, tmp_path, "node", str(program))
+
+
+@pytest.mark.timeout(600)  # the first run installs
+@pytest.mark.parametrize("name", nightly_except(SEARCHING, "redisvl_search"))
+def test_a_package_that_searches(name: str, start: Start, tmp_path: Path) -> None:
+    server = start()
+    programs = python_environment(SEARCHING[name])
+    run(server, tmp_path, str(programs / "python"), str(PROGRAMS / f"{name}.py"))
+    assert "Traceback" not in server.output, server.output[-3000:]
+
+
+def test_a_session_of_txredisapi(empty: ServerProcess) -> None:
+    """On the real reactor of a process of its own."""
+    assert output_of(sys.executable, PROGRAMS.with_name("txredisapi_session.py"), str(empty.port)) == "all well\n"

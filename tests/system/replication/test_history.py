@@ -7,18 +7,16 @@ operations.  MINIREDIS_HISTORY_KILLS sets the number of kills.
 from __future__ import annotations
 
 import os
-import subprocess
 import threading
 import time
 from collections.abc import Callable
-from pathlib import Path
 from random import Random
 
 from history.checker import NEVER, Append, Operation, Seen, check_appends, linearizable
 
-from oracle.servers import die_with_parent, free_port
 from oracle.wire import SocketConnection
-from system.conftest import program
+from system.conftest import Start
+from system.nodes import kill
 
 KILLS = int(os.environ.get("MINIREDIS_HISTORY_KILLS", "2"))
 CLIENTS = 4
@@ -26,28 +24,6 @@ BETWEEN_KILLS_S = 1.0
 GONE = (OSError, AssertionError)
 #: Sets a register if it holds what is expected.
 SWAP = b"if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('SET', KEYS[1], ARGV[2]) return 1 end return 0"
-
-
-class Victim:
-    """A server with a log, killed and started again on the same folder and port."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self.port = free_port()
-        self.process: subprocess.Popen[bytes] | None = None
-
-    def start(self) -> None:
-        words = ["--port", str(self.port), "--bind", "127.0.0.1", "--dir", str(self.folder), "--save", ""]
-        with (self.folder / "output.log").open("ab") as output:
-            self.process = subprocess.Popen(
-                [program("miniredis-server"), *words, "--appendonly", "yes", "--appendfsync", "always"],
-                stdout=output, stderr=output, cwd=self.folder, preexec_fn=die_with_parent,
-            )  # fmt: skip
-
-    def kill(self) -> None:
-        assert self.process is not None
-        self.process.kill()
-        self.process.wait()
 
 
 class Client(threading.Thread):
@@ -139,9 +115,8 @@ def items(reply: bytes) -> tuple[object, ...]:
     return tuple(reply.split(b"\r\n")[2:-1:2])
 
 
-def test_histories_are_linearizable_in_spite_of_kills(tmp_path: Path, count: Callable[[str, int], None]) -> None:
-    victim = Victim(tmp_path)
-    victim.start()
+def test_histories_are_linearizable_in_spite_of_kills(start: Start, count: Callable[[str, int], None]) -> None:
+    victim = start("--appendonly", "yes", "--appendfsync", "always")
     stop = threading.Event()
     clients = [Client(number, victim.port, stop) for number in range(1, CLIENTS + 1)]
     try:
@@ -149,18 +124,11 @@ def test_histories_are_linearizable_in_spite_of_kills(tmp_path: Path, count: Cal
             client.start()
         for _ in range(KILLS):
             time.sleep(BETWEEN_KILLS_S)
-            victim.kill()
-            victim.start()
+            kill(victim)
+            victim.start_again()
             count("kills", 1)
-        final = SocketConnection.__new__(SocketConnection)
-        deadline = time.monotonic() + 60
-        while time.monotonic() < deadline:
-            try:
-                final = SocketConnection(("127.0.0.1", victim.port))
-                if final(b"PING") == b"+PONG\r\n":
-                    break
-            except GONE:
-                time.sleep(0.05)
+        victim.wait_ready(60)
+        final = victim.connect()
         time.sleep(BETWEEN_KILLS_S)
         stop.set()
         for client in clients:
@@ -173,7 +141,6 @@ def test_histories_are_linearizable_in_spite_of_kills(tmp_path: Path, count: Cal
             last[name] = Seen(0, items(final(b"LRANGE", name, b"0", b"-1")), began, time.monotonic())
     finally:
         stop.set()
-        victim.kill()
     operations = 0
     for name in lists:
         appends = [each for client in clients for each in client.appends.get(name, ())]

@@ -4,47 +4,22 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterator
 
 import pytest
 
-from oracle.servers import ServerProcess, redis8_server, redis_server, valkey_server
+from oracle.servers import ServerProcess
 from oracle.wire import encode
-from system.nodes import until
-from system.replication_load import BreakingLink, Load, ask, digest, follow, info, until_same
+from system.conftest import AT_ONCE, Start
+from system.nodes import kill, until
+from system.programs import output_of, running
+from system.replication_load import BreakingLink, Load, ask, digest, follow, info, run_load, until_same
 
-Start = Callable[..., ServerProcess]
-AT_ONCE = ("--repl-diskless-sync-delay", "0")
 #: (primary, replica)
 PAIRS = [("ours", "ours"), ("redis", "ours"), ("ours", "redis"), ("valkey", "ours"), ("ours", "valkey")]
 PAIRS += [("redis 7.0", "ours"), ("ours", "redis 7.0")]
 #: For the tests that take seconds with each pair.
 MAIN_PAIRS = [*PAIRS[:3], *(pytest.param(*pair, marks=pytest.mark.nightly) for pair in PAIRS[3:])]
 OK = b"+OK\r\n"
-SERVERS = {"redis": redis8_server, "redis 7.0": redis_server, "valkey": valkey_server}
-
-
-@pytest.fixture
-def serve(start: Start) -> Iterator[Start]:
-    """`serve("redis", "--option", "value")`: a server of that kind, without the delay before a sync."""
-    real: list[ServerProcess] = []
-
-    def serve_one(kind: str, *words: str) -> ServerProcess:
-        if kind == "ours":
-            return start(*AT_ONCE, *words)
-        server = SERVERS[kind](*AT_ONCE, *words)
-        real.append(server)
-        return server
-
-    yield serve_one
-    for server in real:
-        server.remove()
-
-
-def run_load(server, seed, count):
-    load = Load(server.port, seed)
-    load.run(count)
-    load.close()
 
 
 @pytest.mark.parametrize(("primary", "replica"), PAIRS)
@@ -169,8 +144,7 @@ def test_the_replicas_of_a_primary_that_restarts_from_its_file_go_on(serve: Star
     until_same(primary, replica)
     end_stream(primary, replica)
     assert ask(primary, "SAVE") == OK
-    primary.process.kill()
-    primary.process.wait()
+    kill(primary)
     again = start(*AT_ONCE, "--dir", str(primary.folder))
     follow(replica, again.port)
     until_same(again, replica)
@@ -178,15 +152,19 @@ def test_the_replicas_of_a_primary_that_restarts_from_its_file_go_on(serve: Star
     assert info(again, "sync_partial_ok", "stats") == "1"
 
 
+def hand_over(old: ServerProcess, new: ServerProcess) -> None:
+    until(lambda: "state=online" in info(old, "slave0"), "the replica is not online")
+    assert ask(old, "FAILOVER", "TO", "127.0.0.1", new.port, "TIMEOUT", 10000) == OK
+    until(lambda: info(new, "role") == "master", old.output[-2000:])
+    until(lambda: info(old, "master_link_status") == "up", old.output[-2000:])
+
+
 @pytest.mark.parametrize(("primary", "replica"), MAIN_PAIRS)
 def test_failover_hands_the_role_over(primary: str, replica: str, serve: Start) -> None:
     first, second = serve(primary), serve(replica)
     follow(second, first.port)
     run_load(first, 4, 1000)
-    until(lambda: "state=online" in info(first, "slave0"), "the replica is not online")
-    assert ask(first, "FAILOVER", "TO", "127.0.0.1", second.port, "TIMEOUT", 10000) == OK
-    until(lambda: info(second, "role") == "master", first.output[-2000:])
-    until(lambda: info(first, "master_link_status") == "up", first.output[-2000:])
+    hand_over(first, second)
     assert info(first, "master_failover_state") == "no-failover"
     until_same(first, second)
     assert info(second, "sync_full", "stats") == "0"
@@ -220,20 +198,14 @@ def test_moving_from_redis_to_miniredis_and_back_loses_no_write(serve: Start) ->
                 number += reply.startswith(b":0")
                 port = ours.port if port == theirs.port else theirs.port
 
-    def move(old: ServerProcess, new: ServerProcess) -> None:
-        until(lambda: "state=online" in info(old, "slave0"), "the replica is not online")
-        assert ask(old, "FAILOVER", "TO", "127.0.0.1", new.port, "TIMEOUT", 10000) == OK
-        until(lambda: info(new, "role") == "master", old.output[-2000:])
-        until(lambda: info(old, "master_link_status") == "up", old.output[-2000:])
-
     client = threading.Thread(target=write)
     client.start()
     try:
         follow(ours, theirs.port)
-        move(theirs, ours)
+        hand_over(theirs, ours)
         count = len(acknowledged)
         until(lambda: len(acknowledged) > count + 100, "no writes after the move")
-        move(ours, theirs)
+        hand_over(ours, theirs)
         count = len(acknowledged)
         until(lambda: len(acknowledged) > count + 100, "no writes after the move back")
     finally:
@@ -308,35 +280,22 @@ def test_the_log_of_a_replica_holds_what_came_by_full_sync(serve: Start, start: 
     load.run(1000)
     load.close()
     until_same(primary, replica)
-    replica.process.kill()
-    replica.process.wait()
+    kill(replica)
     again = start(*AT_ONCE, "--appendonly", "yes", "--dir", str(replica.folder))
     until_same(primary, again)
 
 
 def test_redis_cli_takes_a_snapshot_and_follows(serve: Start, tmp_path: object) -> None:
-    import subprocess
-
     source = serve("ours")
     run_load(source, 2, 1000)
     path = f"{tmp_path}/copy.rdb"
-    done = subprocess.run(["redis-cli", "-p", str(source.port), "--rdb", path], capture_output=True, timeout=30)
-    assert done.returncode == 0, done
+    output_of("redis-cli", "-p", str(source.port), "--rdb", path)
     copy = serve("redis", "--dir", str(tmp_path), "--dbfilename", "copy.rdb")
     until(lambda: digest(copy) == digest(source), "different data", 10)
-    watcher = subprocess.Popen(["redis-cli", "-p", str(source.port), "--replica"], stdout=subprocess.PIPE)
-    try:
+    with running("redis-cli", "-p", str(source.port), "--replica", errors="replace") as watcher:
         until(lambda: info(source, "slave0").find("state=online") > 0, source.output[-2000:])
         ask(source, "SET", "marker", "here")
-        assert watcher.stdout is not None
-        seen = b""
-        while b"marker" not in seen:
-            line = watcher.stdout.readline()
-            assert line, seen
-            seen += line
-    finally:
-        watcher.kill()
-        watcher.wait()
+        assert any("marker" in line for line in watcher.stdout)
 
 
 def test_the_stream_waits_for_a_script_that_keeps_the_replica_busy(serve: Start) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Callable, Iterator
 from random import Random
 
 import pytest
@@ -11,12 +10,11 @@ import pytest
 from oracle.grammar import parse
 from oracle.mixed import TEMPLATES as OLDER_TEMPLATES
 from oracle.mixed import one_command
-from oracle.servers import ServerProcess, redis8_server
+from oracle.servers import ServerProcess
+from system.conftest import Start
 from system.newer_writes import TEMPLATES, NewerWrites
-from system.replication_load import BreakingLink, Load, ask, follow, info, until_same
+from system.replication_load import BreakingLink, ask, follow, info, run_load, until_same
 
-Start = Callable[..., ServerProcess]
-AT_ONCE = ("--repl-diskless-sync-delay", "0")
 #: Writes that random sequences leave out: they reach beyond the data, or are only sent by servers to each other.
 LEFT_OUT = {
     "flushall",
@@ -33,12 +31,10 @@ LEFT_OUT = {
 
 
 @pytest.fixture(params=["ours", "redis"])
-def pair(request: pytest.FixtureRequest, start: Start) -> Iterator[tuple[ServerProcess, ServerProcess]]:
+def pair(request: pytest.FixtureRequest, serve: Start) -> tuple[ServerProcess, ServerProcess]:
     """A primary of that kind, and the other kind."""
-    redis = redis8_server(*AT_ONCE, "--repl-backlog-size", "64mb")
-    ours = start(*AT_ONCE, "--repl-backlog-size", "64mb")
-    yield (ours, redis) if request.param == "ours" else (redis, ours)
-    redis.remove()
+    ours, redis = (serve(kind, "--repl-backlog-size", "64mb") for kind in ("ours", "redis"))
+    return (ours, redis) if request.param == "ours" else (redis, ours)
 
 
 def test_every_write_arrives(pair: tuple[ServerProcess, ServerProcess]) -> None:
@@ -70,26 +66,20 @@ def test_every_write_arrives(pair: tuple[ServerProcess, ServerProcess]) -> None:
         each.close()
 
 
-def test_every_write_of_redis_is_sent() -> None:
-    redis = redis8_server()
-    try:
-        listed = parse(redis.connect()(b"COMMAND", b"LIST", b"FILTERBY", b"ACLCAT", b"write"))
-    finally:
-        redis.remove()
+def test_every_write_of_redis_is_sent(serve: Start) -> None:
+    listed = parse(ask(serve("redis"), "COMMAND", "LIST", "FILTERBY", "ACLCAT", "write"))
     assert isinstance(listed, list)
     writes = {name.decode().lower().partition("|")[0] for name in listed}
     sent = {template.split()[0].lower() for template in (*TEMPLATES, *OLDER_TEMPLATES)}
     assert writes - sent - LEFT_OUT == set()
 
 
-def test_files_with_every_type_load_on_both_sides(pair: tuple[ServerProcess, ServerProcess], start: Start) -> None:
+def test_files_with_every_type_load_on_both_sides(pair: tuple[ServerProcess, ServerProcess]) -> None:
     """The one's snapshot and log, read by the other."""
     writer, reader = pair
     connection = writer.connect()
     NewerWrites(connection, 21).run(1500)
-    older = Load(writer.port, 21)
-    older.run(1000)
-    older.close()
+    run_load(writer, 21, 1000)
     # Redis drops keys that have expired when it loads the file.
     assert connection(b"SAVE") == b"+OK\r\n"
     connection.close()

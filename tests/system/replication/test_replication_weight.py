@@ -7,7 +7,6 @@ import signal
 import socket
 import threading
 import time
-from collections.abc import Callable
 
 import pytest
 
@@ -16,12 +15,11 @@ from budget import nightly_except
 
 from oracle.servers import ServerProcess
 from oracle.wire import encode
+from system.conftest import AT_ONCE, Start
 from system.nodes import until
 from system.replication_load import ask, digest, follow, info, until_same
 
-Start = Callable[..., ServerProcess]
 MEGABYTE = 1 << 20
-AT_ONCE = ("--repl-diskless-sync-delay", "0")
 
 
 class Probe:

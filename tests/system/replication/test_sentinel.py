@@ -18,12 +18,12 @@ from redis.sentinel import Sentinel
 
 from budget import nightly_except
 
-from oracle.servers import ServerProcess, redis8_server
-from system.conftest import ROOT, program
+from oracle.servers import ServerProcess
+from system.conftest import ROOT, Start, program
 from system.environments import node_environment
-from system.nodes import until
+from system.nodes import printed, until
+from system.programs import running
 
-Start = Callable[..., ServerProcess]
 NAME = "mymaster"
 
 
@@ -51,27 +51,14 @@ class SentinelProcess(ServerProcess):
 class Watched:
     """A primary with two replicas, and three sentinels; each of a kind: "ours" or "redis"."""
 
-    def __init__(self, start: Start) -> None:
-        self._start = start
-        self.servers: dict[int, ServerProcess] = {}
+    def __init__(self, serve: Start) -> None:
+        self._serve = serve
         self.sentinels: list[ServerProcess] = []
-        self.real: list[ServerProcess] = []
-
-    def serve(self, kind: str, *words: str, wait: bool = True) -> ServerProcess:
-        if kind == "ours":
-            server = self._start(*words, "--repl-diskless-sync-delay", "0", wait=wait)
-        else:
-            server = redis8_server(*words, "--repl-diskless-sync-delay", "0")
-            self.real.append(server)
-        self.servers[server.port] = server
-        return server
 
     def serve_three(self, kinds: tuple[str, str, str]) -> ServerProcess:
-        primary = self.serve(kinds[0])
-        for replica in [
-            self.serve(kind, "--replicaof", "127.0.0.1", str(primary.port), wait=False) for kind in kinds[1:]
-        ]:
-            replica.wait_ready()
+        primary = self._serve(kinds[0])
+        for kind in kinds[1:]:
+            self._serve(kind, "--replicaof", "127.0.0.1", str(primary.port))
         client = redis.Redis(port=primary.port)
         until(lambda: client.info("replication")["connected_slaves"] == 2)
         return primary
@@ -87,36 +74,29 @@ class Watched:
         until(lambda: all(self.primary_of(each)["num-slaves"] == 2 for each in self.sentinels))
 
     def primary_of(self, sentinel: ServerProcess) -> dict[str, object]:
-        client: Any = redis.Redis(port=sentinel.port)
-        found: dict[str, object] = client.sentinel_master(NAME)
-        return found
+        return redis.Redis(port=sentinel.port).sentinel_master(NAME)
 
     def address(self, sentinel: ServerProcess) -> int:
-        client: Any = redis.Redis(port=sentinel.port)
-        return int(client.sentinel_get_master_addr_by_name(NAME)[1])
+        return int(printed(sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME).split()[1])
 
     def agreed(self, other_than: int) -> bool:
         ports = {self.address(each) for each in self.sentinels}
         return len(ports) == 1 and ports != {other_than}
 
     def client(self) -> Any:
-        kind: Any = Sentinel
-        return kind([("127.0.0.1", each.port) for each in self.sentinels], socket_timeout=1)
-
-    def end(self) -> None:
-        for server in (*self.sentinels, *self.real):
-            server.remove()
+        return Sentinel([("127.0.0.1", each.port) for each in self.sentinels], socket_timeout=1)
 
 
 @pytest.fixture
-def watched(start: Start) -> Iterator[Watched]:
-    scene = Watched(start)
+def watched(serve: Start) -> Iterator[Watched]:
+    scene = Watched(serve)
     try:
         yield scene
         for sentinel in scene.sentinels:
             assert "Traceback" not in sentinel.output, sentinel.output[-3000:]
     finally:
-        scene.end()
+        for sentinel in scene.sentinels:
+            sentinel.remove()
 
 
 OURS = ("ours", "ours", "ours")
@@ -150,11 +130,6 @@ def test_a_killed_primary_is_replaced(
     # The other replica follows the new primary.
     new = watched.address(watched.sentinels[0])
     until(lambda: redis.Redis(port=new).info("replication")["connected_slaves"] == 1)
-
-
-def my_id_of(sentinel: ServerProcess) -> object:
-    client: Any = redis.Redis(port=sentinel.port)
-    return client.execute_command("SENTINEL MYID")
 
 
 def attempt(call: Callable[[], object]) -> bool:
@@ -209,8 +184,7 @@ def test_a_coordinated_failover_loses_no_acknowledged_write(servers: tuple[str, 
         writer.start()
     try:
         until(lambda: min(map(len, acknowledged)) > 100)
-        asked: Any = redis.Redis(port=watched.sentinels[0].port)
-        assert asked.execute_command("SENTINEL", "FAILOVER", NAME, "COORDINATED") in (b"OK", True)
+        assert printed(watched.sentinels[0], "SENTINEL", "FAILOVER", NAME, "COORDINATED") == "OK\n"
         until(lambda: watched.agreed(primary.port))
         before = [len(each) for each in acknowledged]
         until(lambda: all(len(each) > size + 100 for each, size in zip(acknowledged, before, strict=True)))
@@ -228,47 +202,15 @@ def test_the_file_goes_from_redis_to_us_and_back(watched: Watched) -> None:
     primary = watched.serve_three(OURS)
     watched.watch(primary, ("redis",), quorum=1)
     sentinel = watched.sentinels[0]
-    my_id = my_id_of(sentinel)
+    my_id = printed(sentinel, "SENTINEL", "MYID").strip()
+    assert len(my_id) == 40
     for command in ([program("miniredis-sentinel")], ["redis-sentinel"]):
         sentinel.stop()
         sentinel.command = [*command, "{dir}/sentinel.conf"]
         sentinel.start_again()
         sentinel.wait_ready()
-        assert my_id_of(sentinel) == my_id
+        assert printed(sentinel, "SENTINEL", "MYID").strip() == my_id
         until(lambda: watched.primary_of(sentinel)["num-slaves"] == 2)
-
-
-@pytest.mark.parametrize(
-    "words",
-    [
-        ["miniredis-server", "sentinel.conf", "--sentinel"],
-        ["miniredis-sentinel", "sentinel.conf"],
-        ["twistd", "-n", "miniredis", "sentinel.conf", "--sentinel"],
-    ],
-    ids=lambda words: words[0],
-)
-def test_each_way_to_start(words: list[str]) -> None:
-    server = ServerProcess([program(words[0]), "--version"])
-    try:
-        server.process.wait(20)
-        file = server.folder / "sentinel.conf"
-        file.write_text(f"port {server.port}\nsentinel monitor {NAME} 127.0.0.1 1 1\n")
-        server.command = [program(words[0]), *words[1:]]
-        server.start_again()
-        server.wait_ready()
-        client = redis.Redis(port=server.port)
-        assert client.info("server")["redis_mode"] == "sentinel"
-        assert NAME in client.sentinel_masters()
-        assert "sentinel myid" in file.read_text()
-        assert server.stop() == 0
-    finally:
-        server.remove()
-
-
-def test_a_sentinel_without_a_file_does_not_start() -> None:
-    done = subprocess.run([program("miniredis-sentinel")], capture_output=True, timeout=30, check=False)
-    assert done.returncode == 1
-    assert b"Sentinel needs config file on disk" in done.stderr
 
 
 IOREDIS = """
@@ -326,20 +268,13 @@ def test_other_clients_keep_working_through_a_failover(
     primary = watched.serve_three(OURS)
     watched.watch(primary, OURS)
     command, folder = client_command(client, ",".join(str(each.port) for each in watched.sentinels))
-    running = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1, cwd=folder)
-    assert running.stdin is not None
-    assert running.stdout is not None
-    try:
-        assert running.stdout.readline() == "ready\n"
-        running.stdin.write("before\n")
-        assert running.stdout.readline() == "before\n"
+    with running(*command, cwd=folder) as process:
+        assert process.stdout.readline() == "ready\n"
+        process.stdin.write("before\n")
+        assert process.stdout.readline() == "before\n"
         primary.process.kill()
         count("kills", 1)
         until(lambda: watched.agreed(primary.port))
-        running.stdin.write("after\n")
-        assert running.stdout.readline() == "after\n"
-        new: Any = redis.Redis(port=watched.address(watched.sentinels[0]))
-        assert new.get("word") == b"after"
-    finally:
-        running.kill()
-        running.wait()
+        process.stdin.write("after\n")
+        assert process.stdout.readline() == "after\n"
+        assert redis.Redis(port=watched.address(watched.sentinels[0])).get("word") == b"after"

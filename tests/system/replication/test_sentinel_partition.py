@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 import time
 from collections.abc import Callable, Iterator
 
@@ -12,7 +11,7 @@ from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
 from system.conftest import program
 from system.networks import Networks
-from system.nodes import until
+from system.nodes import printed, until
 
 pytestmark = pytest.mark.alone
 
@@ -38,9 +37,7 @@ class Hosted(ServerProcess):
 
     def ask(self, *words: str) -> str:
         """What redis-cli prints on that host; empty when nobody answers."""
-        host = self.networks.host(self.number)
-        command = [*self.networks.prefix(self.number), "redis-cli", "-h", host, "-p", str(self.port), *words]
-        return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False).stdout
+        return printed(self, *words, check=False)
 
 
 class Scene:
@@ -56,7 +53,7 @@ class Scene:
         for number in (4, 5, 6):
             self.watch(number)
         for sentinel in self.sentinels:
-            until(lambda s=sentinel: "slaves=2,sentinels=3" in s.ask("INFO", "sentinel"), "strangers")  # type: ignore[misc]
+            until(lambda s=sentinel: "slaves=2,sentinels=3" in s.ask("INFO", "sentinel"), "strangers")
 
     @property
     def data(self) -> list[Hosted]:

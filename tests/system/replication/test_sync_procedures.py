@@ -5,16 +5,15 @@ from __future__ import annotations
 import shutil
 import signal
 import urllib.request
-from collections.abc import Callable
 from contextlib import suppress
 
 import pytest
 
 from oracle.servers import ServerProcess, free_port
+from system.conftest import Start
 from system.nodes import until
 from system.replication_load import ask, info
 
-Start = Callable[..., ServerProcess]
 ON = ("--min-sync-replicas", "1", "--repl-diskless-sync-delay", "0", "--appendonly", "yes")
 OK = b"+OK\r\n"
 

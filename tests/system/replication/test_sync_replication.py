@@ -17,12 +17,12 @@ from history.checker import NEVER, Append, Seen, check_appends
 
 from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
+from system.conftest import Start
 from system.networks import Networks
-from system.nodes import until
+from system.nodes import kill, until
 from system.replication.test_sentinel_partition import PORT, Hosted, Scene
 from system.replication_load import ask, info
 
-Start = Callable[..., ServerProcess]
 ON = ("--min-sync-replicas", "1", "--repl-diskless-sync-delay", "0")
 ALWAYS = ("--appendonly", "yes", "--appendfsync", "always")
 #: Between two operations of a client: the checker needs quadratic time.
@@ -93,13 +93,6 @@ class Clients:
         self.is_over = True
         for thread in self.threads:
             thread.join()
-
-
-def kill(*servers: ServerProcess) -> None:
-    for server in servers:
-        server.process.kill()
-    for server in servers:
-        server.process.wait()
 
 
 def wait_for_all(scene: Scene, number: int) -> None:

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import signal
 import socket
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from threading import Thread
@@ -18,48 +17,20 @@ import reference_servers
 from budget import nightly_except
 
 from system.conftest import program
-from system.nodes import free_node_port, until
-from system.server.test_tls import TlsProcess
+from system.nodes import kill, own_slots, until, wait_in_step
+from system.tls import NAME, SECURE, Secure, TlsProcess, keywords, secure, secure_cluster, sentinel_file, wait_whole
 
-NODE_TIMEOUT_MS = 2000
-NAME = "mymaster"
-SECURE = ["--save", "", "--tls-replication", "yes", "--repl-diskless-sync-delay", "0"]
+__all__ = ["secure"]  # a fixture
 
 
-@pytest.fixture
-def run(files: Path) -> Iterator[Callable[..., TlsProcess]]:
-    """`run("miniredis-server", "--option", "value")`: a program that has started, and ends with the test."""
-    running: list[TlsProcess] = []
-
-    def run_one(command: list[str], *words: str, wait: bool = True) -> TlsProcess:
-        running.append(TlsProcess(files, command, *words, port=free_node_port()))
-        if wait:
-            running[-1].wait_ready()
-        return running[-1]
-
-    yield run_one
-    for process in running:
-        assert "Traceback" not in process.output, process.output[-3000:]
-        process.remove()
+def cluster_client(node: TlsProcess) -> RedisCluster:
+    return RedisCluster(host="127.0.0.1", port=node.port, **keywords(node.files))
 
 
-Run = Callable[..., TlsProcess]
-
-
-def kill(process: TlsProcess) -> None:
-    process.process.send_signal(signal.SIGKILL)
-    process.process.wait()
-
-
-def cluster_client(node: TlsProcess, files: Path) -> Any:
-    return RedisCluster(
-        host="127.0.0.1",
-        port=node.tls_port,
-        ssl=True,
-        ssl_ca_certs=str(files / "ca.crt"),
-        ssl_certfile=str(files / "client.crt"),
-        ssl_keyfile=str(files / "client.key"),
-        socket_timeout=10,
+def primary_client(*sentinels: TlsProcess) -> redis.Redis:
+    given = keywords(sentinels[0].files)
+    return redis.Sentinel([("127.0.0.1", each.port) for each in sentinels], sentinel_kwargs=given, **given).master_for(
+        NAME
     )
 
 
@@ -67,17 +38,9 @@ def role_of(node: TlsProcess) -> str:
     return node.cli("ROLE").splitlines()[0]
 
 
-def test_a_cluster_replaces_a_killed_primary(run: Run, files: Path, count: Callable[[str, int], None]) -> None:
-    cluster = ["--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-node-timeout", str(NODE_TIMEOUT_MS)]
-    nodes = [run([program("miniredis-server")], *SECURE, *cluster, wait=False) for _ in range(6)]
-    for node in nodes:
-        node.wait_ready()
-    addresses = [f"127.0.0.1:{node.tls_port}" for node in nodes]
-    made = nodes[0].cli("--cluster", "create", *addresses, "--cluster-replicas", "1", "--cluster-yes")
-    assert "All 16384 slots covered" in made, made
-    for replica in nodes[3:]:
-        until(lambda replica=replica: "master_link_status:up" in replica.cli("INFO", "replication"), "no sync")  # type: ignore[misc]
-    client = cluster_client(nodes[1], files)
+def test_a_cluster_replaces_a_killed_primary(secure: Secure, count: Callable[[str, int], None]) -> None:
+    nodes = secure_cluster(secure, [[program("miniredis-server")]] * 6, replicas=1)
+    client = cluster_client(nodes[1])
     for number in range(300):
         client.set(f"k{number}", number)
     for primary in nodes[:3]:
@@ -85,15 +48,14 @@ def test_a_cluster_replaces_a_killed_primary(run: Run, files: Path, count: Calla
 
     # Slots move, one way and the other.
     first, second = (node.cli("CLUSTER", "MYID").strip() for node in nodes[:2])
-    nodes[0].cli("--cluster", "reshard", addresses[0], "--cluster-from", first, "--cluster-to", second,
+    nodes[0].cli("--cluster", "reshard", nodes[0].address, "--cluster-from", first, "--cluster-to", second,
                  "--cluster-slots", "20", "--cluster-yes")  # fmt: skip
-    slots = nodes[0].cli("CLUSTER", "NODES").split("myself")[1].split("\n")[0].split(" connected ")[1].split()
-    low, high = slots[0].split("-")
+    low, high = own_slots(nodes[0])[0].split("-")
     assert nodes[0].cli("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", low, str(int(low) + 50), "NODE", second) == "OK\n"
     until(lambda: "success" in nodes[0].cli("CLUSTER", "GETSLOTMIGRATIONS"), "slots do not move")
     assert int(low) + 50 < int(high)
 
-    with socket.create_connection(("127.0.0.1", nodes[1].tls_port + 10_000)) as stranger:
+    with socket.create_connection(("127.0.0.1", nodes[1].port + 10_000)) as stranger:
         stranger.sendall(b"no greeting of TLS\n")
         stranger.settimeout(20)
         assert b"M1" not in stranger.recv(4096)  # an alert at most, and no frame
@@ -101,54 +63,42 @@ def test_a_cluster_replaces_a_killed_primary(run: Run, files: Path, count: Calla
     kill(nodes[0])
     count("kills", 1)
     until(lambda: [role_of(node) for node in nodes[3:]].count("master") == 1, "nobody was promoted")
-    for node in nodes[1:]:
-        until(lambda node=node: "cluster_state:ok" in node.cli("CLUSTER", "INFO"), "it is not whole")  # type: ignore[misc]
-    client = cluster_client(nodes[1], files)
+    wait_whole(nodes[1:])
+    client = cluster_client(nodes[1])
     assert [int(client.get(f"k{number}")) for number in range(300)] == list(range(300))
     assert client.set("after", "v")
-    assert "All 16384 slots covered" in nodes[1].cli("--cluster", "check", addresses[1])
+    assert "All 16384 slots covered" in nodes[1].cli("--cluster", "check", nodes[1].address)
 
 
 @pytest.mark.parametrize("theirs", nightly_except(["redis8", "valkey"], "redis8"))
-def test_nodes_of_redis_and_valkey_are_met_by_tls(run: Run, files: Path, theirs: str) -> None:
-    cluster = ["--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-node-timeout", str(NODE_TIMEOUT_MS)]
-    programs = [reference_servers.command(theirs), *[[program("miniredis-server")]] * 2]
-    nodes = [run(command, *SECURE, *cluster) for command in programs]
-    addresses = [f"127.0.0.1:{node.tls_port}" for node in nodes]
-    nodes[0].cli("--cluster", "create", *addresses, "--cluster-yes")
+def test_nodes_of_redis_and_valkey_are_met_by_tls(secure: Secure, theirs: str) -> None:
+    nodes = secure_cluster(secure, [reference_servers.command(theirs), *[[program("miniredis-server")]] * 2])
     for node in nodes:
-        until(lambda node=node: "cluster_state:ok" in node.cli("CLUSTER", "INFO"), "it is not whole")  # type: ignore[misc]
-        assert all(f"{address}@" in node.cli("CLUSTER", "NODES") for address in addresses)
-    client = cluster_client(nodes[1], files)
+        assert all(f"{each.address}@" in node.cli("CLUSTER", "NODES") for each in nodes)
+    client = cluster_client(nodes[1])
     for number in range(100):
         client.set(f"k{number}", number)
     assert all(node.cli("DBSIZE") != "0\n" for node in nodes)
 
 
 def seen(sentinel: TlsProcess) -> dict[str, Any]:
-    found: dict[str, Any] = sentinel.kept_client.sentinel_master(NAME)
-    return found
+    return sentinel.kept_client.sentinel_master(NAME)
 
 
 @pytest.mark.parametrize("kind", nightly_except(["miniredis-sentinel", "redis-sentinel"], "miniredis-sentinel"))
 def test_sentinels_replace_a_killed_primary(
-    run: Run, tmp_path: Path, kind: str, count: Callable[[str, int], None]
+    secure: Secure, tmp_path: Path, kind: str, count: Callable[[str, int], None]
 ) -> None:
     server = program("miniredis-server")
-    primary = run([server], *SECURE)
-    replica = run([server], *SECURE, "--replicaof", "127.0.0.1", str(primary.tls_port))
-    until(lambda: "master_link_status:up" in replica.cli("INFO", "replication"), "no sync")
+    primary = secure([server], *SECURE)
+    replica = secure([server], *SECURE, "--replicaof", "127.0.0.1", str(primary.port))
+    wait_in_step(replica)
     sentinels = []
     for number in range(3):
-        config = tmp_path / f"sentinel{number}.conf"
-        lines = [
-            f"sentinel monitor {NAME} 127.0.0.1 {primary.tls_port} 2",
-            f"sentinel down-after-milliseconds {NAME} 1000",
-            f"sentinel failover-timeout {NAME} 10000",
-        ]
-        config.write_text("\n".join(lines) + "\n")
+        settings = "down-after-milliseconds 1000", "failover-timeout 10000"
+        config = sentinel_file(tmp_path / f"sentinel{number}.conf", primary, 2, *settings)
         command = program(kind) if kind == "miniredis-sentinel" else kind
-        sentinels.append(run([command, str(config)], "--tls-replication", "yes"))
+        sentinels.append(secure([command, config], "--tls-replication", "yes"))
     until(lambda: all(seen(each)["num-other-sentinels"] == 2 for each in sentinels), "they do not meet")
     until(lambda: all(seen(each)["num-slaves"] == 1 for each in sentinels), "the replica is not found")
     assert primary.cli("SET", "k", "v") == "OK\n"
@@ -156,7 +106,7 @@ def test_sentinels_replace_a_killed_primary(
 
     kill(primary)
     count("kills", 1)
-    until(lambda: all(seen(each)["port"] == replica.tls_port for each in sentinels), "no failover")
+    until(lambda: all(seen(each)["port"] == replica.port for each in sentinels), "no failover")
     until(lambda: role_of(replica) == "master", "it was not promoted")
     client = replica.client()
     assert client.get("k") == b"v"
@@ -166,13 +116,9 @@ def test_sentinels_replace_a_killed_primary(
 class Writer(Thread):
     """Increments a counter on the primary that the sentinels name, until `is_stopped`."""
 
-    def __init__(self, sentinels: list[TlsProcess], files: Path) -> None:
+    def __init__(self, sentinels: list[TlsProcess]) -> None:
         super().__init__(daemon=True)
-        names = {"ssl_ca_certs": "ca.crt", "ssl_certfile": "client.crt", "ssl_keyfile": "client.key"}
-        options: Any = {"ssl": True, "socket_timeout": 20} | {key: str(files / name) for key, name in names.items()}
-        kind: Any = redis.sentinel.Sentinel
-        found = kind([("127.0.0.1", each.tls_port) for each in sentinels], sentinel_kwargs=options, **options)
-        self.client = found.master_for(NAME)
+        self.client = primary_client(*sentinels)
         self.acknowledged = 0
         self.is_stopped = False
 
@@ -189,20 +135,18 @@ class Writer(Thread):
 
 @pytest.mark.alone
 def test_twistd_servers_fail_over_under_load_without_a_problem(
-    run: Run, tmp_path: Path, files: Path, count: Callable[[str, int], None]
+    secure: Secure, tmp_path: Path, count: Callable[[str, int], None]
 ) -> None:
     twistd = [program("twistd"), "-n", "--pidfile=", "miniredis"]
-    primary = run(twistd, *SECURE)
-    follow = ["--replicaof", "127.0.0.1", str(primary.tls_port)]
-    servers = [primary, *[run(twistd, *SECURE, *follow, wait=False) for _ in range(2)]]
+    primary = secure(twistd, *SECURE)
+    follow = ["--replicaof", "127.0.0.1", str(primary.port)]
+    servers = [primary, *[secure(twistd, *SECURE, *follow, wait=False) for _ in range(2)]]
     until(lambda: primary.cli("INFO", "replication").count("state=online") == 2, "no sync")
     sentinels = []
     for number in range(3):
-        config = tmp_path / f"sentinel{number}.conf"
-        settings = {"monitor": f"127.0.0.1 {primary.tls_port} 2", "down-after-milliseconds": "2000"}
-        settings |= {"failover-timeout": "4000", "parallel-syncs": "2"}
-        config.write_text("".join(f"sentinel {name} {NAME} {value}\n" for name, value in settings.items()))
-        sentinels.append(run([*twistd, str(config), "--sentinel"], "--tls-replication", "yes", wait=False))
+        settings = "down-after-milliseconds 2000", "failover-timeout 4000", "parallel-syncs 2"
+        config = sentinel_file(tmp_path / f"sentinel{number}.conf", primary, 2, *settings)
+        sentinels.append(secure([*twistd, config, "--sentinel"], "--tls-replication", "yes", wait=False))
     for sentinel in sentinels:
         sentinel.wait_ready()
         assert sentinel.cli("SENTINEL", "DEBUG", "info-period", "1000", "publish-period", "500") == "OK\n"
@@ -211,7 +155,7 @@ def test_twistd_servers_fail_over_under_load_without_a_problem(
     def agreed_primary(old: TlsProcess | None, replicas: int) -> TlsProcess:
         def candidates() -> list[TlsProcess]:
             ports = {clients[each].sentinel_master(NAME)["port"] for each in sentinels}
-            return [each for each in servers if ports == {each.tls_port} and each is not old]
+            return [each for each in servers if ports == {each.port} and each is not old]
 
         until(lambda: bool(candidates()), "the sentinels do not agree")
         new = candidates()[0]
@@ -220,7 +164,7 @@ def test_twistd_servers_fail_over_under_load_without_a_problem(
 
     for sentinel in sentinels:
         until(lambda each=sentinel: "OK 3 usable" in each.cli("SENTINEL", "CKQUORUM", NAME), "they do not meet")
-    writer = Writer(sentinels, files)
+    writer = Writer(sentinels)
     writer.start()
     try:
         writer.wait_for_writes()
@@ -236,7 +180,7 @@ def test_twistd_servers_fail_over_under_load_without_a_problem(
         for sentinel in sentinels:
             until(
                 lambda each=sentinel: (
-                    [replica["master-port"] for replica in clients[each].sentinel_slaves(NAME)] == [second.tls_port] * 2
+                    [replica["master-port"] for replica in clients[each].sentinel_slaves(NAME)] == [second.port] * 2
                 ),
                 "the replicas are not seen",
             )
@@ -250,29 +194,20 @@ def test_twistd_servers_fail_over_under_load_without_a_problem(
         writer.join()
 
 
-def test_a_client_finds_the_primary_by_tls_sentinels(run: Run, tmp_path: Path, files: Path) -> None:
-    primary = run([program("miniredis-server")], *SECURE)
-    config = tmp_path / "sentinel.conf"
-    config.write_text(f"sentinel monitor {NAME} 127.0.0.1 {primary.tls_port} 1\n")
-    sentinel = run([program("miniredis-sentinel"), str(config)], "--tls-replication", "yes")
-    kind: Any = redis.sentinel.Sentinel
-    options = {
-        "ssl": True,
-        "ssl_ca_certs": str(files / "ca.crt"),
-        "ssl_certfile": str(files / "client.crt"),
-        "ssl_keyfile": str(files / "client.key"),
-    }
-    found = kind([("127.0.0.1", sentinel.tls_port)], sentinel_kwargs=options, **options)
+def test_a_client_finds_the_primary_by_tls_sentinels(secure: Secure, tmp_path: Path) -> None:
+    primary = secure([program("miniredis-server")], *SECURE)
+    config = sentinel_file(tmp_path / "sentinel.conf", primary, 1)
+    sentinel = secure([program("miniredis-sentinel"), config], "--tls-replication", "yes")
     until(lambda: seen(sentinel)["runid"] != "", "it is not seen")
-    assert found.master_for(NAME).set("k", "v")
+    assert primary_client(sentinel).set("k", "v")
 
 
 @pytest.mark.nightly
-def test_a_group_reports_a_certificate_that_only_a_takeover_checks(run: Run) -> None:
+def test_a_group_reports_a_certificate_that_only_a_takeover_checks(secure: Secure) -> None:
     server, words = [program("miniredis-server")], [*SECURE, "--min-sync-replicas", "1"]
-    primary = run(server, *words)
+    primary = secure(server, *words)
     for _ in range(2):
-        run(server, *words, "--replicaof", "127.0.0.1", str(primary.tls_port), "--replica-announce-ip", "localhost")
+        secure(server, *words, "--replicaof", "127.0.0.1", str(primary.port), "--replica-announce-ip", "localhost")
     until(lambda: "sync_survivable_failures:1" in primary.cli("INFO", "replication"), "the group is not healthy")
     primary.cli("CONFIG", "SET", "tls-expected-peer-name", "other.example")
     until(lambda: "status=tls-failed" in primary.cli("INFO", "replication"), "no warning")

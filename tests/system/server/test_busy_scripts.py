@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 import redis
@@ -12,7 +12,7 @@ import redis
 from oracle.servers import ServerProcess
 from system.conftest import WORDS, program
 from system.nodes import until
-from system.server.test_tls import TlsProcess
+from system.tls import TlsProcess
 
 #: As on a system without epoll, and so without the hub.
 WITHOUT_EPOLL = "import select; del select.epoll; from miniredis.app.main import server; server()"
@@ -27,22 +27,12 @@ WAYS = {
 }
 
 
-class Served:
+class Served(NamedTuple):
     """A server and the way to it."""
 
-    def __init__(self, way: str, server: ServerProcess, connect: Callable[[], Any]) -> None:
-        self.way = way
-        self.process = server.process
-        self.server = server
-        self.connect = connect
-
-    def say(self, *words: str) -> Any:
-        """One command over a new connection."""
-        client = self.connect()
-        try:
-            return client.execute_command(*words)
-        finally:
-            client.close()
+    way: str
+    server: ServerProcess
+    connect: Callable[[], Any]
 
 
 @pytest.fixture(params=WAYS)
@@ -108,7 +98,7 @@ def test_a_function_is_killed_and_what_waited_goes_on(served: Served) -> None:
     pipeline.set("large", "x" * 3_000_000).get("k")
     refused = pipeline.execute(raise_on_error=False)
     assert [str(each).split()[0] for each in refused] == ["BUSY", "BUSY"]
-    assert served.say("FUNCTION KILL") in (b"OK", True)
+    assert served.connect().execute_command("FUNCTION KILL") in (b"OK", True)
     with pytest.raises(redis.exceptions.ResponseError, match="Script killed by user with SCRIPT KILL"):
         running.connection.read_response()
     assert other.set("large", "x" * 3_000_000)
@@ -121,5 +111,5 @@ def test_a_script_that_has_written_ends_with_the_server_only(served: Served) -> 
     with pytest.raises(redis.exceptions.ResponseError, match="UNKILLABLE"):
         other.execute_command("SCRIPT KILL")
     begin(other, "SHUTDOWN", "NOSAVE")
-    assert served.process.wait(20) == 0
+    assert served.server.process.wait(20) == 0
     running.close()

@@ -5,11 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
-from oracle.servers import ServerProcess, redis_server
-from oracle.wire import SocketConnection
-from system.conftest import program
-
-Start = Callable[..., ServerProcess]
+from system.conftest import Start, program
+from system.replication_load import ask, settings
 
 FILE = """\
 # A file with a history.
@@ -23,40 +20,29 @@ save 300 10
 """
 
 
-def values(client: SocketConnection) -> dict[bytes, bytes]:
-    """CONFIG GET *; values have no line ends in them."""
-    parts = client(b"CONFIG", b"GET", b"*").split(b"\r\n")[1:]
-    words = [parts[at + 1] for at in range(0, len(parts) - 1, 2)]
-    return dict(zip(words[::2], words[1::2], strict=True))
-
-
-def test_whatever_redis_lets_change_can_be_changed_here(start: Start, count: Callable[[str, int], None]) -> None:
-    ours = start()
-    theirs = redis_server()
-    client, peer = ours.connect(), theirs.connect()
-    own = values(client)
+def test_whatever_redis_lets_change_can_be_changed_here(
+    start: Start, serve: Start, count: Callable[[str, int], None]
+) -> None:
+    ours, theirs = start(), serve("redis 7.0")
+    own = settings(ours)
     wrong = []
-    for name, value in values(peer).items():
-        expected = peer(b"CONFIG", b"SET", name, value)
-        answer = client(b"CONFIG", b"SET", name, own.get(name, value))
+    for name, value in settings(theirs).items():
+        expected = ask(theirs, "CONFIG", "SET", name, value)
+        answer = ask(ours, "CONFIG", "SET", name, own.get(name, value))
         if answer != expected:
             wrong.append((name, expected, answer))
         count("inputs", 1)
-    client.close()
-    peer.close()
-    theirs.remove()
     assert wrong == []
 
 
 def test_several_values_change_together_or_not_at_all(start: Start) -> None:
-    client = start("--maxmemory", "100mb", "--hz", "20").connect()
-    before = values(client)
-    refused = client(b"CONFIG", b"SET", b"maxmemory", b"50mb", b"hz", b"30", b"maxmemory-policy", b"nonsense")
+    server = start("--maxmemory", "100mb", "--hz", "20")
+    before = settings(server)
+    refused = ask(server, "CONFIG", "SET", "maxmemory", "50mb", "hz", 30, "maxmemory-policy", "nonsense")
     assert refused.startswith(b"-ERR CONFIG SET failed")
-    assert values(client) == before
-    assert client(b"CONFIG", b"SET", b"maxmemory", b"50mb", b"hz", b"30") == b"+OK\r\n"
-    assert (values(client)[b"maxmemory"], values(client)[b"hz"]) == (b"52428800", b"30")
-    client.close()
+    assert settings(server) == before
+    assert ask(server, "CONFIG", "SET", "maxmemory", "50mb", "hz", 30) == b"+OK\r\n"
+    assert settings(server) == before | {"maxmemory": "52428800", "hz": "30"}
 
 
 def test_rewriting_keeps_comments_and_order(start: Start, tmp_path: Path) -> None:

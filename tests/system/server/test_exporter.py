@@ -9,8 +9,10 @@ from contextlib import suppress
 import pytest
 
 from oracle.servers import ServerProcess, free_port
+from system.conftest import Start
 from system.crowds import figure
 from system.nodes import until
+from system.programs import running
 
 Scrape = Callable[[ServerProcess], dict[str, float]]
 
@@ -31,19 +33,16 @@ def scrape() -> Iterator[Scrape]:
             lines = re.findall(r"(?m)^redis_(.*) (\S+)$", reply.read().decode())
         return {name: float(value) for name, value in lines}
 
-    with subprocess.Popen(words, stderr=subprocess.DEVNULL) as exporter:
-        try:
-            until(is_up, "the exporter")
-            yield figures
-        finally:
-            exporter.kill()
+    with running(*words, stderr=subprocess.DEVNULL):
+        until(is_up, "the exporter")
+        yield figures
 
 
 def labelled(figures: dict[str, float], name: str, label: str) -> list[float]:
     return [value for line, value in figures.items() if line.startswith(name + "{") and label in line]
 
 
-def test_the_figures_of_a_primary_and_its_replica_are_true(start: Callable[..., ServerProcess], scrape: Scrape) -> None:
+def test_the_figures_of_a_primary_and_its_replica_are_true(start: Start, scrape: Scrape) -> None:
     primary = start("--maxmemory", "100mb", "--repl-diskless-sync-delay", "0")
     replica = start("--replicaof", "127.0.0.1", str(primary.port))
     client = primary.connect()
@@ -80,7 +79,7 @@ def test_the_figures_of_a_primary_and_its_replica_are_true(start: Callable[..., 
     assert labelled(found, "master_link_up", f'master_port="{primary.port}"') == [1]
 
 
-def test_the_figures_of_a_cluster_are_true(start: Callable[..., ServerProcess], scrape: Scrape) -> None:
+def test_the_figures_of_a_cluster_are_true(start: Start, scrape: Scrape) -> None:
     node = start("--cluster-enabled", "yes", "--cluster-port", str(free_port()))
     client = node.connect()
     client(b"CLUSTER", b"ADDSLOTSRANGE", b"0", b"16383")

@@ -6,15 +6,16 @@ import os
 import resource
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
+from system.conftest import Start
+from system.nodes import kill
 
-Start = Callable[..., ServerProcess]
 VALUE = b"x" * 2000
 SPACE = 3 << 20
 
@@ -119,8 +120,7 @@ def test_writes_are_refused_until_there_is_space(start: Start, disk: SmallDisk) 
     while connection(b"SET", b"again", b"1") != b"+OK\r\n":
         assert time.monotonic() < freed + 20
         time.sleep(0.01)
-    server.process.kill()
-    server.process.wait()
+    kill(server)
     check_all(start, disk, acknowledged)
 
 
@@ -144,8 +144,7 @@ def test_a_snapshot_that_does_not_fit_leaves_the_old_one(start: Start, disk: Sma
         connection(b"SET", b"key:%d" % number, os.urandom(1000).hex().encode())
     assert connection(b"SAVE").startswith(b"-ERR")
     assert not [name for name in os.listdir(disk.folder) if name.startswith("temp-")]
-    server.process.kill()
-    server.process.wait()
+    kill(server)
     again = start("--dir", str(disk.folder)).connect()
     assert again(b"GET", b"old") == b"$1\r\n1\r\n"
     again.close()

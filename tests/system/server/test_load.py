@@ -23,6 +23,7 @@ from budget import nightly_except
 
 from oracle.servers import ServerProcess, redis_server
 from oracle.wire import SocketConnection, encode
+from system.conftest import Start
 from system.crowds import (
     SOAK_SECONDS,
     STALL_MS,
@@ -42,6 +43,7 @@ from system.crowds import (
     resident_bytes,
 )
 from system.nodes import until
+from system.programs import running
 
 IDLE = int(os.environ.get("MINIREDIS_LOAD_IDLE", "10000"))
 ACTIVE = 50
@@ -77,7 +79,7 @@ class Served:
 
 
 @pytest.fixture
-def serve(start: Callable[..., ServerProcess]) -> Iterator[Serve]:
+def serve(start: Start) -> Iterator[Serve]:
     """`serve("--option", "value")`; what a test leaves behind is looked for when it is over."""
     allow_many_files()
     running: list[Served] = []
@@ -219,8 +221,7 @@ def test_a_stopped_subscriber_is_cut_off_at_its_limit(
 ) -> None:
     served = serve("--client-output-buffer-limit", f"pubsub {LIMIT} 0 0")
     words = ["redis-cli", "-p", str(served.server.port), "SUBSCRIBE", "c"]
-    subscriber = subprocess.Popen(words, stdout=subprocess.DEVNULL, stdin=subprocess.DEVNULL)
-    try:
+    with running(*words, stdout=subprocess.DEVNULL, stdin=subprocess.DEVNULL) as subscriber:
         until(lambda: figure(served.client, b"stats", b"pubsub_channels") == 1, "no subscriber")
         before = p99(lambda: publish_and_get(served.client))
         size = resident_bytes(served.server)
@@ -230,9 +231,6 @@ def test_a_stopped_subscriber_is_cut_off_at_its_limit(
         assert largest - size > LIMIT / 2, "it never got near its limit"
         assert largest - size <= LIMIT * 1.1
         compare_p99(bench_row, "a stopped subscriber", before, percentile(times))
-    finally:
-        subscriber.kill()
-        subscriber.wait()
 
 
 def test_a_stopped_replica_is_cut_off_at_its_limit_and_catches_up(

@@ -6,19 +6,19 @@ import re
 import signal
 import socket
 import subprocess
-import time
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from oracle.servers import ServerProcess, free_port
 from oracle.wire import Connection
-from system.conftest import program
+from system.conftest import Start, program
 from system.crowds import resident_bytes
-from system.nodes import until
+from system.nodes import first_connection, until
+from system.replication_load import ask, info
 
-Start = Callable[..., ServerProcess]
 SERVER = "miniredis-server"
 
 
@@ -27,11 +27,7 @@ def run(*words: str, name: str = SERVER) -> subprocess.CompletedProcess[str]:
 
 
 def wait_closed(client: Connection) -> None:
-    """Wait until the server has closed the connection."""
-    deadline = time.monotonic() + 20
-    while not client.closed_by_server:
-        assert time.monotonic() < deadline, "the connection is still open"
-        time.sleep(0.01)
+    until(lambda: client.closed_by_server, "the connection is still open", 20)
 
 
 @pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGINT])
@@ -156,19 +152,11 @@ def test_the_configuration_may_come_from_standard_input(tmp_path: Path) -> None:
     process = subprocess.Popen(
         [program(SERVER), "-", "--dir", str(tmp_path)], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL
     )
-    assert process.stdin is not None
     process.stdin.write(f"port {port}\nbind 127.0.0.1\nmaxclients 77\n".encode())
     process.stdin.close()
     try:
-        deadline = time.monotonic() + 20
-        while True:
-            try:
-                with socket.create_connection(("127.0.0.1", port), 5) as client:
-                    client.sendall(b"CONFIG GET maxclients\r\n")
-                    assert b"77" in client.recv(100)
-                    break
-            except ConnectionRefusedError:
-                assert time.monotonic() < deadline
+        with closing(first_connection(port)) as client:
+            assert b"77" in client(b"CONFIG", b"GET", b"maxclients")
     finally:
         process.terminate()
         assert process.wait(20) == 0
@@ -213,10 +201,7 @@ def test_debug_restart_keeps_the_data_and_the_process(start: Start) -> None:
 
 
 def test_a_new_server_needs_less_than_45_megabytes(start: Start) -> None:
-    status = Path(f"/proc/{start().process.pid}/status").read_text()
-    resident = re.search(r"VmRSS:\s+(\d+) kB", status)
-    assert resident is not None
-    assert int(resident[1]) < 45_000
+    assert resident_bytes(start()) < 45_000 * 1024
 
 
 def test_the_process_shrinks_after_a_part_of_little_data_was_deleted(start: Start) -> None:
@@ -269,19 +254,41 @@ def test_it_daemonizes(tmp_path: Path) -> None:
         str(pidfile),
     ]
     assert run(*words, "--logfile", str(tmp_path / "log")).returncode == 0
-    deadline = time.monotonic() + 20
-    while not pidfile.exists() or not pidfile.read_text().strip():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    until(lambda: pidfile.exists() and pidfile.read_text().strip(), "no pid file", 20)
     pid = int(pidfile.read_text())
     try:
-        while "Ready to accept" not in (tmp_path / "log").read_text():
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
+        until(lambda: "Ready to accept" in (tmp_path / "log").read_text(), "it is not ready", 20)
     finally:
         subprocess.run(["kill", "-TERM", str(pid)], check=True)
-    while Path(f"/proc/{pid}").exists() and "State:\tZ" not in Path(f"/proc/{pid}/status").read_text():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    state = ["ps", "-o", "state=", str(pid)]
+    until(lambda: subprocess.run(state, capture_output=True).stdout in (b"", b"Z\n"), "it still runs", 20)
     assert "bye bye" in (tmp_path / "log").read_text()
     assert not pidfile.exists()
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        [SERVER, "{file}", "--sentinel"],
+        ["miniredis-sentinel", "{file}"],
+        ["twistd", "-n", "miniredis", "{file}", "--sentinel"],
+    ],
+    ids=lambda words: words[0],
+)
+def test_each_way_to_start_a_sentinel(words: list[str], tmp_path: Path, request: pytest.FixtureRequest) -> None:
+    port, file = free_port(), tmp_path / "sentinel.conf"
+    file.write_text(f"port {port}\nsentinel monitor mymaster 127.0.0.1 1 1\n")
+    server = ServerProcess([program(words[0]), *(word.format(file=file) for word in words[1:])])
+    request.addfinalizer(server.remove)
+    server.port = port
+    server.wait_ready()
+    assert info(server, "redis_mode", "server") == "sentinel"
+    assert b"mymaster" in ask(server, "SENTINEL", "MASTERS")
+    assert "sentinel myid" in file.read_text()
+    assert server.stop() == 0
+
+
+def test_a_sentinel_without_a_file_does_not_start() -> None:
+    done = run(name="miniredis-sentinel")
+    assert done.returncode == 1
+    assert "Sentinel needs config file on disk" in done.stderr

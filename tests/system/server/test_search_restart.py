@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 import pytest
 
 from oracle.servers import ServerProcess
+from system.conftest import Start
 from system.nodes import until
 from system.replication_load import ask, follow
 
-Start = Callable[..., ServerProcess]
 STEPS = """
 FT.CREATE i PREFIX 1 d: SCHEMA t TEXT n NUMERIC SORTABLE
 FT.ALIASADD a i

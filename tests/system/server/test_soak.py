@@ -21,8 +21,9 @@ import pytest
 
 from oracle.grammar import Words
 from oracle.mixed import called, sequence
-from oracle.servers import ServerProcess, free_port
+from oracle.servers import free_port
 from oracle.wire import SocketConnection, encode
+from system.conftest import Start
 from system.crowds import (
     SOAK_SECONDS,
     STALL_MS,
@@ -149,7 +150,7 @@ class Chores:
 
 @pytest.mark.timeout(SECONDS + 300)
 def test_memory_is_flat_and_nothing_goes_unhandled(
-    start: Callable[..., ServerProcess], files: Path, count: Callable[[str, int], None]
+    start: Start, files: Path, count: Callable[[str, int], None]
 ) -> None:
     tls_port = free_port()
     server = start(
