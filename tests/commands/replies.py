@@ -1,4 +1,6 @@
-"""Expected replies."""
+"""Expected replies, and parsed ones."""
+
+from miniredis.resp.reply_parser import ReplyParser
 
 
 def bulk(text: bytes) -> bytes:
@@ -7,3 +9,9 @@ def bulk(text: bytes) -> bytes:
 
 def array(*texts: bytes) -> bytes:
     return b"*%d\r\n" % len(texts) + b"".join(map(bulk, texts))
+
+
+def parsed(reply: bytes):
+    parser = ReplyParser()
+    parser.feed(reply)
+    return parser.next()
