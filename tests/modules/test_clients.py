@@ -2,41 +2,30 @@
 
 from __future__ import annotations
 
-import os
 import shutil
-import sys
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Any
 
 import pytest
 import redis
 from redis.commands.json.path import Path as JsonPath
 
-from oracle.servers import ServerProcess, free_port
+from oracle.ours import our_server
+from oracle.servers import ServerProcess, free_port, redis_server, until
 
 pytestmark = pytest.mark.slow
 
-ROOT = Path(__file__).resolve().parents[2]
 SHIPPED = ("bloom", "json", "timeseries", "ratelimit")
-WORDS = ["--port", "{port}", "--bind", "127.0.0.1", "--save", "", "--dir", "{dir}", "--appendonly", "yes"]
-MORE_WORDS = ["--enable-debug-command", "yes", "--rdbcompression", "no"]
+OPTIONS = ["--appendonly", "yes", "--enable-debug-command", "yes", "--rdbcompression", "no"]
+OPTIONS += [word for name in SHIPPED for word in ("--loadmodule", f"miniredis.modules.{name}")]
+OPTIONS += ["--loadmodule", "modules.sample", "--repl-diskless-sync-delay", "0"]
 
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[ServerProcess]:
-    loading = [word for name in SHIPPED for word in ("--loadmodule", f"miniredis.modules.{name}")]
-    loading += ["--loadmodule", "modules.sample"]
-    command = [sys.executable, "-c", "from miniredis.app.main import server; server()", *WORDS, *MORE_WORDS, *loading]
-    environment = {**os.environ, "PYTHONPATH": f"{ROOT}:{ROOT / 'tests'}"}
-    started = ServerProcess(command, env=environment)
-    try:
-        started.wait_ready()
+    with our_server(*OPTIONS) as started:
         yield started
-    finally:
-        started.remove()
 
 
 @pytest.fixture(params=[None, 2, 3], ids=["default", "RESP2", "RESP3"])
@@ -203,9 +192,7 @@ def test_redis_names_the_module_type_it_cannot_load(server: ServerProcess):
         client.bf().add("b", "x")
         payload = client.dump("b")
         client.save()
-    theirs = ServerProcess(["redis-server", *WORDS[:-1], "no"])
-    try:
-        theirs.wait_ready()
+    with redis_server() as theirs:
         with redis.Redis(port=theirs.port) as client, pytest.raises(redis.ResponseError, match="Bad data format"):
             client.restore("b", 0, payload)
         theirs.stop()
@@ -213,41 +200,27 @@ def test_redis_names_the_module_type_it_cannot_load(server: ServerProcess):
         theirs.start_again()
         theirs.process.wait(20)
         assert "no matching module type 'MBbloom--'" in theirs.output
-    finally:
-        theirs.remove()
 
 
 def test_module_values_are_replicated(server: ServerProcess):
-    command = [*server.command, "--replicaof", f"127.0.0.1 {server.port}", "--replica-read-only", "yes"]
     with redis.Redis(port=server.port, decode_responses=True) as primary:
         primary.flushall()
         primary.json().set("before", "$", [1])
         primary.ts().add("t", 1, 2)
-        replica = ServerProcess(command, env={**os.environ, "PYTHONPATH": f"{ROOT}:{ROOT / 'tests'}"})
-        try:
-            replica.wait_ready()
+        with our_server(*OPTIONS, "--replicaof", f"127.0.0.1 {server.port}") as replica:
             primary.json().set("after", "$", [2])
             primary.bf().add("b", "x")
             primary.cf().add("f", "x")
             primary.execute_command("CL.THROTTLE", "user", 1, 1, 60)
             primary.ts().add("t", "*", 3)
             with redis.Redis(port=replica.port, decode_responses=True) as follower:
-                wait_for_sync(primary, follower)
+                until(lambda: follower.info("replication")["master_link_status"] == "up")
+                primary.set("last", 1)
+                assert primary.wait(1, 20000) == 1
                 assert primary.execute_command("DEBUG", "DIGEST") == follower.execute_command("DEBUG", "DIGEST")
                 assert follower.json().get("after") == [2] and follower.json().get("before") == [1]
                 with pytest.raises(redis.exceptions.ReadOnlyError):
                     follower.json().set("no", "$", 1)
-        finally:
-            replica.remove()
-
-
-def wait_for_sync(primary: redis.Redis, follower: redis.Redis) -> None:
-    """Wait until the replica is connected and has received everything."""
-    deadline = time.monotonic() + 30
-    while follower.info("replication")["master_link_status"] != "up":
-        assert time.monotonic() < deadline, "the replica does not come up"
-    primary.set("last", 1)
-    assert primary.wait(1, 20000) == 1
 
 
 def test_module_values_are_restored_from_the_append_only_file(server: ServerProcess):
@@ -284,24 +257,14 @@ def test_module_values_are_restored_from_the_append_only_file(server: ServerProc
 
 
 def test_module_commands_in_a_cluster_need_keys_of_one_slot():
-    loading = [word for name in ("json", "timeseries") for word in ("--loadmodule", f"miniredis.modules.{name}")]
-    script = [sys.executable, "-c", "from miniredis.app.main import server; server()"]
-    node = ServerProcess(
-        [*script, *WORDS, *MORE_WORDS, *loading, "--cluster-enabled", "yes", "--cluster-port", str(free_port())],
-        env={**os.environ, "PYTHONPATH": str(ROOT)},
-    )
-    try:
-        node.wait_ready()
-        with redis.Redis(port=node.port, protocol=2) as client:
-            with pytest.raises(redis.exceptions.ClusterDownError):
-                client.execute_command("JSON.SET", "a", "$", "1")
-            client.execute_command("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-            while b"cluster_state:ok" not in client.execute_command("CLUSTER", "INFO"):
-                assert node.process.poll() is None
-            assert client.execute_command("JSON.SET", "a", "$", "1") == b"OK"
-            for words in (("JSON.MGET", "a", "b", "$"), ("TS.CREATERULE", "a", "b", "AGGREGATION", "avg", 1)):
-                with pytest.raises(redis.exceptions.ResponseError, match="hash to the same slot"):
-                    client.execute_command(*words)
-            assert client.execute_command("JSON.MGET", "{a}1", "{a}2", "$") == [None, None]
-    finally:
-        node.remove()
+    options = ["--cluster-enabled", "yes", "--cluster-port", str(free_port())]
+    with our_server(*OPTIONS, *options) as node, redis.Redis(port=node.port, protocol=2) as client:
+        with pytest.raises(redis.exceptions.ClusterDownError):
+            client.execute_command("JSON.SET", "a", "$", "1")
+        client.execute_command("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+        until(lambda: b"cluster_state:ok" in client.execute_command("CLUSTER", "INFO"))
+        assert client.execute_command("JSON.SET", "a", "$", "1") == b"OK"
+        for words in (("JSON.MGET", "a", "b", "$"), ("TS.CREATERULE", "a", "b", "AGGREGATION", "avg", 1)):
+            with pytest.raises(redis.exceptions.ResponseError, match="hash to the same slot"):
+                client.execute_command(*words)
+        assert client.execute_command("JSON.MGET", "{a}1", "{a}2", "$") == [None, None]

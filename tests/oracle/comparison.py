@@ -8,7 +8,7 @@ mismatch is reported with the commands that led to it, and accepted only by `ora
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 
 from oracle.differences import known
 from oracle.normalise import (
@@ -33,6 +33,11 @@ class Backend:
         self.connect = connect
         self._settle = settle
         self._control: Connection | None = None
+
+    def __call__(self, *command: bytes) -> bytes:
+        """Run one command with a new client."""
+        with closing(self.connect()) as connection:
+            return connection(*command)
 
     def settle(self) -> None:
         """Wait until everything sent so far was executed and answered."""
@@ -63,11 +68,7 @@ class Peer:
 
     def __call__(self, *command: bytes) -> bytes:
         """Run one command on the real server alone, with a new client."""
-        connection = self.theirs.connect()
-        try:
-            return connection(*command)
-        finally:
-            connection.close()
+        return self.theirs(*command)
 
     def compare(
         self,

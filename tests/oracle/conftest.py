@@ -8,6 +8,7 @@ and a comparison flushes them first.  The fixtures are session-scoped, so Hypoth
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterator
+from contextlib import ExitStack
 
 import pytest
 
@@ -26,6 +27,13 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
         yield
     except (OSError, AssertionError) as failure:
         SHARED.repeat_after_crash(failure, item.runtest)
+
+
+@pytest.fixture
+def start() -> Iterator[Callable[..., ServerProcess]]:
+    """`start(redis8_server, *options)` gives a server that is removed after the test."""
+    with ExitStack() as running:
+        yield lambda make, *options: running.enter_context(make(*options))
 
 
 def serve(name: str, server: ServerProcess) -> Iterator[Backend]:
@@ -78,6 +86,20 @@ def redis8_oracle(ours: Backend, count: Callable[[str, int], None]) -> Iterator[
 def search_oracle(ours: Backend, count: Callable[[str, int], None]) -> Iterator[Peer]:
     """Compares RediSearch 2.10, RedisJSON 2.8 and RedisBloom 2.8 with miniredis."""
     yield from _peer(SEARCH, reference_server("search"), ours, count)
+
+
+@pytest.fixture(scope="module")
+def search_peer(search_oracle: Peer) -> Iterator[Peer]:
+    """The same, and both use TFIDF where a query names no scorer, as before Redis 8."""
+    ours = our_backend()
+    assert ours(b"CONFIG", b"SET", b"search-default-scorer", b"tfidf") == b"+OK\r\n"
+    yield Peer(search_oracle.name, search_oracle.theirs, ours, lambda commands: None)
+    ours.close()
+
+
+@pytest.fixture(params=["redis8_oracle", "valkey_oracle"], ids=["redis", "valkey"])
+def peer(request: pytest.FixtureRequest) -> Peer:
+    return request.getfixturevalue(request.param)
 
 
 @pytest.fixture(scope="session")

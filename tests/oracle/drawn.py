@@ -1,13 +1,12 @@
 """Random valid and invalid commands, drawn with a seed from the COMMAND DOCS of a real server.
 
-grammar.py does the same for Hypothesis, which shortens failing examples but draws a hundred times slower.
-`Drawer.command` draws a call of one command: tokens, alternatives, repetitions, and counts that are right or wrong.
+`Drawer.sequence` draws calls of commands: tokens, alternatives, repetitions, and counts that are right or wrong.
 Words come from the pools of grammar.py and of this module, which are small, so that commands use each other's keys.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from random import Random
 from typing import Final
 
@@ -26,6 +25,7 @@ from oracle.grammar import (
     RELATIVE,
     SMALL,
     SPECIAL,
+    WHOLE,
     WORDS,
     Tree,
     Words,
@@ -108,14 +108,16 @@ OPENINGS: Final[dict[str, str]] = {
 class Drawer:
     """Draws commands of one group of a server's COMMAND DOCS, parsed as `docs`.
 
-    `left_out`: names in upper case that are never drawn.
+    The other arguments are names in upper case.  `left_out` are never drawn, and `also` are drawn in any group.
+    `tame` get plain values only, because another server is the reference for difficult ones.
     """
 
-    def __init__(self, docs: dict[bytes, Tree], groups: Sequence[str], left_out: frozenset[bytes] | set[bytes]) -> None:
+    def __init__(self, docs: dict[bytes, Tree], groups: Sequence[str], left_out: set[bytes], also=(), tame=()) -> None:
+        self._tame = tame
         self.groups = groups
         self.trees: dict[bytes, Tree] = {}
         for name, tree in sorted(docs.items()):
-            if text(tree, b"group").decode() not in groups:
+            if text(tree, b"group").decode() not in groups and name.upper() not in also:
                 continue
             subcommands = tree.get(b"subcommands")
             assert subcommands is None or isinstance(subcommands, dict)
@@ -139,8 +141,9 @@ class Drawer:
                 )
                 continue
             name = random.choice(self.names)
-            words = [*name.split(), *_Call(random, name).sequence(children(self.trees[name]))]
-            if chance > 0.92 and len(words) > 1 and not name.endswith((b"RANDMEMBER", b"RANDFIELD")):
+            is_tame = name in self._tame
+            words = [*name.split(), *_Call(random, name, is_tame).sequence(children(self.trees[name]))]
+            if chance > 0.92 and not is_tame and len(words) > 1 and not name.endswith((b"RANDMEMBER", b"RANDFIELD")):
                 words = spoiled(random, words)
             if name == b"SET" and b"GET" in map(bytes.upper, words):
                 words = [DIGESTS[0] if word in DIGESTS else word for word in words]
@@ -159,9 +162,10 @@ class Drawer:
 class _Call:
     """Draws the arguments of one call."""
 
-    def __init__(self, random: Random, name: bytes) -> None:
+    def __init__(self, random: Random, name: bytes, is_tame: bool) -> None:
         self.random = random
         self.name = name
+        self.is_tame = is_tame
 
     def sequence(self, arguments: list[Tree]) -> Words:
         found: Words = []
@@ -171,7 +175,7 @@ class _Call:
             counted = arguments[at + 1] if at + 1 < len(arguments) else None
             if text(tree, b"name") in (*COUNTS, b"numids") and counted is not None and b"multiple" in flags(counted):
                 times = self.random.choice((1, 1, 1, 2, 3))
-                off = self.random.choice((1, -1)) if self.random.random() < 0.05 else 0
+                off = self.random.choice((1, -1)) if self.random.random() < 0.05 and not self.is_tame else 0
                 token = text(tree, b"token")
                 found += [token] if token else []
                 found += [b"%d" % (times + off), *(word for _ in range(times) for word in self.one(counted))]
@@ -230,17 +234,19 @@ class _Call:
         if own_name == b"offset" and name in OFFSETS:
             return OFFSETS[name]
         if own_name in (b"seconds", b"milliseconds"):
-            return RELATIVE
+            return RELATIVE[:2] if self.is_tame else RELATIVE
+        if self.is_tame and own_name.startswith(b"unix-time"):
+            return FUTURE_MS[:2] if own_name.endswith(b"milliseconds") else FUTURE_SECONDS[:2]
         by_rank = own_name in (b"start", b"end") and not name.startswith((b"X", b"ZRANGE"))
         if own_name in NAMED and not by_rank:
             return NAMED[own_name]
         if name.endswith((b"RANDMEMBER", b"RANDFIELD")):
             return SMALL
-        awkward = self.random.random() < 0.12
+        awkward = self.random.random() < 0.12 and not self.is_tame
         if kind == b"integer" or by_rank:
             return AWKWARD_INTEGERS if awkward else SMALL
         if kind == b"double":
-            return AWKWARD_DOUBLES if awkward else DOUBLES
+            return WHOLE if self.is_tame else AWKWARD_DOUBLES if awkward else DOUBLES  # Valkey has other fractions
         if kind == b"unix-time":
             return FUTURE_MS if own_name.endswith(b"milliseconds") else FUTURE_SECONDS
         return PATTERNS if kind == b"pattern" else WORDS
@@ -265,20 +271,3 @@ def spoiled(random: Random, words: Words) -> Words:
         case _:
             words.append(random.choice([b"x", b"1", b"COUNT", b"WITHSCORES"]))
     return words
-
-
-def shortened(commands: Sequence[Words], compare: Callable[[list[Words]], object]) -> str:
-    """The message of `compare` for a short sequence that still fails: blocks are removed as long as it does."""
-    rest, report = list(commands), ""
-    size = max(len(rest) // 2, 1)
-    while size:
-        at = 0
-        while at < len(rest):
-            fewer = rest[:at] + rest[at + size :]
-            try:
-                compare(fewer)
-                at += size
-            except AssertionError as problem:
-                rest, report = fewer, str(problem)
-        size //= 2
-    return report

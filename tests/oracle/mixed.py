@@ -1,7 +1,6 @@
-"""Random sequences of commands of all types, also in transactions and scripts, and how to shorten them.
+"""Random sequences of commands of all types, also in transactions and scripts.
 
-The values come from the pools and descriptions of grammar.py.  Hypothesis is too slow for a fuzzer, so commands are
-templates here: words in capitals are kept, `<name>` is drawn from a pool.
+The values come from the pools of grammar.py.  Words in capitals are kept, and `<name>` is drawn from a pool.
 """
 
 from __future__ import annotations

@@ -54,8 +54,4 @@ class WordMaker:
 
 def value_of(backend: Backend, *command: bytes) -> bytes:
     """The text of a bulk string."""
-    connection = backend.connect()
-    try:
-        return connection(*command).split(b"\r\n", 1)[1][:-2]
-    finally:
-        connection.close()
+    return backend(*command).split(b"\r\n", 1)[1][:-2]

@@ -40,6 +40,12 @@ def unordered_pairs(reply: bytes) -> bytes:
     return header + b"".join(sorted(pairs))
 
 
+def scanned(reply: bytes, order: Normaliser = unordered) -> bytes:
+    """The reply of a scan with its items sorted."""
+    header, found = elements(reply)
+    return header + found[0] + order(found[1]) if len(found) == 2 else reply
+
+
 def fields_in_order(reply: bytes) -> bytes:
     """The fields of ACL GETUSER sorted by name, also within selectors: new fields come last in miniredis, for clients
     that use positions.  Only Valkey says that all databases are allowed.

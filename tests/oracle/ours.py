@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import os
+import sys
 import time
+from pathlib import Path
 
+import miniredis
 from miniredis.config.config import Config
 from miniredis.testing.memory import MemoryServer
 
 from oracle.comparison import Backend
+from oracle.servers import PLAIN_OPTIONS, ServerProcess
 from oracle.wire import Connection, Splitter
 
 
@@ -59,3 +64,14 @@ def our_backend() -> Backend:
         return OurConnection(server)
 
     return Backend("ours", connect, settle=lambda: None)
+
+
+def our_server(*options: str) -> ServerProcess:
+    """Start the package that is being tested as a process, which has all subsystems and can load `modules.sample`."""
+    script = "from miniredis.app.main import server; server()"
+    path = os.pathsep.join(str(Path(each).parent.parent) for each in (miniredis.__file__, __file__))
+    server = ServerProcess(
+        [sys.executable, "-c", script, *PLAIN_OPTIONS, *options], env={**os.environ, "PYTHONPATH": path}
+    )
+    server.wait_ready()
+    return server

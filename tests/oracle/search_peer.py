@@ -1,23 +1,12 @@
-"""The real search module and miniredis, with the same scorer."""
+"""Keeps the indexes of the real search module comparable with those of miniredis."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from oracle.comparison import Peer
 from oracle.grammar import parse
-from oracle.ours import our_backend
 from oracle.wire import Command
-
-
-def searching_like(search_oracle: Peer) -> Iterator[Peer]:
-    """Both use TFIDF where a query names no scorer, as before Redis 8."""
-    ours = our_backend()
-    client = ours.connect()
-    assert client(b"CONFIG", b"SET", b"search-default-scorer", b"tfidf") == b"+OK\r\n"
-    client.close()
-    yield Peer(search_oracle.name, search_oracle.theirs, ours, lambda commands: None)
-    ours.close()
 
 
 def apply_changes(peer: Peer, commands: Sequence[str | Command], resp: int, flush: bool) -> None:

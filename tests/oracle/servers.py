@@ -14,7 +14,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import reference_servers
@@ -59,6 +59,17 @@ else:
             ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
+#: Does the same as `die_with_parent` without a fork of the test process, which takes longer than a server's start.
+SETPRIV = shutil.which("setpriv")
+
+
+def until(holds: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 30
+    while not holds():
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+
+
 class ServerProcess:
     """A server process in the foreground, with its directory, port and output.
 
@@ -75,15 +86,32 @@ class ServerProcess:
         self.process = self._run()
 
     def _run(self) -> subprocess.Popen[bytes]:
-        return subprocess.Popen(
-            [word.format(port=self.port, dir=self.folder) for word in self.command],
+        words = [word.format(port=self.port, dir=self.folder) for word in self.command]
+        process = subprocess.Popen(
+            [SETPRIV, "--pdeathsig", "KILL", *words] if SETPRIV else words,
             stdin=subprocess.DEVNULL,
             stdout=self._output,
             stderr=subprocess.STDOUT,
             cwd=self.folder,
             env=self._env,
-            preexec_fn=die_with_parent,
+            preexec_fn=None if SETPRIV else die_with_parent,
         )
+        if SETPRIV:
+            resource.prlimit(process.pid, resource.RLIMIT_AS, (MEMORY_BYTES, MEMORY_BYTES))
+        return process
+
+    def __enter__(self) -> ServerProcess:
+        return self
+
+    def __exit__(self, *problem: object) -> None:
+        self.remove()
+
+    def load(self, folder: Path) -> None:
+        """Stop, and start again with a copy of the files in `folder`."""
+        self.stop()
+        shutil.rmtree(self.folder / "appendonlydir", ignore_errors=True)
+        shutil.copytree(folder, self.folder, dirs_exist_ok=True)
+        self.start_again()
 
     def start_again(self) -> None:
         """Start `command` again in the same directory, after the process has ended."""

@@ -12,6 +12,8 @@ import time
 from collections.abc import Sequence
 
 Command = Sequence[bytes]
+#: A client's number and its command.
+Step = tuple[int, str | Command]
 
 #: Seconds to wait for a reply before the test fails: many, because several processes share two cores.
 REPLY_SECONDS = 30.0
@@ -37,6 +39,12 @@ def words(command: str | Command) -> list[bytes]:
 def script(text: str) -> list[str]:
     """Commands written as lines; `|` separates several commands of a line."""
     return [command.strip() for line in text.split("\n") for command in line.split("|") if command.strip()]
+
+
+def steps(text: str) -> list[Step]:
+    """Lines of `client: command`; `|` separates several commands of a client."""
+    lines = [line.strip().partition(": ") for line in text.strip().split("\n")]
+    return [(int(client), command) for client, _, commands in lines for command in script(commands)]
 
 
 def frame_end(data: bytes | bytearray, start: int = 0) -> int:

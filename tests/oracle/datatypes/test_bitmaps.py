@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -11,19 +10,12 @@ from budget import examples
 from oracle.comparison import Peer
 from oracle.wire import script
 
-
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
-
 A = [b"SET", b"a", b"\xff\x0f"]
 B = [b"SET", b"b", b"\x0f\xff\xaa"]
 
 
-def test_getbit_and_setbit_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_getbit_and_setbit_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         [
             A,
             *script(
@@ -39,7 +31,7 @@ def test_getbit_and_setbit_agree_with_redis(oracle: Peer) -> None:
     )
 
 
-def test_bitcount_and_bitpos_agree_with_redis(oracle: Peer) -> None:
+def test_bitcount_and_bitpos_agree_with_redis(redis8_oracle: Peer) -> None:
     ranges = ["", "0 -1", "0 -1 BIT", "0 -1 BYTE", "0 -1 X", "x 1", "0 x", "-5 -2", "-2 -5", "5 30 BIT", "1 1", "0 0"]
     ranges += [
         "9223372036854775807 -1",
@@ -49,7 +41,7 @@ def test_bitcount_and_bitpos_agree_with_redis(oracle: Peer) -> None:
         "3 9 bit",
     ]
     ranges += ["-3 -1 bit", "5 2", "100 200", "0 1 BIT BIT", "-100 -50"]
-    oracle.compare(
+    redis8_oracle.compare(
         [
             A,
             *[f"BITCOUNT a {words}" for words in ranges],
@@ -83,15 +75,17 @@ def test_bitcount_with_only_a_start_agrees_with_valkey(valkey_oracle: Peer) -> N
     )
 
 
-def test_bitop_agrees_with_redis(oracle: Peer) -> None:
+def test_bitop_agrees_with_redis(redis8_oracle: Peer) -> None:
     operations: list[str] = []
     for word in ("AND", "OR", "XOR", "NOT", "DIFF", "and", "x"):
         operations += [f"BITOP {word} d a b", "GET d", f"BITOP {word} d a", "GET d", f"BITOP {word} d a none", "GET d"]
         operations += [f"BITOP {word} d none none2", "EXISTS d", f"BITOP {word} a a b", f"BITOP {word} d l a"]
-    oracle.compare([A, B, "RPUSH l 1", *operations, "BITOP AND", "BITOP AND d", "BITOP NOT l a", "TYPE l", "GET a"])
+    redis8_oracle.compare(
+        [A, B, "RPUSH l 1", *operations, "BITOP AND", "BITOP AND d", "BITOP NOT l a", "TYPE l", "GET a"]
+    )
 
 
-def test_bitfield_agrees_with_redis(oracle: Peer) -> None:
+def test_bitfield_agrees_with_redis(redis8_oracle: Peer) -> None:
     types = [
         "u8",
         "i8",
@@ -128,7 +122,7 @@ def test_bitfield_agrees_with_redis(oracle: Peer) -> None:
         "+1",
     ]
     offsets += ["#9223372036854775807", "#536870911", "#536870912"]
-    oracle.compare(
+    redis8_oracle.compare(
         [
             A,
             *[f"BITFIELD a GET {name} 0" for name in types],
@@ -173,9 +167,9 @@ PARTS = st.one_of(
 @settings(max_examples=examples(120))
 @given(st.binary(max_size=12), st.lists(PARTS, max_size=8))
 def test_random_bitfield_operations_agree_with_redis(
-    oracle: Peer, value: bytes, parts: list[tuple[bytes, ...]]
+    redis8_oracle: Peer, value: bytes, parts: list[tuple[bytes, ...]]
 ) -> None:
-    oracle.compare(
+    redis8_oracle.compare(
         [[b"SET", b"k", value], [b"BITFIELD", b"k", *[word for part in parts for word in part]], "GET k", "STRLEN k"]
     )
 
@@ -186,10 +180,10 @@ BOUNDS = st.integers(-40, 40).map(lambda number: b"%d" % number)
 @settings(max_examples=examples(100))
 @given(st.binary(max_size=4), st.binary(max_size=4), BOUNDS, BOUNDS, st.sampled_from([b"BIT", b"BYTE"]), st.booleans())
 def test_random_bit_ranges_agree_with_redis(
-    oracle: Peer, a: bytes, b: bytes, start: bytes, end: bytes, unit: bytes, bit: bool
+    redis8_oracle: Peer, a: bytes, b: bytes, start: bytes, end: bytes, unit: bytes, bit: bool
 ) -> None:
     value = b"1" if bit else b"0"
-    oracle.compare(
+    redis8_oracle.compare(
         [
             [b"SET", b"a", a],
             [b"SET", b"b", b],

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.keyspace.snapshot import SnapshotWriter
+from keyspace.saving import saved
 
 from commands.conftest import CommandServer
 from commands.witness import Witness
@@ -52,10 +52,8 @@ def test_a_real_server_restores_the_payload(real) -> None:
 def test_a_real_server_loads_the_snapshot(real) -> None:
     server = CommandServer()
     fill(server)
-    writer = SnapshotWriter(server.engine.keyspace)
-    writer.begin([], [])
     folder, name = (real(b"CONFIG", b"GET", each).split(b"\r\n")[-2].decode() for each in (b"dir", b"dbfilename"))
-    Path(folder, name).write_bytes(b"".join(iter(writer.step, b"")))
+    Path(folder, name).write_bytes(saved(server))
     assert real(b"DEBUG", b"RELOAD", b"NOSAVE") == b"+OK\r\n"
     assert real(b"ZRANGE", b"z", b"0", b"-1") == MEMBERS
 

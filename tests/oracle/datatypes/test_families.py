@@ -13,17 +13,18 @@ from typing import Final
 
 import pytest
 
-from budget import examples
+from budget import nightly_except
 from miniredis.resp.decoder import RequestDecoder
 from persistence.harness import DiskServer
 
 from oracle.comparison import Peer
 from oracle.datatypes.test_sequences import KEYS, compare_sequence, in_transactions, usual_limits  # noqa: F401
-from oracle.drawn import Drawer, shortened
-from oracle.grammar import LEFT_OUT, Words, is_wider, parse
+from oracle.drawn import Drawer
+from oracle.grammar import LEFT_OUT, Words, documentation, is_wider
 from oracle.ours import OurConnection
 from oracle.server.test_events import EVENTS
 from oracle.servers import ServerProcess, reference_server
+from oracle.templates import check_sequences
 from oracle.wire import Command, Connection
 
 FAMILIES: Final = (
@@ -35,22 +36,18 @@ LENGTH: Final = 25
 
 @pytest.fixture(scope="module")
 def drawers(redis8_oracle: Peer) -> dict[str, Drawer]:
-    connection = redis8_oracle.theirs.connect()
-    connection(b"HELLO", b"3")
-    docs = parse(connection(b"COMMAND", b"DOCS"))
-    connection.close()
-    assert isinstance(docs, dict)
+    docs = documentation(redis8_oracle.theirs.connect())
     return {family: Drawer(docs, [family], LEFT_OUT) for family in FAMILIES}
 
 
-def check(drawer: Drawer, count: int, compare: Callable[[list[Words]], object]) -> None:
-    """Run `count` sequences; the report of a difference shows a shortened sequence."""
-    for seed in range(count):
-        commands = [command for command in drawer.sequence(Random(seed), LENGTH) if not is_wider(command)]
-        try:
-            compare(commands)
-        except AssertionError as problem:
-            raise AssertionError(shortened(commands, compare) or str(problem)) from problem
+@pytest.fixture(params=nightly_except(range(3), 0))
+def check(request: pytest.FixtureRequest, drawers: dict[str, Drawer], family: str) -> Callable[..., None]:
+    """`check(count, compare)` compares sequences of the family.  Each test and each parameter gets other ones."""
+
+    def draw(random: Random) -> list[Words]:
+        return [command for command in drawers[family].sequence(random, LENGTH) if not is_wider(command)]
+
+    return lambda count, compare: check_sequences(count, draw, compare, seed=request.node.name)
 
 
 @pytest.mark.timeout(7200)
@@ -58,16 +55,14 @@ def check(drawer: Drawer, count: int, compare: Callable[[list[Words]], object]) 
 @pytest.mark.parametrize("resp", [2, 3])
 @pytest.mark.parametrize("family", FAMILIES)
 def test_replies_and_data_of_random_commands_agree_with_redis(
-    redis8_oracle: Peer, drawers: dict[str, Drawer], family: str, resp: int, low: bool
+    redis8_oracle: Peer, check, family: str, resp: int, low: bool
 ) -> None:
-    check(drawers[family], examples(15), lambda commands: compare_sequence(redis8_oracle, family, commands, low, resp))
+    check(5, lambda commands: compare_sequence(redis8_oracle, family, commands, low, resp))
 
 
 @pytest.mark.timeout(7200)
 @pytest.mark.parametrize("family", FAMILIES)
-def test_events_of_random_commands_agree_with_redis(
-    redis8_oracle: Peer, drawers: dict[str, Drawer], family: str
-) -> None:
+def test_events_of_random_commands_agree_with_redis(redis8_oracle: Peer, check) -> None:
     def compare(commands: list[Words]) -> None:
         steps: list[tuple[int, str | Command]] = [*EVENTS, *[(0, command) for command in in_transactions(commands)]]
         redis8_oracle.compare_clients(
@@ -75,7 +70,7 @@ def test_events_of_random_commands_agree_with_redis(
             normalise=dict.fromkeys({command[0].upper() for command in commands if command}, events_of),
         )
 
-    check(drawers[family], examples(6), compare)
+    check(2, compare)
 
 
 def events_of(reply: bytes) -> bytes:
@@ -119,9 +114,7 @@ def logging_servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[
 
 @pytest.mark.timeout(7200)
 @pytest.mark.parametrize("family", FAMILIES)
-def test_logged_random_commands_give_the_same_data(
-    logging_servers: tuple[Logging, Logging], drawers: dict[str, Drawer], family: str
-) -> None:
+def test_logged_random_commands_give_the_same_data(logging_servers: tuple[Logging, Logging], check) -> None:
     theirs, ours = logging_servers
 
     def compare(commands: list[Words]) -> None:
@@ -134,14 +127,12 @@ def test_logged_random_commands_give_the_same_data(
             assert not refused, (commands, refused)
             assert target.call(b"DEBUG", b"DIGEST") == digest, (commands, logged)
 
-    check(drawers[family], examples(8), compare)
+    check(3, compare)
 
 
 @pytest.mark.timeout(7200)
 @pytest.mark.parametrize("family", FAMILIES)
-def test_payloads_after_random_commands_are_restored_in_both_directions(
-    redis8_oracle: Peer, drawers: dict[str, Drawer], family: str
-) -> None:
+def test_payloads_after_random_commands_are_restored_in_both_directions(redis8_oracle: Peer, check) -> None:
     """DUMP of one server is restored by the other with the same digest."""
 
     def compare(commands: list[Words]) -> None:
@@ -164,4 +155,4 @@ def test_payloads_after_random_commands_are_restored_in_both_directions(
             sender.close()
             receiver.close()
 
-    check(drawers[family], examples(20), compare)
+    check(7, compare)

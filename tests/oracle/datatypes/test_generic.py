@@ -3,34 +3,18 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
-
-from budget import examples
 
 from oracle.comparison import Peer
-from oracle.normalise import elements, unordered, within
+from oracle.normalise import scanned, within
+from oracle.templates import Templates
 from oracle.wire import script
-
-
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
 
 #: Remaining times change while a comparison runs.
 COUNTING = {b"PTTL": within(10_000), b"TTL": within(10), b"PEXPIRETIME": within(10_000), b"EXPIRETIME": within(10)}
 
 
-def scanned(reply: bytes) -> bytes:
-    """A reply of SCAN with its keys sorted."""
-    header, found = elements(reply)
-    return header + b"".join(unordered(frame) for frame in found)
-
-
-def test_del_unlink_exists_touch_and_type_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_del_unlink_exists_touch_and_type_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         script(
             """
             SET k v|DEL k k none|SET k v|RPUSH l 1
@@ -41,70 +25,47 @@ def test_del_unlink_exists_touch_and_type_agree_with_redis(oracle: Peer) -> None
     )
 
 
-def test_expire_with_conditions_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        script(
-            """
-            SET k v|EXPIRE k 105|TTL k|EXPIRE k 205 NX|EXPIRE k 305 XX|TTL k|EXPIRE k 55 GT|TTL k|EXPIRE k 55 LT
-            TTL k|EXPIRE k 10 NX XX|EXPIRE k 10 GT LT|EXPIRE k 10 NX GT|EXPIRE k 10 XX GT|EXPIRE k 15 XX LT XX
-            EXPIRE k 10 FOO|EXPIRE k x FOO|EXPIRE k x|EXPIRE none x|EXPIRE none 10|EXPIRE k 9223372036854775807
-            EXPIRE k 9223372036854775|EXPIRE k -9223372036854775808|PEXPIRE k 9223372036854775807
-            PEXPIREAT k 9223372036854775807|PEXPIRETIME k|EXPIREAT k 9223372036854775807|EXPIREAT k 9223372036854775
-            PERSIST k|PERSIST k|PERSIST none|EXPIRE k 15 GT|TTL k|EXPIRE k 15 LT|TTL k|PTTL k|PEXPIRETIME none
-            EXPIRETIME none|TTL none|PTTL none|PERSIST k|TTL k|PTTL k|EXPIRETIME k|PEXPIREAT k 33177117420500
-            PEXPIRETIME k|EXPIRETIME k|EXPIRE k -1|EXISTS k|SET k v|EXPIREAT k 1|EXISTS k|SET k v|PEXPIRE k 0 GT
-            PEXPIRE k 0 NX|EXISTS k|SET k v|PEXPIREAT k -5|GET k|SET k v|EXPIREAT k -9223372036854775|GET k|SET k v
-            EXPIRE k 100 nx|EXPIRE k 15 lt gt|TTL k extra|EXPIRE k
-            """
-        ),
-        normalise=COUNTING,
-    )
+WITH_EXPIRIES = {
+    "expire with conditions": """
+        SET k v|EXPIRE k 105|TTL k|EXPIRE k 205 NX|EXPIRE k 305 XX|TTL k|EXPIRE k 55 GT|TTL k|EXPIRE k 55 LT
+        TTL k|EXPIRE k 10 NX XX|EXPIRE k 10 GT LT|EXPIRE k 10 NX GT|EXPIRE k 10 XX GT|EXPIRE k 15 XX LT XX
+        EXPIRE k 10 FOO|EXPIRE k x FOO|EXPIRE k x|EXPIRE none x|EXPIRE none 10|EXPIRE k 9223372036854775807
+        EXPIRE k 9223372036854775|EXPIRE k -9223372036854775808|PEXPIRE k 9223372036854775807
+        PEXPIREAT k 9223372036854775807|PEXPIRETIME k|EXPIREAT k 9223372036854775807|EXPIREAT k 9223372036854775
+        PERSIST k|PERSIST k|PERSIST none|EXPIRE k 15 GT|TTL k|EXPIRE k 15 LT|TTL k|PTTL k|PEXPIRETIME none
+        EXPIRETIME none|TTL none|PTTL none|PERSIST k|TTL k|PTTL k|EXPIRETIME k|PEXPIREAT k 33177117420500
+        PEXPIRETIME k|EXPIRETIME k|EXPIRE k -1|EXISTS k|SET k v|EXPIREAT k 1|EXISTS k|SET k v|PEXPIRE k 0 GT
+        PEXPIRE k 0 NX|EXISTS k|SET k v|PEXPIREAT k -5|GET k|SET k v|EXPIREAT k -9223372036854775|GET k|SET k v
+        EXPIRE k 100 nx|EXPIRE k 15 lt gt|TTL k extra|EXPIRE k
+    """,
+    "rename and renamenx": """
+        SET k v|RENAME k k|RENAMENX k k|RENAME none k|RENAMENX none k|RENAME none none|SET l x|RENAMENX k l
+        RENAME k l|GET l|EXISTS k|RENAMENX l k|GET k|RPUSH l 1|EXPIRE l 1005|RENAME k l|TTL l|TYPE l
+        EXPIRE l 1005|RENAME l m|TTL m|HSET h f v|RENAME h m|TYPE m|TTL m|RENAME m|RENAMENX m m m
+    """,
+    "move": """
+        SET l x|EXPIRE l 1005|MOVE l 0|MOVE l 1|EXISTS l|MOVE l 16|MOVE l -1|MOVE l x|MOVE l 2147483648
+        MOVE none 1|SET l 2|MOVE l 1|SELECT 1|TTL l|GET l|SELECT 0|GET l|MOVE l|MOVE l 1 2
+    """,
+    "copy": """
+        SET l 2|COPY l m|GET m|COPY l m|SET l 3|COPY l m REPLACE|GET m|COPY l l|COPY l l DB 0|COPY l l DB 1
+        COPY l l DB 1|COPY l l DB 1 REPLACE|COPY l n DB 99|COPY l n DB x|COPY l n FOO|COPY l n DB|COPY none n
+        COPY none none|COPY l n REPLACE REPLACE DB 2|SELECT 2|GET n|SELECT 0|EXPIRE l 1005|COPY l t|TTL t
+        APPEND l 4|COPY l u|APPEND u 5|MGET l u|HSET h f v|COPY h h2|HSET h2 f w|HGET h f|RPUSH li a b
+        COPY li li2|RPUSH li2 c|LRANGE li 0 -1|SADD s 1 2|COPY s s2|SCARD s2|ZADD z 1 a|COPY z z2|ZSCORE z2 a
+        COPY l|COPY li l REPLACE|TTL l|OBJECT ENCODING u
+    """,
+}
 
 
-def test_rename_and_renamenx_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        script(
-            """
-            SET k v|RENAME k k|RENAMENX k k|RENAME none k|RENAMENX none k|RENAME none none|SET l x|RENAMENX k l
-            RENAME k l|GET l|EXISTS k|RENAMENX l k|GET k|RPUSH l 1|EXPIRE l 1005|RENAME k l|TTL l|TYPE l
-            EXPIRE l 1005|RENAME l m|TTL m|HSET h f v|RENAME h m|TYPE m|TTL m|RENAME m|RENAMENX m m m
-            """
-        ),
-        normalise=COUNTING,
-    )
+@pytest.mark.parametrize("name", WITH_EXPIRIES)
+def test_generic_commands_on_keys_with_expiries_agree_with_redis(redis8_oracle: Peer, name: str) -> None:
+    redis8_oracle.compare(script(WITH_EXPIRIES[name]), normalise=COUNTING)
 
 
-def test_move_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        script(
-            """
-            SET l x|EXPIRE l 1005|MOVE l 0|MOVE l 1|EXISTS l|MOVE l 16|MOVE l -1|MOVE l x|MOVE l 2147483648
-            MOVE none 1|SET l 2|MOVE l 1|SELECT 1|TTL l|GET l|SELECT 0|GET l|MOVE l|MOVE l 1 2
-            """
-        ),
-        normalise=COUNTING,
-    )
-
-
-def test_copy_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        script(
-            """
-            SET l 2|COPY l m|GET m|COPY l m|SET l 3|COPY l m REPLACE|GET m|COPY l l|COPY l l DB 0|COPY l l DB 1
-            COPY l l DB 1|COPY l l DB 1 REPLACE|COPY l n DB 99|COPY l n DB x|COPY l n FOO|COPY l n DB|COPY none n
-            COPY none none|COPY l n REPLACE REPLACE DB 2|SELECT 2|GET n|SELECT 0|EXPIRE l 1005|COPY l t|TTL t
-            APPEND l 4|COPY l u|APPEND u 5|MGET l u|HSET h f v|COPY h h2|HSET h2 f w|HGET h f|RPUSH li a b
-            COPY li li2|RPUSH li2 c|LRANGE li 0 -1|SADD s 1 2|COPY s s2|SCARD s2|ZADD z 1 a|COPY z z2|ZSCORE z2 a
-            COPY l|COPY li l REPLACE|TTL l|OBJECT ENCODING u
-            """
-        ),
-        normalise=COUNTING,
-    )
-
-
-def test_keys_and_scan_with_patterns_agree_with_redis(oracle: Peer) -> None:
+def test_keys_and_scan_with_patterns_agree_with_redis(redis8_oracle: Peer) -> None:
     patterns = ["*", "a*", "*b", "*a*", "a", "?b", "[ab]a", "[^a]*", "a\\*", "", "zz*", "[", "a[b-a]", "**", "h\\"]
-    oracle.compare(
+    redis8_oracle.compare(
         [
             "MSET aa 1 ab 2 bb 3 a 4 a* 5 [ 6 h\\ 7",
             *[[b"KEYS", pattern.encode()] for pattern in patterns],
@@ -116,12 +77,12 @@ def test_keys_and_scan_with_patterns_agree_with_redis(oracle: Peer) -> None:
     )
 
 
-def test_randomkey_of_an_empty_database_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare(["RANDOMKEY", "SET only 1", "RANDOMKEY", "PEXPIREAT only 1", "RANDOMKEY"])
+def test_randomkey_of_an_empty_database_agrees_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(["RANDOMKEY", "SET only 1", "RANDOMKEY", "PEXPIREAT only 1", "RANDOMKEY"])
 
 
-def test_scan_options_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_scan_options_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         script(
             """
             MSET a 1 b 2|RPUSH l 1|HSET h f v|SCAN 0 COUNT 0|SCAN 0 COUNT x|SCAN 0 COUNT|SCAN x
@@ -135,8 +96,8 @@ def test_scan_options_agree_with_redis(oracle: Peer) -> None:
     )
 
 
-def test_object_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_object_agrees_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         [
             *script(
                 """
@@ -165,29 +126,16 @@ def test_scan_with_a_type_agrees_with_valkey(valkey_oracle: Peer) -> None:
     valkey_oracle.compare(["SET a 1", "SCAN 0 TYPE string"])
 
 
-KEYS = st.sampled_from([b"a", b"b", b"c"])
-SECONDS = st.sampled_from([b"105", b"205", b"-1", b"0", b"x", b"99999999999999999"])
-CONDITIONS = st.sampled_from([[], [b"NX"], [b"XX"], [b"GT"], [b"LT"], [b"XX", b"LT"]])
-COMMANDS = st.one_of(
-    st.tuples(st.just(b"SET"), KEYS, st.sampled_from([b"1", b"v"])).map(list),
-    st.tuples(st.just(b"APPEND"), KEYS, st.just(b"z")).map(list),
-    st.tuples(st.sampled_from([b"RPUSH", b"SADD"]), KEYS, st.sampled_from([b"1", b"v"])).map(list),
-    st.tuples(st.just(b"HSET"), KEYS, st.just(b"f"), st.sampled_from([b"1", b"v"])).map(list),
-    st.tuples(
-        st.sampled_from([b"DEL", b"UNLINK", b"EXISTS", b"TOUCH", b"RENAME", b"RENAMENX", b"COPY"]), KEYS, KEYS
-    ).map(list),
-    st.tuples(st.just(b"COPY"), KEYS, KEYS, st.just(b"REPLACE")).map(list),
-    st.tuples(st.just(b"COPY"), KEYS, KEYS, st.just(b"DB"), st.sampled_from([b"0", b"1"])).map(list),
-    st.tuples(st.just(b"MOVE"), KEYS, st.sampled_from([b"0", b"1"])).map(list),
-    st.tuples(st.just(b"SELECT"), st.sampled_from([b"0", b"1"])).map(list),
-    st.builds(lambda k, s, c: [b"EXPIRE", k, s, *c], KEYS, SECONDS, CONDITIONS),
-    st.tuples(st.sampled_from([b"TTL", b"PERSIST", b"TYPE", b"GET"]), KEYS).map(list),
-    st.tuples(st.just(b"OBJECT"), st.sampled_from([b"ENCODING", b"REFCOUNT"]), KEYS).map(list),
-    st.just([b"KEYS", b"*"]),
+COMMANDS = Templates(
+    """
+    SET <k> {1,v}|APPEND <k> z|{RPUSH,SADD} <k> {1,v}|HSET <k> f {1,v}|COPY <k> <k> REPLACE|COPY <k> <k> DB {0,1}
+    {DEL,UNLINK,EXISTS,TOUCH,RENAME,RENAMENX,COPY} <k> <k>|MOVE <k> {0,1}|SELECT {0,1}|{TTL,PERSIST,TYPE,GET} <k>
+    EXPIRE <k> {<seconds>,<seconds>,-1,0,x,99999999999999999} {,NX,XX,GT,LT,XX LT}|OBJECT {ENCODING,REFCOUNT} <k>|KEYS *
+    """,
+    k="a b c",
+    seconds=range(109, 10**7, 10),  # GT with a repeated one would depend on whether a millisecond has passed
 )
 
 
-@settings(max_examples=examples(80))
-@given(st.lists(COMMANDS, max_size=40))
-def test_random_generic_commands_agree_with_redis(oracle: Peer, commands: list[list[bytes]]) -> None:
-    oracle.compare(commands, normalise=COUNTING)
+def test_random_generic_commands_agree_with_redis(redis8_oracle: Peer) -> None:
+    COMMANDS.check(80, lambda commands: redis8_oracle.compare(commands, normalise=COUNTING))

@@ -13,13 +13,6 @@ from budget import examples
 from oracle.comparison import Peer
 from oracle.normalise import by_value
 
-
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
-
 RESP = pytest.mark.parametrize("resp", [2, 3])
 
 FILL = [
@@ -30,8 +23,8 @@ FILL = [
 
 
 @RESP
-def test_geopos_geohash_and_geodist_agree_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
+def test_geopos_geohash_and_geodist_agree_with_redis(redis8_oracle: Peer, resp: int) -> None:
+    redis8_oracle.compare(
         [
             *FILL,
             "ZRANGE g 0 -1 WITHSCORES",
@@ -68,8 +61,8 @@ def test_geopos_geohash_and_geodist_agree_with_redis(oracle: Peer, resp: int) ->
     )
 
 
-def test_geoadd_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_geoadd_agrees_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         [
             *FILL,
             "GEOADD g NX 1 1 Palermo 2 2 new",
@@ -118,7 +111,7 @@ SEARCHES = [
 
 
 @RESP
-def test_geosearch_agrees_with_redis(oracle: Peer, resp: int) -> None:
+def test_geosearch_agrees_with_redis(redis8_oracle: Peer, resp: int) -> None:
     commands: list[str] = [*FILL]
     for search in SEARCHES:
         commands += [
@@ -137,11 +130,11 @@ def test_geosearch_agrees_with_redis(oracle: Peer, resp: int) -> None:
             "EXISTS d",
             f"GEOSEARCHSTORE d none {search}",
         ]
-    oracle.compare(commands, resp=resp)
+    redis8_oracle.compare(commands, resp=resp)
 
 
 @RESP
-def test_georadius_agrees_with_redis(oracle: Peer, resp: int) -> None:
+def test_georadius_agrees_with_redis(redis8_oracle: Peer, resp: int) -> None:
     commands: list[str] = [*FILL]
     for verb, centre in (("GEORADIUS", "15 37"), ("GEORADIUSBYMEMBER", "Palermo")):
         for suffix in ("", "_RO"):
@@ -187,10 +180,10 @@ def test_georadius_agrees_with_redis(oracle: Peer, resp: int) -> None:
         "GEORADIUSBYMEMBER none nobody -1 m",
         "GEORADIUSBYMEMBER none nobody 1 m FOO",
     ]
-    oracle.compare(commands, resp=resp)
+    redis8_oracle.compare(commands, resp=resp)
 
 
-def test_errors_of_geosearch_agree_with_redis(oracle: Peer) -> None:
+def test_errors_of_geosearch_agree_with_redis(redis8_oracle: Peer) -> None:
     commands: list[str] = [*FILL]
     for start in ("GEOSEARCH g", "GEOSEARCHSTORE d g", "GEOSEARCH none", "GEOSEARCH text", "GEOSEARCHSTORE d none"):
         for rest in (
@@ -234,7 +227,7 @@ def test_errors_of_geosearch_agree_with_redis(oracle: Peer) -> None:
         ):
             commands.append(f"{start} {rest}")
     commands += ["GEOSEARCH g FROMLONLAT 1 2 BYRADIUS 1", "GEOSEARCHSTORE d g FROMLONLAT 1 2 BYRADIUS 1"]
-    oracle.compare(commands)
+    redis8_oracle.compare(commands)
 
 
 def scatter(seed: int) -> tuple[list[str], random.Random]:
@@ -251,7 +244,7 @@ def scatter(seed: int) -> tuple[list[str], random.Random]:
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_the_order_of_geosearch_results_agrees_with_redis(oracle: Peer, seed: int) -> None:
+def test_the_order_of_geosearch_results_agrees_with_redis(redis8_oracle: Peer, seed: int) -> None:
     commands, chance = scatter(seed)
     for step in range(250):
         if step % 2:
@@ -265,7 +258,7 @@ def test_the_order_of_geosearch_results_agrees_with_redis(oracle: Peer, seed: in
             f"GEOSEARCH g FROMMEMBER m{chance.randrange(400)} BYRADIUS {width!r} m COUNT 5 ANY",
             f"GEODIST g m{chance.randrange(400)} m{chance.randrange(400)} ft",
         ]
-    oracle.compare(commands)
+    redis8_oracle.compare(commands)
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -322,7 +315,7 @@ places = st.tuples(longitudes, latitudes)
 @settings(max_examples=examples(60))
 @given(st.lists(places, min_size=1, max_size=12), places, st.floats(0, 2e7), st.sampled_from(["m", "km", "ft", "mi"]))
 def test_random_positions_agree_with_redis(
-    oracle: Peer, found: list[tuple[float, float]], centre: tuple[float, float], size: float, unit: str
+    redis8_oracle: Peer, found: list[tuple[float, float]], centre: tuple[float, float], size: float, unit: str
 ) -> None:
     commands = [f"GEOADD g {longitude!r} {latitude!r} {number}" for number, (longitude, latitude) in enumerate(found)]
     commands += ["ZRANGE g 0 -1 WITHSCORES"]
@@ -334,14 +327,14 @@ def test_random_positions_agree_with_redis(
         f"GEOSEARCH g {where} BYBOX {size!r} {size / 3!r} {unit} WITHCOORD WITHHASH",
         f"GEOSEARCH g FROMMEMBER 0 BYRADIUS {size!r} m",
     ]
-    oracle.compare(commands)
+    redis8_oracle.compare(commands)
 
 
 @pytest.mark.parametrize("centre", ["13.36 38.1", "180 85.05112878", "-180 -85.05112878", "0 0", "0 85"])
-def test_geosearch_in_infinite_areas_agrees_with_redis(oracle: Peer, centre: str) -> None:
+def test_geosearch_in_infinite_areas_agrees_with_redis(redis8_oracle: Peer, centre: str) -> None:
     shapes = ["BYRADIUS inf m", "BYRADIUS 1e308 km", "BYRADIUS 1e200 m", "BYRADIUS 1e-320 m"]
     shapes += ["BYBOX inf inf m", "BYBOX inf 1 m", "BYBOX 1 inf m", "BYBOX 1e200 1e200 m", "BYBOX 1e308 1e308 km"]
-    oracle.compare(
+    redis8_oracle.compare(
         ["GEOADD g 13.361389 38.115556 P 15.087269 37.502669 C -179.9 80 N 179.9 -80 S 0 0 Z"]
         + [f"GEOSEARCH g FROMLONLAT {centre} {shape} ASC WITHDIST" for shape in shapes]
         + [f"GEORADIUS g {centre} {radius} km ASC" for radius in ("inf", "1e308")]
@@ -349,7 +342,7 @@ def test_geosearch_in_infinite_areas_agrees_with_redis(oracle: Peer, centre: str
 
 
 @pytest.mark.parametrize("bits", range(24))
-def test_searches_agree_with_redis_for_each_size_of_cells(oracle: Peer, bits: int) -> None:
+def test_searches_agree_with_redis_for_each_size_of_cells(redis8_oracle: Peer, bits: int) -> None:
     """The radius doubles from a metre to 8,000 km, and the members lie around the area's edge at each size."""
     chance, metres = random.Random(bits), 2**bits
     spread = min(metres / 70_000, 25)
@@ -363,4 +356,4 @@ def test_searches_agree_with_redis_for_each_size_of_cells(oracle: Peer, bits: in
         for place in places[:5]:
             commands.append(f"GEOSEARCH g FROMLONLAT {place} BYRADIUS {metres} m WITHDIST")
             commands.append(f"GEOSEARCH g FROMLONLAT {place} BYBOX {2 * metres} {metres} m WITHDIST")
-    oracle.compare(commands)
+    redis8_oracle.compare(commands)

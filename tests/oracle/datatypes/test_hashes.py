@@ -2,124 +2,17 @@
 
 from __future__ import annotations
 
-import pytest
-from hypothesis import HealthCheck, given, settings
-from hypothesis import strategies as st
+from functools import partial
 
-from budget import examples
+import pytest
 
 from oracle.comparison import Peer
-from oracle.normalise import Normaliser, elements, shape, unordered, unordered_pairs, within
+from oracle.normalise import Normaliser, scanned, shape, unordered, unordered_pairs, within
+from oracle.templates import Templates
 
-
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
-
-def scanned(reply: bytes) -> bytes:
-    """The reply of a scan with its items sorted."""
-    header, found = elements(reply)
-    return header + found[0] + unordered(found[1]) if found else reply
-
-
-def scanned_pairs(reply: bytes) -> bytes:
-    header, found = elements(reply)
-    return header + found[0] + unordered_pairs(found[1]) if found else reply
-
-
-LOOSE: dict[bytes, Normaliser] = {b"HSCAN": scanned_pairs, b"HRANDFIELD": unordered}
+LOOSE: dict[bytes, Normaliser] = {b"HSCAN": partial(scanned, order=unordered_pairs), b"HRANDFIELD": unordered}
 AROUND_NOW: dict[bytes, Normaliser] = {b"HTTL": within(30), b"HPTTL": within(30000)}
 SHAPES: dict[bytes, Normaliser] = {b"HRANDFIELD": shape}
-
-
-@pytest.mark.parametrize("resp", [2, 3])
-def test_hset_hget_and_hdel_agree_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
-        [
-            "HSET h a 1 b 2 a 3",
-            "HSET h a 1",
-            "HSET h a",
-            "HSET h a 1 b",
-            "HSET h",
-            "HMSET h c 3 d 4",
-            "HMSET h c",
-            "HMSET h c 3 d",
-            "HSETNX h a 9",
-            "HSETNX h e 5",
-            "HSETNX h",
-            "HGET h a",
-            "HGET h zz",
-            "HGET none a",
-            "HMGET h a zz b",
-            "HMGET none a b",
-            "HGETALL h",
-            "HGETALL none",
-            "HKEYS h",
-            "HKEYS none",
-            "HVALS h",
-            "HVALS none",
-            "HLEN h",
-            "HLEN none",
-            "HEXISTS h a",
-            "HEXISTS h zz",
-            "HEXISTS none a",
-            "HSTRLEN h a",
-            "HSTRLEN h zz",
-            "HSTRLEN none a",
-            "HDEL h a zz a",
-            "HDEL none a",
-            "HDEL h b c d e",
-            "EXISTS h",
-            [b"HSET", b"h", b"", b"", b"\x00\xff", b"\r\n"],
-            "HGETALL h",
-            [b"HGET", b"h", b""],
-            [b"HSTRLEN", b"h", b"\x00\xff"],
-        ],
-        resp=resp,
-    )
-
-
-def test_hincrby_and_hincrbyfloat_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        [
-            "HINCRBY h a 5",
-            "HINCRBY h a -7",
-            "HINCRBY h a 9223372036854775807",
-            "HINCRBY h a 9223372036854775807",
-            "HSET h min -9223372036854775808 text abc space 1_0 float 1.5",
-            "HINCRBY h min -1",
-            "HINCRBY h min 9223372036854775807",
-            "HINCRBY h text 1",
-            "HINCRBY h text x",
-            "HINCRBY h space 1",
-            "HINCRBY h float 1",
-            "HINCRBY h a 1.5",
-            "HINCRBY h a 9223372036854775808",
-            [b"HINCRBY", b"h", b"a", b" 1"],
-            "HINCRBY h a",
-            "HINCRBYFLOAT h float 1.5",
-            "HINCRBYFLOAT h float 5.0e3",
-            "HINCRBYFLOAT h float -3.14159265358979",
-            "HINCRBYFLOAT h new 0.1",
-            "HINCRBYFLOAT h new 0.2",
-            "HINCRBYFLOAT h text 1",
-            "HINCRBYFLOAT h float abc",
-            "HINCRBYFLOAT h float nan",
-            "HINCRBYFLOAT h float inf",
-            "HINCRBYFLOAT h float -inf",
-            "HSET h big 1e5000 infinite inf",
-            "HINCRBYFLOAT h big 1",
-            "HINCRBYFLOAT h infinite 1",
-            "HINCRBYFLOAT h huge 1e4932",
-            "HINCRBYFLOAT h huge 1e4932",
-            "HINCRBYFLOAT h a 1",
-            "HINCRBY h a 1",
-            "HINCRBYFLOAT h float 0.0000000000000000001",
-            "HGETALL h",
-        ]
-    )
 
 
 COMMANDS_WITH_KEY = [
@@ -130,14 +23,10 @@ COMMANDS_WITH_KEY = [
 ]  # fmt: skip
 
 
-def test_hash_commands_on_another_type_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(["SET s x", *COMMANDS_WITH_KEY])
-
-
 @pytest.mark.parametrize("resp", [2, 3])
-def test_hrandfield_agrees_with_redis(oracle: Peer, resp: int) -> None:
+def test_hrandfield_agrees_with_redis(redis8_oracle: Peer, resp: int) -> None:
     filled = "HSET h a 1 b 2 c 3"
-    oracle.compare(
+    redis8_oracle.compare(
         [
             filled,
             "HRANDFIELD h 10",
@@ -162,15 +51,15 @@ def test_hrandfield_agrees_with_redis(oracle: Peer, resp: int) -> None:
         resp=resp,
         normalise=LOOSE,
     )
-    oracle.compare(
+    redis8_oracle.compare(
         [filled, "HRANDFIELD h", "HRANDFIELD h 2", "HRANDFIELD h -7", "HRANDFIELD h -7 withvalues"],
         resp=resp,
         normalise=SHAPES,
     )
 
 
-def test_hscan_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_hscan_agrees_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         [
             "HSET h a 1 ab 2 b 3",
             "HSCAN h 0",
@@ -198,118 +87,130 @@ def test_hscan_agrees_with_redis(oracle: Peer) -> None:
     )
 
 
-def test_hash_encodings_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        [
-            [b"HSET", b"a", b"f", b"v" * 64],
-            "OBJECT ENCODING a",
-            [b"HSET", b"a", b"f", b"v" * 65],
-            "OBJECT ENCODING a",
-            "HSET a f v",
-            "OBJECT ENCODING a",
-            [b"HSET", b"b", b"f" * 65, b"v"],
-            "OBJECT ENCODING b",
-            [b"HSETNX", b"c", b"f", b"v" * 65],
-            "OBJECT ENCODING c",
-            [b"HINCRBY", b"d", b"f" * 65, b"1"],
-            "OBJECT ENCODING d",
-            [b"HSET", b"e", *(b"%d" % n for n in range(1024))],
-            "OBJECT ENCODING e",
-            "HSET e one more",
-            "OBJECT ENCODING e",
-            "HDEL e one",
-            "OBJECT ENCODING e",
-        ]
-    )
+SEQUENCES = {
+    "hset hget and hdel": [
+        "HSET h a 1 b 2 a 3",
+        "HSET h a 1",
+        "HSET h a",
+        "HSET h a 1 b",
+        "HSET h",
+        "HMSET h c 3 d 4",
+        "HMSET h c",
+        "HMSET h c 3 d",
+        "HSETNX h a 9",
+        "HSETNX h e 5",
+        "HSETNX h",
+        "HGET h a",
+        "HGET h zz",
+        "HGET none a",
+        "HMGET h a zz b",
+        "HMGET none a b",
+        "HGETALL h",
+        "HGETALL none",
+        "HKEYS h",
+        "HKEYS none",
+        "HVALS h",
+        "HVALS none",
+        "HLEN h",
+        "HLEN none",
+        "HEXISTS h a",
+        "HEXISTS h zz",
+        "HEXISTS none a",
+        "HSTRLEN h a",
+        "HSTRLEN h zz",
+        "HSTRLEN none a",
+        "HDEL h a zz a",
+        "HDEL none a",
+        "HDEL h b c d e",
+        "EXISTS h",
+        [b"HSET", b"h", b"", b"", b"\x00\xff", b"\r\n"],
+        "HGETALL h",
+        [b"HGET", b"h", b""],
+        [b"HSTRLEN", b"h", b"\x00\xff"],
+    ],
+    "hincrby and hincrbyfloat": [
+        "HINCRBY h a 5",
+        "HINCRBY h a -7",
+        "HINCRBY h a 9223372036854775807",
+        "HINCRBY h a 9223372036854775807",
+        "HSET h min -9223372036854775808 text abc space 1_0 float 1.5",
+        "HINCRBY h min -1",
+        "HINCRBY h min 9223372036854775807",
+        "HINCRBY h text 1",
+        "HINCRBY h text x",
+        "HINCRBY h space 1",
+        "HINCRBY h float 1",
+        "HINCRBY h a 1.5",
+        "HINCRBY h a 9223372036854775808",
+        [b"HINCRBY", b"h", b"a", b" 1"],
+        "HINCRBY h a",
+        "HINCRBYFLOAT h float 1.5",
+        "HINCRBYFLOAT h float 5.0e3",
+        "HINCRBYFLOAT h float -3.14159265358979",
+        "HINCRBYFLOAT h new 0.1",
+        "HINCRBYFLOAT h new 0.2",
+        "HINCRBYFLOAT h text 1",
+        "HINCRBYFLOAT h float abc",
+        "HINCRBYFLOAT h float nan",
+        "HINCRBYFLOAT h float inf",
+        "HINCRBYFLOAT h float -inf",
+        "HSET h big 1e5000 infinite inf",
+        "HINCRBYFLOAT h big 1",
+        "HINCRBYFLOAT h infinite 1",
+        "HINCRBYFLOAT h huge 1e4932",
+        "HINCRBYFLOAT h huge 1e4932",
+        "HINCRBYFLOAT h a 1",
+        "HINCRBY h a 1",
+        "HINCRBYFLOAT h float 0.0000000000000000001",
+        "HGETALL h",
+    ],
+    "hash commands on another type": ["SET s x", *COMMANDS_WITH_KEY],
+    "hash encodings": [
+        [b"HSET", b"a", b"f", b"v" * 64],
+        "OBJECT ENCODING a",
+        [b"HSET", b"a", b"f", b"v" * 65],
+        "OBJECT ENCODING a",
+        "HSET a f v",
+        "OBJECT ENCODING a",
+        [b"HSET", b"b", b"f" * 65, b"v"],
+        "OBJECT ENCODING b",
+        [b"HSETNX", b"c", b"f", b"v" * 65],
+        "OBJECT ENCODING c",
+        [b"HINCRBY", b"d", b"f" * 65, b"1"],
+        "OBJECT ENCODING d",
+        [b"HSET", b"e", *(b"%d" % n for n in range(1024))],
+        "OBJECT ENCODING e",
+        "HSET e one more",
+        "OBJECT ENCODING e",
+        "HDEL e one",
+        "OBJECT ENCODING e",
+        *["HSET f a 1", "HEXPIRE f 100 XX FIELDS 1 a", "OBJECT ENCODING f"],
+    ],
+}
 
 
-FIELDS = st.sampled_from(["a", "b", "c", "d", "long" * 20])
-VALUES = st.sampled_from(["1", "-5", "x", "3.5", "9223372036854775807", "v" * 70])
-STEPS = st.one_of(
-    st.tuples(st.sampled_from(["HSET h", "HSETNX h", "HMSET h"]), FIELDS, VALUES).map(" ".join),
-    st.tuples(st.sampled_from(["HINCRBY h", "HINCRBYFLOAT h"]), FIELDS, VALUES).map(" ".join),
-    st.tuples(st.sampled_from(["HGET h", "HDEL h", "HEXISTS h", "HSTRLEN h"]), FIELDS).map(" ".join),
-    st.lists(FIELDS, min_size=1, max_size=4).map(lambda fields: "HDEL h " + " ".join(fields)),
-    st.lists(FIELDS, min_size=1, max_size=4).map(lambda fields: "HMGET h " + " ".join(fields)),
-    st.sampled_from(
-        ["HGETALL h", "HLEN h", "HKEYS h", "HVALS h", "OBJECT ENCODING h", "HRANDFIELD h 100", "HSCAN h 0"]
-    ),
-)
+@pytest.mark.parametrize("resp", [2, 3])
+@pytest.mark.parametrize("name", SEQUENCES)
+def test_hash_commands_agree_with_redis(redis8_oracle: Peer, name: str, resp: int) -> None:
+    redis8_oracle.compare(SEQUENCES[name], resp=resp)
 
 
-@settings(max_examples=examples(40), suppress_health_check=[HealthCheck.too_slow], deadline=None)
-@given(st.lists(STEPS, max_size=60), st.sampled_from([2, 3]))
-def test_random_hash_commands_agree_with_redis(oracle: Peer, steps: list[str], resp: int) -> None:
-    oracle.compare(steps, resp=resp, normalise=LOOSE)
+STEPS = """
+    {HSET,HSETNX,HMSET} h <f> <v>|{HINCRBY,HINCRBYFLOAT} h <f> <v>|{HGET,HDEL,HEXISTS,HSTRLEN} h <f>|HDEL h <f+>
+    HMGET h <f+>|{HGETALL h,HLEN h,HKEYS h,HVALS h,OBJECT ENCODING h,HRANDFIELD h 100,HSCAN h 0}
+"""
+POOLS = {"f": "a b c d " + "long" * 20, "v": "1 -5 x 3.5 9223372036854775807 " + "v" * 70}
+
+
+@pytest.mark.parametrize("resp", [2, 3])
+def test_random_hash_commands_agree_with_redis(redis8_oracle: Peer, resp: int) -> None:
+    Templates(STEPS, **POOLS).check(20, partial(redis8_oracle.compare, resp=resp, normalise=LOOSE))
 
 
 # Features that redis-server 7.0 lacks.
 
 FAR = "99999999999"
 FAR_MS = "99999999999999"
-
-
-def test_hexpire_and_httl_agree_with_valkey(valkey_oracle: Peer) -> None:
-    valkey_oracle.compare(
-        [
-            "HSET h a 1 b 2 c 3",
-            "HEXPIRE h 100 FIELDS 3 a b zz",
-            "HTTL h FIELDS 4 a b c zz",
-            "HPTTL h FIELDS 4 a b c zz",
-            f"HEXPIREAT h {FAR} FIELDS 2 a zz",
-            f"HPEXPIREAT h {FAR_MS} FIELDS 1 b",
-            "HEXPIRETIME h FIELDS 4 a b c zz",
-            "HPEXPIRETIME h FIELDS 4 a b c zz",
-            "HTTL none FIELDS 2 a b",
-            "HEXPIRE none 100 FIELDS 2 a b",
-            "HPERSIST none FIELDS 1 a",
-            "HPERSIST h FIELDS 3 a c zz",
-            "HTTL h FIELDS 1 a",
-            "HPEXPIRE h 100000 FIELDS 2 a a",
-            "HTTL h FIELDS 1 a",
-            "OBJECT ENCODING h",
-            "HSET h a 5",
-            "HTTL h FIELDS 1 a",
-            f"HEXPIREAT h {FAR} FIELDS 1 a",
-            "HINCRBY h a 1",
-            "HINCRBYFLOAT h a 1.5",
-            "HEXPIRETIME h FIELDS 1 a",
-            "HSETNX h a 1",
-            "HEXPIRETIME h FIELDS 1 a",
-            "HEXPIRE h 0 FIELDS 3 a b zz",
-            "HGETALL h",
-            "HPEXPIREAT h 1 FIELDS 2 c c",
-            "EXISTS h",
-        ],
-        normalise=AROUND_NOW,
-    )
-
-
-def test_hexpire_conditions_agree_with_valkey(valkey_oracle: Peer) -> None:
-    valkey_oracle.compare(
-        [
-            "HSET h a 1 b 2 c 3",
-            "HEXPIRE h 1000 XX FIELDS 2 a b",
-            "HEXPIRE h 1000 GT FIELDS 2 a b",
-            "HEXPIRE h 1000 LT FIELDS 1 a",
-            "HEXPIRE h 1000 NX FIELDS 2 a b",
-            "HEXPIRE h 2000 GT FIELDS 3 a b c",
-            "HEXPIRE h 500 GT FIELDS 3 a b c",
-            "HEXPIRE h 500 LT FIELDS 3 a b c",
-            "HEXPIRE h 5000 LT FIELDS 3 a b c",
-            "HEXPIRE h 3000 XX GT FIELDS 2 a b",
-            "HEXPIRE h 300 XX LT FIELDS 2 a b",
-            "HTTL h FIELDS 3 a b c",
-            f"HPEXPIREAT h {FAR_MS} FIELDS 1 a",
-            f"HPEXPIREAT h {FAR_MS} GT FIELDS 1 a",
-            f"HPEXPIREAT h {FAR_MS} LT FIELDS 1 a",
-            "HEXPIRE h 0 NX FIELDS 2 a b",
-            "HEXPIRE h 0 GT FIELDS 2 a b",
-            "HEXPIRE h 0 LT FIELDS 2 a b",
-            "HGETALL h",
-        ],
-        normalise=AROUND_NOW,
-    )
 
 
 @pytest.mark.parametrize("key", ["h", "none", "s"])
@@ -413,34 +314,87 @@ def test_errors_of_field_expiry_commands_agree_with_valkey(redis8_oracle: Peer, 
     redis8_oracle.compare(["SET s x", "HSET h a 1", *(command.replace("K", key, 1) for command in commands)])
 
 
+WITH_EXPIRIES = {
+    "hexpire and httl": [
+        "HSET h a 1 b 2 c 3",
+        "HEXPIRE h 100 FIELDS 3 a b zz",
+        "HTTL h FIELDS 4 a b c zz",
+        "HPTTL h FIELDS 4 a b c zz",
+        f"HEXPIREAT h {FAR} FIELDS 2 a zz",
+        f"HPEXPIREAT h {FAR_MS} FIELDS 1 b",
+        "HEXPIRETIME h FIELDS 4 a b c zz",
+        "HPEXPIRETIME h FIELDS 4 a b c zz",
+        "HTTL none FIELDS 2 a b",
+        "HEXPIRE none 100 FIELDS 2 a b",
+        "HPERSIST none FIELDS 1 a",
+        "HPERSIST h FIELDS 3 a c zz",
+        "HTTL h FIELDS 1 a",
+        "HPEXPIRE h 100000 FIELDS 2 a a",
+        "HTTL h FIELDS 1 a",
+        "OBJECT ENCODING h",
+        "HSET h a 5",
+        "HTTL h FIELDS 1 a",
+        f"HEXPIREAT h {FAR} FIELDS 1 a",
+        "HINCRBY h a 1",
+        "HINCRBYFLOAT h a 1.5",
+        "HEXPIRETIME h FIELDS 1 a",
+        "HSETNX h a 1",
+        "HEXPIRETIME h FIELDS 1 a",
+        "HEXPIRE h 0 FIELDS 3 a b zz",
+        "HGETALL h",
+        "HPEXPIREAT h 1 FIELDS 2 c c",
+        "EXISTS h",
+    ],
+    "hexpire conditions": [
+        "HSET h a 1 b 2 c 3",
+        "HEXPIRE h 1000 XX FIELDS 2 a b",
+        "HEXPIRE h 1000 GT FIELDS 2 a b",
+        "HEXPIRE h 1000 LT FIELDS 1 a",
+        "HEXPIRE h 1000 NX FIELDS 2 a b",
+        "HEXPIRE h 2000 GT FIELDS 3 a b c",
+        "HEXPIRE h 500 GT FIELDS 3 a b c",
+        "HEXPIRE h 500 LT FIELDS 3 a b c",
+        "HEXPIRE h 5000 LT FIELDS 3 a b c",
+        "HEXPIRE h 3000 XX GT FIELDS 2 a b",
+        "HEXPIRE h 300 XX LT FIELDS 2 a b",
+        "HTTL h FIELDS 3 a b c",
+        f"HPEXPIREAT h {FAR_MS} FIELDS 1 a",
+        f"HPEXPIREAT h {FAR_MS} GT FIELDS 1 a",
+        f"HPEXPIREAT h {FAR_MS} LT FIELDS 1 a",
+        "HEXPIRE h 0 NX FIELDS 2 a b",
+        "HEXPIRE h 0 GT FIELDS 2 a b",
+        "HEXPIRE h 0 LT FIELDS 2 a b",
+        "HGETALL h",
+    ],
+    "hgetex": [
+        "HSET h a 1 b 2 c 3",
+        "HGETEX h FIELDS 2 a zz",
+        "HGETEX h EX 100 FIELDS 2 a zz",
+        "HTTL h FIELDS 1 a",
+        "HGETEX h PX 100000 FIELDS 1 b",
+        "HTTL h FIELDS 1 b",
+        f"HGETEX h EXAT {FAR} FIELDS 1 a",
+        "HEXPIRETIME h FIELDS 1 a",
+        f"HGETEX h PXAT {FAR_MS} FIELDS 1 a",
+        "HPEXPIRETIME h FIELDS 1 a",
+        "HGETEX h PERSIST FIELDS 3 a b zz",
+        "HPEXPIRETIME h FIELDS 2 a b",
+        "HTTL h FIELDS 1 a",
+        "HGETEX h EX 0 FIELDS 2 a zz",
+        "HGETEX h PXAT 1 FIELDS 1 b",
+        "HGETEX none FIELDS 2 a b",
+        "HGETEX none EX 100 FIELDS 2 a b",
+        "HGETALL h",
+        "HGETEX h EXAT 0 FIELDS 1 c",
+        "EXISTS h",
+    ],
+}
+
+
 @pytest.mark.parametrize("resp", [2, 3])
-def test_hgetex_agrees_with_valkey(valkey_oracle: Peer, resp: int) -> None:
-    valkey_oracle.compare(
-        [
-            "HSET h a 1 b 2 c 3",
-            "HGETEX h FIELDS 2 a zz",
-            "HGETEX h EX 100 FIELDS 2 a zz",
-            "HTTL h FIELDS 1 a",
-            "HGETEX h PX 100000 FIELDS 1 b",
-            "HTTL h FIELDS 1 b",
-            f"HGETEX h EXAT {FAR} FIELDS 1 a",
-            "HEXPIRETIME h FIELDS 1 a",
-            f"HGETEX h PXAT {FAR_MS} FIELDS 1 a",
-            "HPEXPIRETIME h FIELDS 1 a",
-            "HGETEX h PERSIST FIELDS 3 a b zz",
-            "HPEXPIRETIME h FIELDS 2 a b",
-            "HTTL h FIELDS 1 a",
-            "HGETEX h EX 0 FIELDS 2 a zz",
-            "HGETEX h PXAT 1 FIELDS 1 b",
-            "HGETEX none FIELDS 2 a b",
-            "HGETEX none EX 100 FIELDS 2 a b",
-            "HGETALL h",
-            "HGETEX h EXAT 0 FIELDS 1 c",
-            "EXISTS h",
-        ],
-        resp=resp,
-        normalise=AROUND_NOW,
-    )
+@pytest.mark.parametrize("name", WITH_EXPIRIES)
+def test_field_expiries_agree_with_valkey(valkey_oracle: Peer, name: str, resp: int) -> None:
+    valkey_oracle.compare(WITH_EXPIRIES[name], resp=resp, normalise=AROUND_NOW)
 
 
 @pytest.mark.parametrize("resp", [2, 3])
@@ -511,29 +465,16 @@ def test_hscan_novalues_agrees_with_valkey(valkey_oracle: Peer) -> None:
     )
 
 
-EXPIRY_STEPS = st.one_of(
-    STEPS,
-    st.tuples(
-        st.sampled_from(["HEXPIRE h 1000", "HEXPIRE h 0", "HEXPIRE h 5000", f"HPEXPIREAT h {FAR_MS}"]),
-        st.sampled_from(["", "NX", "XX", "GT", "LT"]),
-        st.lists(FIELDS, min_size=1, max_size=3),
-    ).map(lambda step: f"{step[0]} {step[1]} FIELDS {len(step[2])} {' '.join(step[2])}"),
-    st.tuples(
-        st.sampled_from(
-            ["HTTL h", "HPERSIST h", "HGETDEL h", "HGETEX h", "HGETEX h PERSIST", "HGETEX h EX 3000", "HGETEX h PX 0"]
-        ),
-        st.lists(FIELDS, min_size=1, max_size=3),
-    ).map(lambda step: f"{step[0]} FIELDS {len(step[1])} {' '.join(step[1])}"),
-    st.tuples(
-        st.sampled_from(["", "NX", "XX"]),
-        st.sampled_from(["", "FNX", "FXX"]),
-        st.sampled_from(["", "EX 1000", "PX 5000000", "KEEPTTL", "PXAT 1"]),
-        st.lists(st.tuples(FIELDS, VALUES).map(" ".join), min_size=1, max_size=3),
-    ).map(lambda step: f"HSETEX h {step[0]} {step[1]} {step[2]} FIELDS {len(step[3])} {' '.join(step[3])}"),
-)
+EXPIRY_STEPS = """
+    {HEXPIRE h <seconds>,HEXPIRE h <seconds>,HEXPIRE h 0,HPEXPIREAT h 99999999999999} {,NX,XX,GT,LT} FIELDS <#f+>
+    {HTTL h,HPERSIST h,HGETDEL h,HGETEX h,HGETEX h PERSIST,HGETEX h EX <seconds>,HGETEX h PX 0} FIELDS <#f+>
+    HSETEX h {,NX,XX} {,FNX,FXX} {,EX <seconds>,PX <seconds>000,KEEPTTL,PXAT 1} FIELDS <#pair+>
+"""
 
 
-@settings(max_examples=examples(40), suppress_health_check=[HealthCheck.too_slow], deadline=None)
-@given(st.lists(EXPIRY_STEPS, max_size=60))
-def test_random_hash_commands_with_expiries_agree_with_valkey(valkey_oracle: Peer, steps: list[str]) -> None:
-    valkey_oracle.compare(steps, normalise={**LOOSE, b"HTTL": within(500)})
+def test_random_hash_commands_with_expiries_agree_with_valkey(valkey_oracle: Peer) -> None:
+    """Relative times do not repeat: GT would then depend on whether a millisecond has passed."""
+    templates = Templates(STEPS + 2 * EXPIRY_STEPS, **POOLS, pair=["<f> <v>"], seconds=range(1250, 10**8, 500))
+    # As in Redis, HEXPIRE changes the encoding even if its condition fails.
+    normalise = {**LOOSE, b"HTTL": within(500), b"OBJECT": lambda reply: reply.split()[-1].removesuffix(b"ex")}
+    templates.check(40, partial(valkey_oracle.compare, normalise=normalise))

@@ -9,19 +9,12 @@ import pytest
 from oracle.comparison import Peer
 from oracle.wire import script
 
-
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
-
 HEADER = b"HYLL\x01" + bytes(10) + b"\x80"
 DENSE_HEADER = b"HYLL\x00" + bytes(10) + b"\x80"
 
 
-def test_hyperloglog_commands_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_hyperloglog_commands_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         script(
             """
             PFADD h a|GET h|PFADD h a|PFADD h|PFADD n|GET n
@@ -39,7 +32,7 @@ def test_hyperloglog_commands_agree_with_redis(oracle: Peer) -> None:
 
 
 @pytest.mark.parametrize("limit", [30, 300, 3000, 15000])
-def test_growing_hyperloglog_values_equal_those_of_redis(oracle: Peer, limit: int) -> None:
+def test_growing_hyperloglog_values_equal_those_of_redis(redis8_oracle: Peer, limit: int) -> None:
     chance = random.Random(limit)
     commands: list[list[bytes]] = [[b"CONFIG", b"SET", b"hll-sparse-max-bytes", b"%d" % limit]]
     for _ in range(60):
@@ -50,7 +43,7 @@ def test_growing_hyperloglog_values_equal_those_of_redis(oracle: Peer, limit: in
         commands += [[b"PFADD", key, *elements], [b"GET", key], [b"PFCOUNT", key], [b"GET", key]]
         if chance.random() < 0.1:
             commands += [[b"PFMERGE", b"m", b"a", b"b"], [b"GET", b"m"], [b"PFCOUNT", b"a", b"b", b"m"]]
-    oracle.compare([*commands, [b"CONFIG", b"SET", b"hll-sparse-max-bytes", b"3000"]])
+    redis8_oracle.compare([*commands, [b"CONFIG", b"SET", b"hll-sparse-max-bytes", b"3000"]])
 
 
 TAILS = [
@@ -67,7 +60,7 @@ TAILS += [b"\x90\x02\x03", b"\x3f" * 256, b"\x3f" * 255 + b"\xfc", b"\xff" * 500
 
 
 @pytest.mark.parametrize("tail", TAILS)
-def test_corrupt_hyperloglog_values_agree_with_redis(oracle: Peer, tail: bytes) -> None:
+def test_corrupt_hyperloglog_values_agree_with_redis(redis8_oracle: Peer, tail: bytes) -> None:
     commands: list[list[bytes]] = [[b"PFADD", b"good", b"1", b"2"]]
     for command in (
         [b"PFADD", b"k", b"a"],
@@ -82,7 +75,7 @@ def test_corrupt_hyperloglog_values_agree_with_redis(oracle: Peer, tail: bytes) 
         [b"PFDEBUG", b"GETREG", b"k"],
     ):
         commands += [[b"SET", b"k", HEADER + tail], command, [b"GET", b"k"], [b"GET", b"x"], [b"DEL", b"x"]]
-    oracle.compare(commands)
+    redis8_oracle.compare(commands)
 
 
 @pytest.mark.parametrize(
@@ -105,8 +98,8 @@ def test_corrupt_hyperloglog_values_agree_with_redis(oracle: Peer, tail: bytes) 
         b"HYLL\x01\0\0\0\x05\0\0\0\0\0\0\0\x7f\xff",
     ],
 )
-def test_headers_and_dense_hyperloglog_values_agree_with_redis(oracle: Peer, value: bytes) -> None:
-    oracle.compare(
+def test_headers_and_dense_hyperloglog_values_agree_with_redis(redis8_oracle: Peer, value: bytes) -> None:
+    redis8_oracle.compare(
         [
             [b"SET", b"k", value],
             "PFCOUNT k",

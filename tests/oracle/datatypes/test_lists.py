@@ -3,40 +3,18 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import HealthCheck, given, settings
-from hypothesis import strategies as st
-
-from budget import examples
 
 from oracle.comparison import Peer
+from oracle.grammar import parse
+from oracle.templates import Templates
 from oracle.wire import Command
-
-
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
 
 BAD_NUMBERS = [b"x", b"", b"1.5", b" 1", b"01", b"9223372036854775808", b"-9223372036854775808", b"-1", b"0"]
 
 
-@pytest.mark.parametrize("resp", [2, 3])
-def test_list_pushes_and_pops_agree_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
-        [
-            "LPUSH k a b c", "RPUSH k d", "LRANGE k 0 -1", "LPUSHX k x y", "RPUSHX k z", "LPUSHX none x",
-            "RPUSHX none x",
-            "LLEN k", "LLEN none", "LPOP k", "RPOP k", "LPOP none", "RPOP none", "LPOP k 2", "RPOP k 0", "RPOP none 1",
-            "LPOP none 0", "LPOP k 100", "EXISTS k", "LPOP k 1 2", "RPOP k 1 2", "LPUSH k", "LPUSH",
-        ],
-        resp=resp,
-    )  # fmt: skip
-
-
 @pytest.mark.parametrize("number", BAD_NUMBERS)
-def test_invalid_numbers_in_list_commands_agree_with_redis(oracle: Peer, number: bytes) -> None:
-    oracle.compare(
+def test_invalid_numbers_in_list_commands_agree_with_redis(redis8_oracle: Peer, number: bytes) -> None:
+    redis8_oracle.compare(
         [
             "RPUSH k a b c",
             [b"LPOP", b"k", number],
@@ -83,8 +61,8 @@ def test_invalid_numbers_in_list_commands_agree_with_redis(oracle: Peer, number:
         b"1e18",
     ],
 )
-def test_timeouts_of_blocking_list_commands_agree_with_redis(oracle: Peer, timeout: bytes) -> None:
-    oracle.compare(
+def test_timeouts_of_blocking_list_commands_agree_with_redis(redis8_oracle: Peer, timeout: bytes) -> None:
+    redis8_oracle.compare(
         [
             "RPUSH k a b c d e f g",
             [b"BLPOP", b"none", b"k", timeout],
@@ -97,7 +75,7 @@ def test_timeouts_of_blocking_list_commands_agree_with_redis(oracle: Peer, timeo
 
 
 @pytest.mark.parametrize("resp", [2, 3])
-def test_lindex_lrange_and_lpos_agree_with_redis(oracle: Peer, resp: int) -> None:
+def test_lindex_lrange_and_lpos_agree_with_redis(redis8_oracle: Peer, resp: int) -> None:
     commands: list[str | Command] = ["RPUSH k a b c 1 2 3 c c"]
     commands += [f"LINDEX k {index}" for index in (0, 1, 7, 8, -1, -8, -9)]
     commands += [f"LRANGE k {a} {b}" for a in (0, 2, -3, -100, 8) for b in (0, 3, -1, -3, -100, 100)]
@@ -107,149 +85,109 @@ def test_lindex_lrange_and_lpos_agree_with_redis(oracle: Peer, resp: int) -> Non
         "LPOS k c RANK -1 MAXLEN 1 COUNT 0", "LPOS k nope", "LPOS k nope COUNT 1", "LPOS none a", "LPOS none a COUNT 0",
         "LPOS k c RANK", "LPOS k c BAD 1", "LPOS k c rank 1 count 1 maxlen 0", "LPOS k c RANK 0", "LPOS k 1",
     ]  # fmt: skip
-    oracle.compare(commands, resp=resp)
+    redis8_oracle.compare(commands, resp=resp)
 
 
-def test_lset_linsert_lrem_and_ltrim_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        [
-            "RPUSH k a b c a b c", "LSET k 0 x", "LSET k -1 y", "LSET k 9 z", "LINSERT k BEFORE b i",
-            "LINSERT k after b j",
-            "LINSERT k before nope j", "LINSERT none BEFORE a b", "LINSERT k MIDDLE a b", "LRANGE k 0 -1", "LREM k 1 b",
-            "LREM k -1 a", "LREM k 0 c", "LREM k 5 nope", "LRANGE k 0 -1", "LTRIM k 1 -2", "LRANGE k 0 -1",
-            "LTRIM k 5 9",
-            "EXISTS k", "RPUSH k a", "LREM k 0 a", "EXISTS k", "LSET k 0 a", "LTRIM k 0 0",
-        ]
-    )  # fmt: skip
-
-
-@pytest.mark.parametrize("resp", [2, 3])
-def test_lmove_and_rpoplpush_agree_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
-        [
-            "RPUSH k a b c d", "LMOVE k o LEFT RIGHT", "LMOVE k o right left", "RPOPLPUSH k o", "LRANGE o 0 -1",
-            "LMOVE k k LEFT RIGHT", "RPOPLPUSH o o", "LRANGE o 0 -1", "LMOVE none o LEFT LEFT", "RPOPLPUSH none o",
-            "LMOVE k o UP LEFT", "LMOVE k o LEFT", "LMOVE k o LEFT LEFT", "EXISTS k", "LRANGE o 0 -1",
-            "BLMOVE o k LEFT LEFT 0", "BRPOPLPUSH o k 0.5", "BLMOVE o k LEFT SIDE 0", "LRANGE k 0 -1",
-            "RPUSH one x", "LMOVE one one LEFT LEFT", "RPOPLPUSH one one", "LRANGE one 0 -1",
-        ],
-        resp=resp,
-    )  # fmt: skip
-
-
-@pytest.mark.parametrize("resp", [2, 3])
-def test_lmpop_and_blmpop_agree_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
-        [
-            "RPUSH k a b c d e f", "LMPOP 1 k LEFT", "LMPOP 2 none k RIGHT COUNT 2", "LMPOP 2 none other LEFT",
-            "LMPOP 1 k LEFT COUNT 1 COUNT 2", "LMPOP 1 k LEFT COUNT", "LMPOP 1 k", "LMPOP 3 k LEFT", "LMPOP 1 k SIDE",
-            "LMPOP 1 k LEFT BAD 1", "LMPOP", "BLMPOP 0 1 k left count 1", "BLMPOP 0 2 none k RIGHT COUNT 9", "EXISTS k",
-            "RPUSH k a b", "BLPOP none k 0", "BRPOP none k 0", "EXISTS k", "BLMPOP 0.1 3 k LEFT",
-        ],
-        resp=resp,
-    )  # fmt: skip
-
-
-@pytest.mark.parametrize("resp", [2, 3])
-def test_blocking_list_commands_within_a_transaction_agree_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
-        [
-            "MULTI",
-            "BLPOP k 0",
-            "BRPOP k 0",
-            "BLMPOP 0 1 k LEFT",
-            "BLMOVE k o LEFT LEFT 0",
-            "BRPOPLPUSH k o 0",
-            "EXEC",
-        ],
-        resp=resp,
-    )
-
-
-def test_list_commands_on_another_type_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        [
-            "SET s v", "RPUSH k a", "LPUSH s a", "RPUSH s a b", "LPUSHX s a", "RPUSHX s a", "LPOP s", "RPOP s 2",
-            "LPOP s x",
-            "LLEN s", "LINDEX s 0", "LINDEX s x", "LRANGE s 0 1", "LRANGE s x 1", "LPOS s a", "LPOS s a RANK 0",
-            "LSET s 0 a",
-            "LSET s x a", "LINSERT s BEFORE a b", "LINSERT s SIDE a b", "LREM s 0 a", "LTRIM s 0 1",
-            "LMPOP 2 none s LEFT",
-            "LMOVE s k LEFT LEFT", "LMOVE k s LEFT LEFT", "RPOPLPUSH s k", "RPOPLPUSH k s", "RPOPLPUSH none s",
-            "BLPOP none s 0", "BRPOP s 0", "BLMPOP 0 1 s LEFT", "BLMOVE s k LEFT LEFT 0", "BLMOVE k s LEFT LEFT 0",
-            "BRPOPLPUSH k s 0", "LRANGE k 0 -1", "GET k", "GET s",
-        ]
-    )  # fmt: skip
+SEQUENCES = {
+    "list pushes and pops": [
+        "LPUSH k a b c", "RPUSH k d", "LRANGE k 0 -1", "LPUSHX k x y", "RPUSHX k z", "LPUSHX none x",
+        "RPUSHX none x",
+        "LLEN k", "LLEN none", "LPOP k", "RPOP k", "LPOP none", "RPOP none", "LPOP k 2", "RPOP k 0", "RPOP none 1",
+        "LPOP none 0", "LPOP k 100", "EXISTS k", "LPOP k 1 2", "RPOP k 1 2", "LPUSH k", "LPUSH",
+    ],
+    "lset linsert lrem and ltrim": [
+        "RPUSH k a b c a b c", "LSET k 0 x", "LSET k -1 y", "LSET k 9 z", "LINSERT k BEFORE b i",
+        "LINSERT k after b j",
+        "LINSERT k before nope j", "LINSERT none BEFORE a b", "LINSERT k MIDDLE a b", "LRANGE k 0 -1", "LREM k 1 b",
+        "LREM k -1 a", "LREM k 0 c", "LREM k 5 nope", "LRANGE k 0 -1", "LTRIM k 1 -2", "LRANGE k 0 -1",
+        "LTRIM k 5 9",
+        "EXISTS k", "RPUSH k a", "LREM k 0 a", "EXISTS k", "LSET k 0 a", "LTRIM k 0 0",
+    ],
+    "lmove and rpoplpush": [
+        "RPUSH k a b c d", "LMOVE k o LEFT RIGHT", "LMOVE k o right left", "RPOPLPUSH k o", "LRANGE o 0 -1",
+        "LMOVE k k LEFT RIGHT", "RPOPLPUSH o o", "LRANGE o 0 -1", "LMOVE none o LEFT LEFT", "RPOPLPUSH none o",
+        "LMOVE k o UP LEFT", "LMOVE k o LEFT", "LMOVE k o LEFT LEFT", "EXISTS k", "LRANGE o 0 -1",
+        "BLMOVE o k LEFT LEFT 0", "BRPOPLPUSH o k 0.5", "BLMOVE o k LEFT SIDE 0", "LRANGE k 0 -1",
+        "RPUSH one x", "LMOVE one one LEFT LEFT", "RPOPLPUSH one one", "LRANGE one 0 -1",
+    ],
+    "lmpop and blmpop": [
+        "RPUSH k a b c d e f", "LMPOP 1 k LEFT", "LMPOP 2 none k RIGHT COUNT 2", "LMPOP 2 none other LEFT",
+        "LMPOP 1 k LEFT COUNT 1 COUNT 2", "LMPOP 1 k LEFT COUNT", "LMPOP 1 k", "LMPOP 3 k LEFT", "LMPOP 1 k SIDE",
+        "LMPOP 1 k LEFT BAD 1", "LMPOP", "BLMPOP 0 1 k left count 1", "BLMPOP 0 2 none k RIGHT COUNT 9", "EXISTS k",
+        "RPUSH k a b", "BLPOP none k 0", "BRPOP none k 0", "EXISTS k", "BLMPOP 0.1 3 k LEFT",
+    ],
+    "blocking list commands within a transaction": [
+        "MULTI",
+        "BLPOP k 0",
+        "BRPOP k 0",
+        "BLMPOP 0 1 k LEFT",
+        "BLMOVE k o LEFT LEFT 0",
+        "BRPOPLPUSH k o 0",
+        "EXEC",
+    ],
+    "list commands on another type": [
+        "SET s v", "RPUSH k a", "LPUSH s a", "RPUSH s a b", "LPUSHX s a", "RPUSHX s a", "LPOP s", "RPOP s 2",
+        "LPOP s x",
+        "LLEN s", "LINDEX s 0", "LINDEX s x", "LRANGE s 0 1", "LRANGE s x 1", "LPOS s a", "LPOS s a RANK 0",
+        "LSET s 0 a",
+        "LSET s x a", "LINSERT s BEFORE a b", "LINSERT s SIDE a b", "LREM s 0 a", "LTRIM s 0 1",
+        "LMPOP 2 none s LEFT",
+        "LMOVE s k LEFT LEFT", "LMOVE k s LEFT LEFT", "RPOPLPUSH s k", "RPOPLPUSH k s", "RPOPLPUSH none s",
+        "BLPOP none s 0", "BRPOP s 0", "BLMPOP 0 1 s LEFT", "BLMOVE s k LEFT LEFT 0", "BLMOVE k s LEFT LEFT 0",
+        "BRPOPLPUSH k s 0", "LRANGE k 0 -1", "GET k", "GET s",
+    ],
+}  # fmt: skip
 
 
 @pytest.mark.parametrize("resp", [2, 3])
-def test_the_order_of_unblocked_clients_agrees_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare_clients(
-        [
-            (1, "BLPOP k other 0"), (2, "BRPOP k 0"), (3, "BLMPOP 0 2 k other LEFT COUNT 2"), (4,
-            "BLMOVE k o LEFT RIGHT 0"),
-            (5, "BRPOPLPUSH k o 0"), (6, "RPUSH k a b"), (6, "LRANGE k 0 -1"), (6, "RPUSH k c d e f"), (6,
-            "RPUSH k g h"),
-            (6, "LRANGE o 0 -1"), (6, "EXISTS k"),
-        ],
-        resp=resp,
-    )  # fmt: skip
+@pytest.mark.parametrize("name", SEQUENCES)
+def test_list_commands_agree_with_redis(redis8_oracle: Peer, name: str, resp: int) -> None:
+    redis8_oracle.compare(SEQUENCES[name], resp=resp)
 
 
-def test_pushes_that_unblock_no_client_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare_clients(
-        [
-            (1, "BLPOP k 0"), (2, "SET k v"), (2, "DEL k"), (2, "SADD k a"), (2, "DEL k"), (2, "RPUSH other a"),
-            (2, "SELECT 1"), (2, "RPUSH k a"), (2, "SELECT 0"), (2, "RPUSH k b"), (1, "PING"),
-        ]
-    )  # fmt: skip
+BLOCKED = {
+    "the order of unblocked clients": [
+        (1, "BLPOP k other 0"), (2, "BRPOP k 0"), (3, "BLMPOP 0 2 k other LEFT COUNT 2"), (4,
+        "BLMOVE k o LEFT RIGHT 0"),
+        (5, "BRPOPLPUSH k o 0"), (6, "RPUSH k a b"), (6, "LRANGE k 0 -1"), (6, "RPUSH k c d e f"), (6,
+        "RPUSH k g h"),
+        (6, "LRANGE o 0 -1"), (6, "EXISTS k"),
+    ],
+    "pushes that unblock no client": [
+        (1, "BLPOP k 0"), (2, "SET k v"), (2, "DEL k"), (2, "SADD k a"), (2, "DEL k"), (2, "RPUSH other a"),
+        (2, "SELECT 1"), (2, "RPUSH k a"), (2, "SELECT 0"), (2, "RPUSH k b"), (1, "PING"),
+    ],
+    "unblocking after a transaction": [
+        (1, "BLPOP k 0"), (2, "BLPOP k 0"), (3, "MULTI"), (3, "RPUSH k a"), (3, "LPUSH k b"), (3, "DEL k"),
+        (3, "RPUSH k c d"), (3, "LRANGE k 0 -1"), (3, "EXEC"), (3, "EXISTS k"),
+    ],
+    "unblocking by rename copy and sort": [
+        (1, "BLPOP k 0"), (2, "RPUSH s 2 1"), (2, "RENAME s k"), (2, "LRANGE k 0 -1"), (2, "DEL k"), (1,
+        "BLPOP k 0"),
+        (2, "RPUSH s x"), (2, "COPY s k"), (2, "EXISTS k"), (1, "BLPOP k 0"), (2, "SORT s ALPHA STORE k"),
+        (1, "BLPOP k 0"), (2, "SELECT 1"), (2, "RPUSH k m"), (2, "MOVE k 0"), (2, "SELECT 0"),
+        (1, "BLPOP k 0"), (2, "RENAMENX s k"), (1, "BLPOP k 0"), (2, "SELECT 1"), (2, "RPUSH k swapped"), (2,
+        "SWAPDB 0 1"),
+    ],
+    "clients unblocked by other unblocked clients": [
+        (1, "BLMOVE a b LEFT RIGHT 0"), (2, "BLMOVE b c LEFT RIGHT 0"), (3, "BLPOP c 0"), (4, "RPUSH a x"),
+        (4, "EXISTS a b c"), (1, "BLMOVE a a LEFT RIGHT 0"), (2, "BLPOP a 0"), (4, "RPUSH a y"), (4, "EXISTS a"),
+    ],
+    "a blocked move to another type fails": [
+        (1, "BLMOVE a b LEFT RIGHT 0"), (2, "BRPOPLPUSH a b 0"), (3, "BLPOP a 0"), (4, "SET b v"), (4, "RPUSH a x"),
+        (4, "EXISTS a"),
+    ],
+    "pipelined commands of a blocked client": [(1, "BLPOP k 0"), (1, "PING"), (1, "LPUSH k z"), (2, "RPUSH k a"), (2, "LRANGE k 0 -1")],
+}  # fmt: skip
 
 
-def test_unblocking_after_a_transaction_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare_clients(
-        [
-            (1, "BLPOP k 0"), (2, "BLPOP k 0"), (3, "MULTI"), (3, "RPUSH k a"), (3, "LPUSH k b"), (3, "DEL k"),
-            (3, "RPUSH k c d"), (3, "LRANGE k 0 -1"), (3, "EXEC"), (3, "EXISTS k"),
-        ]
-    )  # fmt: skip
+@pytest.mark.parametrize("resp", [2, 3])
+@pytest.mark.parametrize("name", BLOCKED)
+def test_blocked_list_commands_agree_with_redis(redis8_oracle: Peer, name: str, resp: int) -> None:
+    redis8_oracle.compare_clients(BLOCKED[name], resp=resp)
 
 
-def test_unblocking_by_rename_copy_and_sort_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare_clients(
-        [
-            (1, "BLPOP k 0"), (2, "RPUSH s 2 1"), (2, "RENAME s k"), (2, "LRANGE k 0 -1"), (2, "DEL k"), (1,
-            "BLPOP k 0"),
-            (2, "RPUSH s x"), (2, "COPY s k"), (2, "EXISTS k"), (1, "BLPOP k 0"), (2, "SORT s ALPHA STORE k"),
-            (1, "BLPOP k 0"), (2, "SELECT 1"), (2, "RPUSH k m"), (2, "MOVE k 0"), (2, "SELECT 0"),
-            (1, "BLPOP k 0"), (2, "RENAMENX s k"), (1, "BLPOP k 0"), (2, "SELECT 1"), (2, "RPUSH k swapped"), (2,
-            "SWAPDB 0 1"),
-        ]
-    )  # fmt: skip
-
-
-def test_clients_unblocked_by_other_unblocked_clients_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare_clients(
-        [
-            (1, "BLMOVE a b LEFT RIGHT 0"), (2, "BLMOVE b c LEFT RIGHT 0"), (3, "BLPOP c 0"), (4, "RPUSH a x"),
-            (4, "EXISTS a b c"), (1, "BLMOVE a a LEFT RIGHT 0"), (2, "BLPOP a 0"), (4, "RPUSH a y"), (4, "EXISTS a"),
-        ]
-    )  # fmt: skip
-
-
-def test_a_blocked_move_to_another_type_fails_as_in_redis(oracle: Peer) -> None:
-    oracle.compare_clients(
-        [
-            (1, "BLMOVE a b LEFT RIGHT 0"), (2, "BRPOPLPUSH a b 0"), (3, "BLPOP a 0"), (4, "SET b v"), (4, "RPUSH a x"),
-            (4, "EXISTS a"),
-        ]
-    )  # fmt: skip
-
-
-def test_pipelined_commands_of_a_blocked_client_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare_clients([(1, "BLPOP k 0"), (1, "PING"), (1, "LPUSH k z"), (2, "RPUSH k a"), (2, "LRANGE k 0 -1")])
-
-
-def test_events_of_list_commands_agree_with_redis(oracle: Peer) -> None:
+def test_events_of_list_commands_agree_with_redis(redis8_oracle: Peer) -> None:
     commands = [
         "RPUSH k a b c d", "LPUSH k x", "LPUSHX k y", "RPUSHX none y", "LPOP k 2", "LPOP k 0", "RPOP k", "LSET k 0 x",
         "LINSERT k BEFORE x y", "LINSERT k BEFORE none y", "LTRIM k 0 9", "LTRIM none 0 9", "LREM k 0 y", "LREM k 0 y",
@@ -275,14 +213,14 @@ def test_events_of_list_commands_agree_with_redis(oracle: Peer) -> None:
         (1, "EXEC"),
         (1, [b"CONFIG", b"SET", b"notify-keyspace-events", b""]),
     ]
-    oracle.compare_clients(steps)
+    redis8_oracle.compare_clients(steps)
 
 
-def test_a_blocking_list_command_returns_null_at_its_timeout(oracle: Peer) -> None:
+def test_a_blocking_list_command_returns_null_at_its_timeout(redis8_oracle: Peer) -> None:
     """The real server runs in real time; tests/commands covers the timeouts of miniredis."""
     for command in ("BLPOP {} 0.01", "BRPOP {} 0.01", "BLMPOP 0.01 1 {} LEFT", "BLMOVE {} o LEFT LEFT 0.01"):
-        assert oracle(*command.format("never").encode().split()) == b"*-1\r\n"
-    assert oracle(b"BRPOPLPUSH", b"never", b"o", b"0.01") == b"*-1\r\n"
+        assert redis8_oracle(*command.format("never").encode().split()) == b"*-1\r\n"
+    assert redis8_oracle(b"BRPOPLPUSH", b"never", b"o", b"0.01") == b"*-1\r\n"
 
 
 @pytest.mark.parametrize("size", [-1, -2, 5, 128])
@@ -310,31 +248,21 @@ def test_a_shrinking_quicklist_changes_its_encoding_as_in_valkey(valkey_oracle: 
     )
 
 
-ELEMENTS = st.sampled_from([b"a", b"b", b"1", b"-5", b"", b"x" * 300, b"12345678901234567890"])
-INDEXES = st.integers(-12, 12).map(lambda number: b"%d" % number)
-KEYS = st.sampled_from([b"k", b"l"])
-SIDES = st.sampled_from([b"LEFT", b"RIGHT"])
-COMMANDS = st.one_of(
-    st.tuples(st.sampled_from([b"LPUSH", b"RPUSH", b"LPUSHX"]), KEYS, ELEMENTS),
-    st.tuples(st.just(b"RPUSH"), KEYS, ELEMENTS, ELEMENTS, ELEMENTS),
-    st.tuples(st.sampled_from([b"LPOP", b"RPOP", b"LLEN"]), KEYS),
-    st.tuples(st.sampled_from([b"LPOP", b"RPOP"]), KEYS, st.sampled_from([b"0", b"1", b"3"])),
-    st.tuples(st.just(b"LINDEX"), KEYS, INDEXES),
-    st.tuples(st.sampled_from([b"LRANGE", b"LRANGE", b"LTRIM"]), KEYS, INDEXES, INDEXES),
-    st.tuples(st.just(b"LSET"), KEYS, INDEXES, ELEMENTS),
-    st.tuples(st.just(b"LREM"), KEYS, st.sampled_from([b"0", b"1", b"-1", b"-2"]), ELEMENTS),
-    st.tuples(st.just(b"LINSERT"), KEYS, st.sampled_from([b"BEFORE", b"AFTER"]), ELEMENTS, ELEMENTS),
-    st.tuples(st.just(b"LMOVE"), KEYS, KEYS, SIDES, SIDES),
-    st.tuples(st.just(b"LMPOP"), st.just(b"2"), KEYS, KEYS, SIDES, st.just(b"COUNT"), st.sampled_from([b"1", b"2"])),
-    st.tuples(st.just(b"LPOS"), KEYS, ELEMENTS, st.just(b"COUNT"), st.just(b"0"), st.just(b"RANK"), INDEXES),
+COMMANDS = Templates(
+    """
+    {LPUSH,RPUSH,LPUSHX} <k> <e>|RPUSH <k> <e> <e> <e>|{LPOP,RPOP,LLEN} <k>|{LPOP,RPOP} <k> {0,1,3}|LINDEX <k> <i>
+    {LRANGE,LRANGE,LTRIM} <k> <i> <i>|LSET <k> <i> <e>|LREM <k> {0,1,-1,-2} <e>|LINSERT <k> {BEFORE,AFTER} <e> <e>
+    LMOVE <k> <k> <side> <side>|LMPOP 2 <k> <k> <side> COUNT {1,2}|LPOS <k> <e> COUNT 0 RANK <i>
+    """,
+    k="k l",
+    e='a b 1 -5 "" 12345678901234567890 ' + "x" * 300,
+    i=range(-12, 13),
+    side="LEFT RIGHT",
 )
 
 
-@settings(max_examples=examples(40), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-@given(st.lists(COMMANDS, min_size=10, max_size=60))
-def test_random_list_commands_agree_with_redis(oracle: Peer, commands: list[tuple[bytes, ...]]) -> None:
-    sequence: list[str | Command] = [list(command) for command in commands]
-    oracle.compare([*sequence, "LRANGE k 0 -1", "LRANGE l 0 -1"])
+def test_random_list_commands_agree_with_redis(redis8_oracle: Peer) -> None:
+    COMMANDS.check(40, lambda commands: redis8_oracle.compare([*commands, "LRANGE k 0 -1", "LRANGE l 0 -1"]), 40)
 
 
 @pytest.mark.parametrize(
@@ -349,11 +277,11 @@ def test_random_list_commands_agree_with_redis(oracle: Peer, commands: list[tupl
     ],
 )
 def test_unblocking_by_restore_rename_move_and_copy_agrees_with_redis(
-    oracle: Peer, waits: str, build: str, ends: str
+    redis8_oracle: Peer, waits: str, build: str, ends: str
 ) -> None:
-    maker = oracle.theirs.connect()
+    maker = redis8_oracle.theirs.connect()
     maker.pipeline([[b"DEL", b"k"], build.encode().split()])
-    payload = elements_of_bulk(maker(b"DUMP", b"k"))
+    payload = parse(maker(b"DUMP", b"k"))
     maker.close()
     elsewhere = build.replace(" k ", " elsewhere ", 1)
     for ways in (
@@ -366,12 +294,7 @@ def test_unblocking_by_restore_rename_move_and_copy_agrees_with_redis(
     ):
         steps: list[tuple[int, str | Command]] = [(1, waits), (2, waits)]
         steps += [(3, way) for way in ways]
-        oracle.compare_clients([*steps, (3, ends), (1, "PING")])
-
-
-def elements_of_bulk(reply: bytes) -> bytes:
-    """The text of a bulk string."""
-    return reply[reply.index(b"\r\n") + 2 : -2]
+        redis8_oracle.compare_clients([*steps, (3, ends), (1, "PING")])
 
 
 def test_timeouts_beyond_the_range_of_doubles_agree_with_valkey(valkey_oracle: Peer) -> None:

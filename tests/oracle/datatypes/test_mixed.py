@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable
+from functools import partial
 from random import Random
 
 import pytest
@@ -15,10 +16,11 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.datatypes.test_sequences import DEFAULT, LOW
-from oracle.grammar import GROUPS, LEFT_OUT, NORMALISERS, Words, is_newer, parse, text
+from oracle.datatypes.test_sequences import DEFAULT, LOW, usual_limits  # noqa: F401
+from oracle.grammar import GROUPS, LEFT_OUT, NORMALISERS, Words, documentation, is_newer, text
 from oracle.mixed import PRELUDE, called, sequence
 from oracle.normalise import Normaliser, shape, unordered, unordered_pairs
+from oracle.templates import shortened
 
 SECONDS = float(os.environ.get("MINIREDIS_MIXED_SECONDS", "0"))
 SEQUENCES = 12
@@ -52,23 +54,6 @@ def compare(oracle: Peer, commands: list[Words], low: bool, resp: int) -> None:
     oracle.compare([*limits, *PRELUDE, *commands, *LAST], resp=resp, normalise=MIXED)
 
 
-def shortened(oracle: Peer, commands: list[Words], low: bool, resp: int) -> str:
-    """The report of a short sequence that still differs: blocks are removed as long as it does."""
-    report = ""
-    size = len(commands) // 2
-    while size:
-        at = 0
-        while at < len(commands):
-            fewer = commands[:at] + commands[at + size :]
-            try:
-                compare(oracle, fewer, low, resp)
-                at += size
-            except AssertionError as problem:
-                commands, report = fewer, str(problem)
-        size //= 2
-    return report
-
-
 #: Excluded from sequences: see grammar.LEFT_OUT; commands that change the protocol or the scripts that all sequences
 #: share.
 ELSEWHERE = {
@@ -81,13 +66,8 @@ ELSEWHERE = {
 
 
 def test_random_sequences_contain_every_data_command(oracle: Peer) -> None:
-    connection = oracle.theirs.connect()
-    connection(b"HELLO", b"3")
-    docs = parse(connection(b"COMMAND", b"DOCS"))
-    connection.close()
-    assert isinstance(docs, dict)
     wanted: set[bytes] = set()
-    for name, tree in docs.items():
+    for name, tree in documentation(oracle.theirs.connect()).items():
         if text(tree, b"group").decode() in (*GROUPS, "transactions", "scripting", "pubsub"):
             found = tree.get(b"subcommands") or {name: tree}
             wanted |= {full_name.upper().replace(b"|", b" ") for full_name in found}
@@ -113,13 +93,8 @@ def test_random_commands_of_all_types_agree_with_redis(redis8_oracle: Peer, coun
             try:
                 compare(redis8_oracle, commands, low, resp)
             except AssertionError as problem:
-                report = shortened(redis8_oracle, commands, low, resp) or str(problem)
+                report = shortened(commands, partial(compare, redis8_oracle, low=low, resp=resp)) or str(problem)
                 raise AssertionError(f"resp {resp}, low limits {low}: {report}") from problem
     finally:
         count("inputs", done)
         count("digests compared", digests)
-        for backend in (redis8_oracle.ours, redis8_oracle.theirs):
-            connection = backend.connect()
-            for name, value in DEFAULT.items():
-                connection(b"CONFIG", b"SET", name, value)
-            connection.close()

@@ -10,7 +10,7 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.normalise import elements
+from oracle.normalise import scanned
 from oracle.wire import script
 
 DATA: Final = script(
@@ -27,14 +27,6 @@ KEYS: Final = (b"h", b"s", b"i", b"z", b"l", b"text", b"none", b"large", b"expir
 CURSORS: Final = (*[b"0"] * 6, b"x", b"-1", b"", b"0x0", b" 0", b"00", b"18446744073709551616")
 PATTERNS: Final = (b"*", b"a*", b"?", b"[a-b]", b"f1*", b"m*", b"", b"\\a", b"zz")
 TYPES: Final = (b"string", b"hash", b"set", b"zset", b"list", b"stream", b"array", b"HASH", b"foo", b"vectorset", b"")
-
-
-def in_any_order(reply: bytes) -> bytes:
-    header, parts = elements(reply)
-    if len(parts) != 2:
-        return reply
-    count, found = elements(parts[1])
-    return header + parts[0] + count + b"".join(sorted(found))
 
 
 def drawn(random: Random) -> list[bytes]:
@@ -60,5 +52,5 @@ def test_random_scan_options_agree_with_redis(redis8_oracle: Peer, resp: int) ->
     redis8_oracle.compare(
         [*DATA, *large, *[drawn(random) for _ in range(examples(1000))]],
         resp=resp,
-        normalise=dict.fromkeys((b"SCAN", b"HSCAN", b"SSCAN", b"ZSCAN"), in_any_order),
+        normalise=dict.fromkeys((b"SCAN", b"HSCAN", b"SSCAN", b"ZSCAN"), scanned),
     )

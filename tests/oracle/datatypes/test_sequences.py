@@ -7,14 +7,17 @@ the digest of all data must be equal, too.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from random import Random
 
 import pytest
-from hypothesis import HealthCheck, given, settings
-from hypothesis import strategies as st
 
 from oracle.comparison import Backend, Peer
+from oracle.datatypes.test_streams import as_in_8_2
 from oracle.differences import REDIS8, VALKEY
-from oracle.grammar import GROUPS, NORMALISERS, Grammar, Words, is_misread
+from oracle.drawn import Drawer
+from oracle.grammar import GROUPS, LEFT_OUT, NORMALISERS, Words, documentation, is_misread
+from oracle.normalise import shape
+from oracle.templates import check_sequences
 from oracle.wire import Command
 
 LOW: dict[bytes, bytes] = {
@@ -47,19 +50,18 @@ SHOWN_ENCODINGS = {
 }
 #: Valkey formats scores differently in digests.
 OWN_DIGESTS = {"sorted-set", "geo"}
+#: Valkey writes positions with more digits, and lacks the newer fields of a stream.
+FOR_VALKEY = {b"GEOPOS": shape, b"XINFO": lambda reply: shape(as_in_8_2(reply))}
 KEYS = (b"a", b"b", b"c", b"other")
 
 
-@pytest.fixture(scope="session")
-def redis_grammar(oracle: Peer) -> Grammar:
-    """The commands of redis-server 7.0; those for which Valkey is the reference are called with plain values only."""
-    return Grammar(oracle.theirs.connect())
-
-
-@pytest.fixture(scope="session")
-def valkey_grammar(valkey_oracle: Peer, redis_grammar: Grammar) -> Grammar:
-    """The commands of Valkey, the reference for newer ones, mixed with those that both servers know."""
-    return Grammar(valkey_oracle.theirs.connect(), tame=redis_grammar.commands)
+@pytest.fixture(scope="module")
+def drawers(oracle: Peer, valkey_oracle: Peer) -> dict[str, Drawer]:
+    """Valkey is the reference for the commands that redis-server 7.0 lacks; the others get plain values."""
+    older = Drawer(documentation(oracle.theirs.connect()), GROUPS, LEFT_OUT).names
+    left_out = LEFT_OUT | {name for name in older if name.startswith(b"GEORADIUS")}  # Valkey has other texts
+    docs, for_any_key = documentation(valkey_oracle.theirs.connect()), (b"DEL", b"RENAME", b"COPY", b"EXPIRE")
+    return {group: Drawer(docs, [group], left_out, also=for_any_key, tame=older) for group in GROUPS}
 
 
 @pytest.fixture(autouse=True)
@@ -101,15 +103,14 @@ def compare_sequence(peer: Peer, group: str, commands: list[Words], low: bool, r
         sequence += [[b"HGETALL", key] for key in KEYS]
     elif peer.name != VALKEY or group not in OWN_DIGESTS:
         sequence += [[b"DEBUG", b"DIGEST-VALUE", *KEYS], [b"DEBUG", b"DIGEST"]]
-    peer.compare(sequence, resp=resp, normalise=NORMALISERS)
+    peer.compare(sequence, resp=resp, normalise=NORMALISERS | (FOR_VALKEY if peer.name == VALKEY else {}))
 
 
 @pytest.mark.timeout(7200)
 @pytest.mark.parametrize("group", GROUPS)
-@settings(suppress_health_check=list(HealthCheck))
-@given(data=st.data(), low=st.booleans(), resp=st.sampled_from([2, 3]))
-def test_random_commands_of_each_group_agree_with_valkey(
-    valkey_oracle: Peer, valkey_grammar: Grammar, group: str, data: st.DataObject, low: bool, resp: int
-) -> None:
-    commands = data.draw(valkey_grammar.sequences(group, 30))
-    compare_sequence(valkey_oracle, group, [command for command in commands if not is_misread(command)], low, resp)
+@pytest.mark.parametrize(("low", "resp"), [(False, 2), (False, 3), (True, 2), (True, 3)])
+def test_random_commands_of_each_group_agree_with_valkey(valkey_oracle: Peer, drawers, group, low, resp) -> None:
+    def draw(random: Random) -> list[Words]:
+        return [command for command in drawers[group].sequence(random, 25) if not is_misread(command)]
+
+    check_sequences(7, draw, lambda commands: compare_sequence(valkey_oracle, group, commands, low, resp), (low, resp))

@@ -5,102 +5,21 @@ from __future__ import annotations
 from itertools import product
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
-
-from budget import examples
 
 from oracle.comparison import Peer
 from oracle.normalise import shape
-
-
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
+from oracle.templates import Templates
 
 RESP = pytest.mark.parametrize("resp", [2, 3])
 
 FILL = ["ZADD z 1 a 2 b 3 c 4 d 5 e", "ZADD same 0 a 0 b 0 c 0 d 0 e", "SET text x", "SADD plain a b q"]
 
 
-@RESP
-def test_zadd_options_agree_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
-        [
-            "ZADD z 1 a",
-            "ZADD z 1 a 2 b 3.5 c",
-            "ZADD z NX 9 a 9 n",
-            "ZADD z XX 8 a 8 m",
-            "ZADD z XX CH 7 a 7 m",
-            "ZADD z GT 6 a 100 b",
-            "ZADD z LT CH 6 a 6 b 6 new",
-            "ZADD z GT XX CH 50 a 50 other",
-            "ZADD z INCR 5 a",
-            "ZADD z NX INCR 5 a",
-            "ZADD z XX INCR 5 nobody",
-            "ZADD z GT INCR -5 a",
-            "ZADD z LT INCR 5 a",
-            "ZADD z CH CH 1 a 2 b",
-            "ZADD z 1 a 1 a 2 a",
-            "ZADD z inf p -inf n +inf q Infinity r",
-            "ZADD z 1e3 h 0x10 i -0 o .5 f 1. g",
-            "ZRANGE z 0 -1 WITHSCORES",
-            "ZADD fresh XX 1 a",
-            "ZADD fresh XX INCR 1 a",
-            "EXISTS fresh",
-            "ZINCRBY z 1.5 a",
-            "ZINCRBY z -inf p",
-            "ZINCRBY fresh 3 a",
-            "ZADD z 3.0e5 big 17179869184.5 bigger 1e17 e17 1e22 e22 1e300 e300 0.1 tenth 1e-5 small",
-            "ZRANGE z 0 -1 WITHSCORES",
-        ],
-        resp=resp,
-    )
-
-
-def test_errors_of_zadd_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        [
-            *FILL,
-            "ZADD z",
-            "ZADD z 1",
-            "ZADD z NX",
-            "ZADD z NX XX",
-            "ZADD z 1 a 2",
-            "ZADD z NX XX 1 a",
-            "ZADD z GT LT 1 a",
-            "ZADD z GT NX 1 a",
-            "ZADD z LT NX 1 a",
-            "ZADD z INCR 1 a 2 b",
-            "ZADD z nan a",
-            "ZADD z x a",
-            "ZADD z 1 a x b",
-            [b"ZADD", b"z", b" 1", b"a"],
-            [b"ZADD", b"z", b"", b"a"],
-            [b"ZADD", b"z", b"1_0", b"a"],
-            "ZADD text 1 a",
-            "ZADD text XX 1 a",
-            "ZADD text x a",
-            "ZADD inf inf a",
-            "ZADD inf INCR -inf a",
-            "ZINCRBY inf -inf a",
-            "ZINCRBY z x a",
-            "ZINCRBY text 1 a",
-            "ZINCRBY z nx a",
-            "ZINCRBY z 1",
-            "ZADD inf NX INCR -inf a",
-            "ZRANGE z 0 -1 WITHSCORES",
-        ]
-    )
-
-
-def test_negative_zero_in_both_encodings_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_negative_zero_in_both_encodings_agrees_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         ["ZADD z -0 a", "ZSCORE z a", "ZINCRBY z -0 a", "ZUNION 1 z WEIGHTS -1 WITHSCORES", "ZADD z INCR -0 b"], resp=2
     )
-    oracle.compare(
+    redis8_oracle.compare(
         [
             [b"ZADD", b"z", b"-0", b"x" * 70],
             "ZADD z -0 a 0 b",
@@ -111,39 +30,6 @@ def test_negative_zero_in_both_encodings_agrees_with_redis(oracle: Peer) -> None
             "ZRANGESTORE r z 1 2",
             "ZRANGE r 0 -1 WITHSCORES",
         ]
-    )
-
-
-@RESP
-def test_zscore_and_zrank_agree_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
-        [
-            *FILL,
-            "ZSCORE z a",
-            "ZSCORE z nobody",
-            "ZSCORE none a",
-            "ZSCORE text a",
-            "ZMSCORE z a nobody e",
-            "ZMSCORE none a b",
-            "ZMSCORE text a",
-            "ZMSCORE z",
-            "ZCARD z",
-            "ZCARD none",
-            "ZCARD text",
-            "ZRANK z c",
-            "ZREVRANK z c",
-            "ZRANK z nobody",
-            "ZRANK none a",
-            "ZRANK text a",
-            "ZREVRANK same a",
-            "ZREM z a nobody b",
-            "ZREM z a",
-            "ZREM none a",
-            "ZREM text a",
-            "ZREM z c d e",
-            "EXISTS z",
-        ],
-        resp=resp,
     )
 
 
@@ -218,7 +104,7 @@ LEX_BOUNDS = [
 
 
 @RESP
-def test_ranges_by_rank_agree_with_redis(oracle: Peer, resp: int) -> None:
+def test_ranges_by_rank_agree_with_redis(redis8_oracle: Peer, resp: int) -> None:
     commands: list[str | list[bytes]] = [*FILL]
     for low, high in RANGE_BOUNDS:
         for command in ([b"ZRANGE"], [b"ZREVRANGE"]):
@@ -228,11 +114,11 @@ def test_ranges_by_rank_agree_with_redis(oracle: Peer, resp: int) -> None:
         commands.append([b"ZRANGESTORE", b"d", b"z", low, high])
         commands.append([b"ZRANGE", b"d", b"0", b"-1", b"WITHSCORES"])
         commands.append([b"ZREMRANGEBYRANK", b"d", low, high])
-    oracle.compare(commands, resp=resp)
+    redis8_oracle.compare(commands, resp=resp)
 
 
 @RESP
-def test_ranges_by_score_agree_with_redis(oracle: Peer, resp: int) -> None:
+def test_ranges_by_score_agree_with_redis(redis8_oracle: Peer, resp: int) -> None:
     commands: list[str | list[bytes]] = [*FILL]
     for low, high in SCORE_BOUNDS:
         commands.append([b"ZRANGEBYSCORE", b"z", low, high, b"WITHSCORES"])
@@ -242,11 +128,11 @@ def test_ranges_by_score_agree_with_redis(oracle: Peer, resp: int) -> None:
         commands.append([b"ZRANGE", b"z", high, low, b"BYSCORE", b"REV", b"WITHSCORES"])
         commands.append([b"ZRANGESTORE", b"d", b"z", low, high, b"BYSCORE"])
         commands.append([b"ZREMRANGEBYSCORE", b"d", low, high])
-    oracle.compare(commands, resp=resp)
+    redis8_oracle.compare(commands, resp=resp)
 
 
 @RESP
-def test_ranges_by_member_agree_with_redis(oracle: Peer, resp: int) -> None:
+def test_ranges_by_member_agree_with_redis(redis8_oracle: Peer, resp: int) -> None:
     commands: list[str | list[bytes]] = [*FILL]
     for low, high in LEX_BOUNDS:
         commands.append([b"ZRANGEBYLEX", b"same", low, high])
@@ -256,10 +142,10 @@ def test_ranges_by_member_agree_with_redis(oracle: Peer, resp: int) -> None:
         commands.append([b"ZRANGE", b"same", high, low, b"BYLEX", b"REV"])
         commands.append([b"ZRANGESTORE", b"d", b"same", low, high, b"BYLEX"])
         commands.append([b"ZREMRANGEBYLEX", b"d", low, high])
-    oracle.compare(commands, resp=resp)
+    redis8_oracle.compare(commands, resp=resp)
 
 
-def test_limits_of_ranges_agree_with_redis(oracle: Peer) -> None:
+def test_limits_of_ranges_agree_with_redis(redis8_oracle: Peer) -> None:
     commands: list[str] = [*FILL]
     for offset in (-1, 0, 1, 4, 5, 9223372036854775807):
         for count in (-9223372036854775808, -1, 0, 1, 3, 9223372036854775807):
@@ -273,151 +159,12 @@ def test_limits_of_ranges_agree_with_redis(oracle: Peer) -> None:
                 "ZRANGE d 0 -1",
                 f"ZRANGE z 0 -1 LIMIT {offset} {count}",
             ]
-    oracle.compare(commands)
-
-
-def test_errors_of_ranges_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        [
-            *FILL,
-            "ZRANGE z a b",
-            "ZRANGE z 0 1.5",
-            "ZRANGE z 0",
-            "ZRANGE z 0 1 foo",
-            "ZRANGE z 0 1 BYLEX",
-            "ZRANGE z a b BYSCORE",
-            "ZRANGE z 1 2 BYLEX BYSCORE",
-            "ZRANGE z 1 2 BYSCORE BYSCORE",
-            "ZRANGE z 1 2 REV REV",
-            "ZRANGE z [a [b BYLEX WITHSCORES",
-            "ZRANGE z 0 1 LIMIT",
-            "ZRANGE z 0 1 BYSCORE LIMIT 0",
-            "ZRANGE z 0 1 BYSCORE LIMIT a 1",
-            "ZRANGE z 0 1 BYSCORE LIMIT 0 99999999999999999999",
-            "ZRANGE z 0 1 LIMIT 0 1",
-            "ZRANGE text 0 1",
-            "ZRANGE text a b",
-            "ZRANGE none 0 1 WITHSCORES",
-            "ZREVRANGE z 0 1 BYSCORE",
-            "ZREVRANGE z 0 1 REV",
-            "ZREVRANGE z 0 1 LIMIT 0 1",
-            "ZRANGEBYSCORE z 0 1 BYSCORE",
-            "ZRANGEBYSCORE z 0 1 REV",
-            "ZRANGEBYSCORE z 0",
-            "ZRANGEBYLEX same - + WITHSCORES",
-            "ZREVRANGEBYLEX same + - FOO",
-            "ZRANGESTORE d z 0 1 WITHSCORES",
-            "ZRANGESTORE d text 0 1",
-            "ZRANGESTORE d none 0 1",
-            "ZRANGESTORE text none 0 1",
-            "EXISTS text d",
-            "ZRANGESTORE d z a b",
-            "ZRANGESTORE z z 1 2",
-            "ZRANGE z 0 -1",
-            "SET text x",
-            "ZCOUNT text 1 2",
-            "ZCOUNT text a 2",
-            "ZCOUNT none 1 2",
-            "ZLEXCOUNT text - +",
-            "ZLEXCOUNT text a +",
-            "ZLEXCOUNT none - +",
-            "ZREMRANGEBYRANK text 0 1",
-            "ZREMRANGEBYRANK z a 1",
-            "ZREMRANGEBYRANK none 0 1",
-            "ZREMRANGEBYSCORE text 0 1",
-            "ZREMRANGEBYSCORE z a 1",
-            "ZREMRANGEBYSCORE none 0 1",
-            "ZREMRANGEBYLEX text - +",
-            "ZREMRANGEBYLEX z a +",
-            "ZREMRANGEBYLEX none - +",
-            "ZREMRANGEBYRANK z 0 -1",
-            "EXISTS z",
-            "ZREMRANGEBYSCORE same 0 0",
-            "EXISTS same",
-        ]
-    )
+    redis8_oracle.compare(commands)
 
 
 @RESP
-def test_sorted_set_pops_agree_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
-        [
-            *FILL,
-            "ZPOPMIN z",
-            "ZPOPMAX z",
-            "ZPOPMIN z 0",
-            "ZPOPMAX z 2",
-            "ZPOPMIN z 100",
-            "EXISTS z",
-            "ZPOPMIN z",
-            "ZPOPMIN z 3",
-            "ZPOPMIN text",
-            "ZPOPMIN text 0",
-            "ZPOPMAX text 1",
-            "ZPOPMIN z -1",
-            "ZPOPMIN z a",
-            "ZPOPMIN z 1 2",
-            "ZPOPMIN same 9223372036854775808",
-            "ZPOPMIN same 9223372036854775807",
-            "ZADD y 1 a 2 b 3 c",
-            "ZMPOP 1 y MIN",
-            "ZMPOP 2 none y MAX COUNT 1",
-            "ZMPOP 2 y none min count 10",
-            "ZMPOP 1 y MIN",
-            "ZMPOP 0 y MIN",
-            "ZMPOP a y MIN",
-            "ZMPOP -1 y MIN",
-            "ZMPOP 5 y MIN",
-            "ZMPOP 1 y",
-            "ZMPOP 1 y FOO",
-            "ZMPOP 1 y MIN FOO",
-            "ZMPOP 1 y MIN COUNT",
-            "ZMPOP 1 y MIN COUNT 0",
-            "ZMPOP 1 y MIN COUNT a",
-            "ZMPOP 1 y MIN COUNT 1 COUNT 2",
-            "ZMPOP 2 none text MIN",
-            "ZMPOP 9223372036854775807 y MIN",
-        ],
-        resp=resp,
-    )
-
-
-@RESP
-def test_blocking_pops_with_available_members_agree_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
-        [
-            "ZADD z 1 a 2 b 3 c 4 d 5 e 6 f",
-            "SET text x",
-            "BZPOPMIN z 0",
-            "BZPOPMAX none z 0",
-            "BZPOPMIN z text 0",
-            "BZPOPMIN none text z 0",
-            "BZMPOP 0 1 z MIN",
-            "BZMPOP 0.5 2 none z MAX COUNT 2",
-            "BZMPOP 0 1 text MAX",
-            "BZPOPMIN z a",
-            "BZPOPMIN z -1",
-            "BZPOPMIN z",
-            "BZMPOP a 1 z MIN",
-            "BZMPOP -1 0 z MIN",
-            "BZMPOP -1 1 z MIN",
-            "BZMPOP a 1 z FOO",
-            "BZMPOP 1 0 z MIN",
-            "BZMPOP 1 1 z FOO",
-            "BZMPOP 1 2 z MIN",
-            "BZMPOP 1 1 z MIN COUNT -1",
-            "MULTI",
-            "BZPOPMIN none 0",
-            "BZMPOP 0 1 none MIN",
-            "EXEC",
-        ],
-        resp=resp,
-    )
-
-
-@RESP
-def test_the_order_of_unblocked_clients_agrees_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare_clients(
+def test_the_order_of_unblocked_clients_agrees_with_redis(redis8_oracle: Peer, resp: int) -> None:
+    redis8_oracle.compare_clients(
         [
             (1, "BZPOPMIN z 0"),
             (2, "BZPOPMAX other z 0"),
@@ -447,8 +194,8 @@ def test_the_order_of_unblocked_clients_agrees_with_redis(oracle: Peer, resp: in
 
 
 @RESP
-def test_zrandmember_agrees_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
+def test_zrandmember_agrees_with_redis(redis8_oracle: Peer, resp: int) -> None:
+    redis8_oracle.compare(
         [
             *FILL,
             "ZRANDMEMBER z 5",
@@ -470,32 +217,10 @@ def test_zrandmember_agrees_with_redis(oracle: Peer, resp: int) -> None:
         ],
         resp=resp,
     )
-    oracle.compare(
+    redis8_oracle.compare(
         [*FILL, "ZRANDMEMBER z", "ZRANDMEMBER z 3", "ZRANDMEMBER z -7", "ZRANDMEMBER z -7 WITHSCORES"],
         resp=resp,
         normalise={b"ZRANDMEMBER": shape},
-    )
-
-
-@RESP
-def test_zscan_agrees_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
-        [
-            *FILL,
-            "ZSCAN z 0",
-            "ZSCAN z 0 MATCH [a-c]",
-            "ZSCAN z 0 COUNT 2 MATCH *",
-            "ZSCAN none 0",
-            "ZSCAN none 0 FOO",
-            "ZSCAN text 0",
-            "ZSCAN z a",
-            "ZSCAN z 0 COUNT 0",
-            "ZSCAN z 0 COUNT a",
-            "ZSCAN z 0 MATCH",
-            "ZSCAN z 0 FOO bar",
-            [b"ZSCAN", b"z", b" 1"],
-        ],
-        resp=resp,
     )
 
 
@@ -504,7 +229,7 @@ def test_zscan_noscores_agrees_with_valkey(valkey_oracle: Peer) -> None:
 
 
 @RESP
-def test_zunion_zinter_and_zdiff_agree_with_redis(oracle: Peer, resp: int) -> None:
+def test_zunion_zinter_and_zdiff_agree_with_redis(redis8_oracle: Peer, resp: int) -> None:
     commands: list[str] = [
         "ZADD x 1 a 2 b 3.25 c inf i",
         "ZADD y 10 b 20 c 30 d -inf i 0.1 t",
@@ -543,10 +268,10 @@ def test_zunion_zinter_and_zdiff_agree_with_redis(oracle: Peer, resp: int) -> No
     for weights, aggregate in product(("10 0", "0 10", "0 0", "1 -1"), ("SUM", "MIN", "MAX")):
         for verb in ("ZUNION", "ZINTER"):
             commands.append(f"{verb} 2 endless endless WEIGHTS {weights} AGGREGATE {aggregate} WITHSCORES")
-    oracle.compare(commands, resp=resp)
+    redis8_oracle.compare(commands, resp=resp)
 
 
-def test_errors_of_zunion_zinter_and_zdiff_agree_with_redis(oracle: Peer) -> None:
+def test_errors_of_zunion_zinter_and_zdiff_agree_with_redis(redis8_oracle: Peer) -> None:
     commands: list[str] = [*FILL]
     for verb in ("ZUNION", "ZINTER", "ZDIFF", "ZINTERCARD", "ZUNIONSTORE o", "ZINTERSTORE o", "ZDIFFSTORE o"):
         commands += [
@@ -578,23 +303,248 @@ def test_errors_of_zunion_zinter_and_zdiff_agree_with_redis(oracle: Peer) -> Non
         "ZUNIONSTORE plain 2 z plain",
         "ZRANGE plain 0 -1 WITHSCORES",
     ]
-    oracle.compare(commands)
+    redis8_oracle.compare(commands)
 
 
-def test_store_commands_overwrite_keys_of_any_type_as_in_redis(oracle: Peer) -> None:
-    oracle.compare(
-        [
-            *FILL,
-            "ZINTERSTORE text 2 z same",
-            "ZRANGE text 0 -1 WITHSCORES",
-            "ZDIFFSTORE z 2 z same",
-            "EXISTS z",
-            "ZDIFFSTORE z 1 none",
-        ]
-    )
+SEQUENCES = {
+    "zadd options": [
+        "ZADD z 1 a",
+        "ZADD z 1 a 2 b 3.5 c",
+        "ZADD z NX 9 a 9 n",
+        "ZADD z XX 8 a 8 m",
+        "ZADD z XX CH 7 a 7 m",
+        "ZADD z GT 6 a 100 b",
+        "ZADD z LT CH 6 a 6 b 6 new",
+        "ZADD z GT XX CH 50 a 50 other",
+        "ZADD z INCR 5 a",
+        "ZADD z NX INCR 5 a",
+        "ZADD z XX INCR 5 nobody",
+        "ZADD z GT INCR -5 a",
+        "ZADD z LT INCR 5 a",
+        "ZADD z CH CH 1 a 2 b",
+        "ZADD z 1 a 1 a 2 a",
+        "ZADD z inf p -inf n +inf q Infinity r",
+        "ZADD z 1e3 h 0x10 i -0 o .5 f 1. g",
+        "ZRANGE z 0 -1 WITHSCORES",
+        "ZADD fresh XX 1 a",
+        "ZADD fresh XX INCR 1 a",
+        "EXISTS fresh",
+        "ZINCRBY z 1.5 a",
+        "ZINCRBY z -inf p",
+        "ZINCRBY fresh 3 a",
+        "ZADD z 3.0e5 big 17179869184.5 bigger 1e17 e17 1e22 e22 1e300 e300 0.1 tenth 1e-5 small",
+        "ZRANGE z 0 -1 WITHSCORES",
+    ],
+    "errors of zadd": [
+        *FILL,
+        "ZADD z",
+        "ZADD z 1",
+        "ZADD z NX",
+        "ZADD z NX XX",
+        "ZADD z 1 a 2",
+        "ZADD z NX XX 1 a",
+        "ZADD z GT LT 1 a",
+        "ZADD z GT NX 1 a",
+        "ZADD z LT NX 1 a",
+        "ZADD z INCR 1 a 2 b",
+        "ZADD z nan a",
+        "ZADD z x a",
+        "ZADD z 1 a x b",
+        [b"ZADD", b"z", b" 1", b"a"],
+        [b"ZADD", b"z", b"", b"a"],
+        [b"ZADD", b"z", b"1_0", b"a"],
+        "ZADD text 1 a",
+        "ZADD text XX 1 a",
+        "ZADD text x a",
+        "ZADD inf inf a",
+        "ZADD inf INCR -inf a",
+        "ZINCRBY inf -inf a",
+        "ZINCRBY z x a",
+        "ZINCRBY text 1 a",
+        "ZINCRBY z nx a",
+        "ZINCRBY z 1",
+        "ZADD inf NX INCR -inf a",
+        "ZRANGE z 0 -1 WITHSCORES",
+    ],
+    "zscore and zrank": [
+        *FILL,
+        "ZSCORE z a",
+        "ZSCORE z nobody",
+        "ZSCORE none a",
+        "ZSCORE text a",
+        "ZMSCORE z a nobody e",
+        "ZMSCORE none a b",
+        "ZMSCORE text a",
+        "ZMSCORE z",
+        "ZCARD z",
+        "ZCARD none",
+        "ZCARD text",
+        "ZRANK z c",
+        "ZREVRANK z c",
+        "ZRANK z nobody",
+        "ZRANK none a",
+        "ZRANK text a",
+        "ZREVRANK same a",
+        "ZREM z a nobody b",
+        "ZREM z a",
+        "ZREM none a",
+        "ZREM text a",
+        "ZREM z c d e",
+        "EXISTS z",
+    ],
+    "errors of ranges": [
+        *FILL,
+        "ZRANGE z a b",
+        "ZRANGE z 0 1.5",
+        "ZRANGE z 0",
+        "ZRANGE z 0 1 foo",
+        "ZRANGE z 0 1 BYLEX",
+        "ZRANGE z a b BYSCORE",
+        "ZRANGE z 1 2 BYLEX BYSCORE",
+        "ZRANGE z 1 2 BYSCORE BYSCORE",
+        "ZRANGE z 1 2 REV REV",
+        "ZRANGE z [a [b BYLEX WITHSCORES",
+        "ZRANGE z 0 1 LIMIT",
+        "ZRANGE z 0 1 BYSCORE LIMIT 0",
+        "ZRANGE z 0 1 BYSCORE LIMIT a 1",
+        "ZRANGE z 0 1 BYSCORE LIMIT 0 99999999999999999999",
+        "ZRANGE z 0 1 LIMIT 0 1",
+        "ZRANGE text 0 1",
+        "ZRANGE text a b",
+        "ZRANGE none 0 1 WITHSCORES",
+        "ZREVRANGE z 0 1 BYSCORE",
+        "ZREVRANGE z 0 1 REV",
+        "ZREVRANGE z 0 1 LIMIT 0 1",
+        "ZRANGEBYSCORE z 0 1 BYSCORE",
+        "ZRANGEBYSCORE z 0 1 REV",
+        "ZRANGEBYSCORE z 0",
+        "ZRANGEBYLEX same - + WITHSCORES",
+        "ZREVRANGEBYLEX same + - FOO",
+        "ZRANGESTORE d z 0 1 WITHSCORES",
+        "ZRANGESTORE d text 0 1",
+        "ZRANGESTORE d none 0 1",
+        "ZRANGESTORE text none 0 1",
+        "EXISTS text d",
+        "ZRANGESTORE d z a b",
+        "ZRANGESTORE z z 1 2",
+        "ZRANGE z 0 -1",
+        "SET text x",
+        "ZCOUNT text 1 2",
+        "ZCOUNT text a 2",
+        "ZCOUNT none 1 2",
+        "ZLEXCOUNT text - +",
+        "ZLEXCOUNT text a +",
+        "ZLEXCOUNT none - +",
+        "ZREMRANGEBYRANK text 0 1",
+        "ZREMRANGEBYRANK z a 1",
+        "ZREMRANGEBYRANK none 0 1",
+        "ZREMRANGEBYSCORE text 0 1",
+        "ZREMRANGEBYSCORE z a 1",
+        "ZREMRANGEBYSCORE none 0 1",
+        "ZREMRANGEBYLEX text - +",
+        "ZREMRANGEBYLEX z a +",
+        "ZREMRANGEBYLEX none - +",
+        "ZREMRANGEBYRANK z 0 -1",
+        "EXISTS z",
+        "ZREMRANGEBYSCORE same 0 0",
+        "EXISTS same",
+    ],
+    "sorted set pops": [
+        *FILL,
+        "ZPOPMIN z",
+        "ZPOPMAX z",
+        "ZPOPMIN z 0",
+        "ZPOPMAX z 2",
+        "ZPOPMIN z 100",
+        "EXISTS z",
+        "ZPOPMIN z",
+        "ZPOPMIN z 3",
+        "ZPOPMIN text",
+        "ZPOPMIN text 0",
+        "ZPOPMAX text 1",
+        "ZPOPMIN z -1",
+        "ZPOPMIN z a",
+        "ZPOPMIN z 1 2",
+        "ZPOPMIN same 9223372036854775808",
+        "ZPOPMIN same 9223372036854775807",
+        "ZADD y 1 a 2 b 3 c",
+        "ZMPOP 1 y MIN",
+        "ZMPOP 2 none y MAX COUNT 1",
+        "ZMPOP 2 y none min count 10",
+        "ZMPOP 1 y MIN",
+        "ZMPOP 0 y MIN",
+        "ZMPOP a y MIN",
+        "ZMPOP -1 y MIN",
+        "ZMPOP 5 y MIN",
+        "ZMPOP 1 y",
+        "ZMPOP 1 y FOO",
+        "ZMPOP 1 y MIN FOO",
+        "ZMPOP 1 y MIN COUNT",
+        "ZMPOP 1 y MIN COUNT 0",
+        "ZMPOP 1 y MIN COUNT a",
+        "ZMPOP 1 y MIN COUNT 1 COUNT 2",
+        "ZMPOP 2 none text MIN",
+        "ZMPOP 9223372036854775807 y MIN",
+    ],
+    "blocking pops with available members": [
+        "ZADD z 1 a 2 b 3 c 4 d 5 e 6 f",
+        "SET text x",
+        "BZPOPMIN z 0",
+        "BZPOPMAX none z 0",
+        "BZPOPMIN z text 0",
+        "BZPOPMIN none text z 0",
+        "BZMPOP 0 1 z MIN",
+        "BZMPOP 0.5 2 none z MAX COUNT 2",
+        "BZMPOP 0 1 text MAX",
+        "BZPOPMIN z a",
+        "BZPOPMIN z -1",
+        "BZPOPMIN z",
+        "BZMPOP a 1 z MIN",
+        "BZMPOP -1 0 z MIN",
+        "BZMPOP -1 1 z MIN",
+        "BZMPOP a 1 z FOO",
+        "BZMPOP 1 0 z MIN",
+        "BZMPOP 1 1 z FOO",
+        "BZMPOP 1 2 z MIN",
+        "BZMPOP 1 1 z MIN COUNT -1",
+        "MULTI",
+        "BZPOPMIN none 0",
+        "BZMPOP 0 1 none MIN",
+        "EXEC",
+    ],
+    "zscan": [
+        *FILL,
+        "ZSCAN z 0",
+        "ZSCAN z 0 MATCH [a-c]",
+        "ZSCAN z 0 COUNT 2 MATCH *",
+        "ZSCAN none 0",
+        "ZSCAN none 0 FOO",
+        "ZSCAN text 0",
+        "ZSCAN z a",
+        "ZSCAN z 0 COUNT 0",
+        "ZSCAN z 0 COUNT a",
+        "ZSCAN z 0 MATCH",
+        "ZSCAN z 0 FOO bar",
+        [b"ZSCAN", b"z", b" 1"],
+    ],
+    "store commands overwrite keys of any type": [
+        *FILL,
+        "ZINTERSTORE text 2 z same",
+        "ZRANGE text 0 -1 WITHSCORES",
+        "ZDIFFSTORE z 2 z same",
+        "EXISTS z",
+        "ZDIFFSTORE z 1 none",
+    ],
+}
 
 
-def test_large_sorted_sets_agree_with_redis(oracle: Peer) -> None:
+@pytest.mark.parametrize("resp", [2, 3])
+@pytest.mark.parametrize("name", SEQUENCES)
+def test_sorted_set_commands_agree_with_redis(redis8_oracle: Peer, name: str, resp: int) -> None:
+    redis8_oracle.compare(SEQUENCES[name], resp=resp)
+
+
+def test_large_sorted_sets_agree_with_redis(redis8_oracle: Peer) -> None:
     commands: list[str] = []
     for start in range(0, 1500, 50):
         commands.append(
@@ -618,10 +568,10 @@ def test_large_sorted_sets_agree_with_redis(oracle: Peer) -> None:
             "ZPOPMAX big",
             "ZCARD big",
         ]
-    oracle.compare(commands)
+    redis8_oracle.compare(commands)
 
 
-def test_events_of_sorted_set_commands_agree_with_redis(oracle: Peer) -> None:
+def test_events_of_sorted_set_commands_agree_with_redis(redis8_oracle: Peer) -> None:
     watched = [
         "ZADD z 1 a 2 b 3 c 4 d 5 e 6 f 7 g",
         "ZADD z 1 a",
@@ -656,7 +606,7 @@ def test_events_of_sorted_set_commands_agree_with_redis(oracle: Peer) -> None:
         "BZPOPMIN g 0",
         "BZMPOP 0 1 g MAX",
     ]
-    oracle.compare_clients(
+    redis8_oracle.compare_clients(
         [
             (2, "CONFIG SET notify-keyspace-events KEA"),
             (1, "PSUBSCRIBE *"),
@@ -670,105 +620,39 @@ def test_events_of_sorted_set_commands_agree_with_redis(oracle: Peer) -> None:
     )
 
 
-# -- sequences found by Hypothesis
-
-keys = st.sampled_from([b"k1", b"k2", b"k3"])
-members = st.sampled_from([b"a", b"b", b"c", b"d", b"e", b"", b"aa", b"\xff\x00"])
-scores = st.sampled_from(
-    [b"0", b"1", b"-1", b"2.5", b"inf", b"-inf", b"1e17", b"3", b"-0", b"0.1", b"0.2", b"x", b"nan", b"1e308"]
-)
-ranks = st.sampled_from([b"0", b"1", b"2", b"-1", b"-2", b"5", b"-7"])
-score_bounds = st.sampled_from([b"-inf", b"inf", b"(1", b"1", b"2.5", b"(2.5", b"0", b"(", b"q"])
-lex_bounds = st.sampled_from([b"-", b"+", b"[a", b"(a", b"[c", b"(d", b"[", b"q"])
-small_counts = st.sampled_from([b"-1", b"0", b"1", b"2", b"10"])
-add_options = st.lists(st.sampled_from([b"NX", b"XX", b"GT", b"LT", b"CH", b"INCR"]), max_size=2)
-pairs = st.lists(st.tuples(scores, members), min_size=1, max_size=4)
-limits = st.none() | st.tuples(small_counts, small_counts)
-
-
-def joined(*parts: object) -> list[bytes]:
-    words: list[bytes] = []
-    for part in parts:
-        if isinstance(part, bytes):
-            words.append(part)
-        elif isinstance(part, (list, tuple)):
-            words += joined(*part)
-    return words
-
-
-def with_limit(command: list[bytes], limit: tuple[bytes, bytes] | None) -> list[bytes]:
-    return command if limit is None else [*command, b"LIMIT", *limit]
+POOLS = {
+    "k": "k1 k2 k3",
+    "m": 'a b c d e "" aa \xff\0',
+    "score": "0 1 -1 2.5 inf -inf 1e17 3 -0 0.1 0.2 x nan 1e308",
+    "pair": ["<score> <m>"],
+    "rank": "0 1 2 -1 -2 5 -7",
+    "bound": "-inf inf (1 1 2.5 (2.5 0 ( q",
+    "lex": "- + [a (a [c (d [ q",
+    "n": "-1 0 1 2 10",
+    "option": ["NX", "XX", "GT", "LT", "CH", "INCR", "", ""],
+    "limit": ["", "LIMIT <n> <n>"],
+}
+BY_MEMBER = "{ZREM,ZSCORE,ZRANK,ZREVRANK,ZMSCORE} <k> <m>"
+COMMANDS = """
+    ZADD <k> <pair+>|ZADD <k> <pair+>|ZADD <k> <pair+>|ZADD <k> <option> <option> <pair+>|ZINCRBY <k> <score> <m>
+    {ZCARD,ZPOPMIN,ZPOPMAX,DEL,TYPE} <k>|{ZPOPMIN,ZPOPMAX} <k> <n>|ZMPOP <#k+> {MIN,MAX} COUNT <n>
+    {ZRANGE,ZREVRANGE,ZREMRANGEBYRANK} <k> <rank> <rank>|{ZRANGE,ZREVRANGE} <k> <rank> <rank> WITHSCORES
+    {ZRANGEBYSCORE,ZREVRANGEBYSCORE} <k> <bound> <bound> <limit>|{ZCOUNT,ZREMRANGEBYSCORE} <k> <bound> <bound>
+    ZRANGESTORE <k> <k> <bound> <bound> BYSCORE <limit>|ZRANGESTORE <k> <k> <rank> <rank> {REV,}
+    {ZUNIONSTORE,ZINTERSTORE,ZDIFFSTORE} <k> <#k+> {,,AGGREGATE MIN,AGGREGATE MAX,WEIGHTS 2 -1}
+    {ZUNION,ZINTER,ZDIFF} <#k+> {,WITHSCORES}
+"""
+BY_LEX = """
+    ZADD <k> 0 <m> {,0 <m>,0 <m> 0 <m> 0 <m>}|{ZRANGEBYLEX,ZREVRANGEBYLEX} <k> <lex> <lex> <limit>
+    {ZLEXCOUNT,ZREMRANGEBYLEX} <k> <lex> <lex>
+"""
 
 
-def numbered(found: list[bytes]) -> list[bytes]:
-    return [b"%d" % len(found), *found]
+@RESP
+def test_random_sorted_set_commands_agree_with_redis(redis8_oracle: Peer, resp: int) -> None:
+    ending = [f"ZRANGE {key} 0 -1 WITHSCORES" for key in POOLS["k"].split()]
+    Templates(COMMANDS + BY_MEMBER, **POOLS).check(100, lambda drawn: redis8_oracle.compare(drawn + ending, resp=resp))
 
 
-plain_sets = st.builds(joined, st.sampled_from([b"SADD", b"SREM"]), keys, members)
-adds = st.builds(joined, st.just(b"ZADD"), keys, add_options, pairs)
-plain_adds = st.builds(joined, st.just(b"ZADD"), keys, pairs)
-by_member = st.builds(joined, st.sampled_from([b"ZREM", b"ZSCORE", b"ZRANK", b"ZREVRANK", b"ZMSCORE"]), keys, members)
-by_key = st.builds(joined, st.sampled_from([b"ZCARD", b"ZPOPMIN", b"ZPOPMAX", b"DEL", b"TYPE"]), keys)
-pops = st.builds(joined, st.sampled_from([b"ZPOPMIN", b"ZPOPMAX"]), keys, small_counts)
-multiple_pops = st.builds(
-    joined,
-    st.just(b"ZMPOP"),
-    st.lists(keys, min_size=1, max_size=2).map(numbered),
-    st.sampled_from([b"MIN", b"MAX"]),
-    st.just(b"COUNT"),
-    small_counts,
-)
-by_rank = st.builds(
-    joined, st.sampled_from([b"ZRANGE", b"ZREVRANGE", b"ZREMRANGEBYRANK"]), keys, ranks, ranks
-) | st.builds(joined, st.sampled_from([b"ZRANGE", b"ZREVRANGE"]), keys, ranks, ranks, st.just(b"WITHSCORES"))
-by_score = st.builds(
-    with_limit,
-    st.builds(joined, st.sampled_from([b"ZRANGEBYSCORE", b"ZREVRANGEBYSCORE"]), keys, score_bounds, score_bounds),
-    limits,
-) | st.builds(joined, st.sampled_from([b"ZCOUNT", b"ZREMRANGEBYSCORE"]), keys, score_bounds, score_bounds)
-increments = st.builds(joined, st.just(b"ZINCRBY"), keys, scores, members)
-stores = st.builds(
-    with_limit,
-    st.builds(joined, st.just(b"ZRANGESTORE"), keys, keys, score_bounds, score_bounds, st.just(b"BYSCORE")),
-    limits,
-) | st.builds(joined, st.just(b"ZRANGESTORE"), keys, keys, ranks, ranks, st.sampled_from([b"REV", ()]))
-algebra = st.builds(
-    joined,
-    st.sampled_from([b"ZUNIONSTORE", b"ZINTERSTORE", b"ZDIFFSTORE"]),
-    keys,
-    st.lists(keys, min_size=1, max_size=3).map(numbered),
-    st.sampled_from([(), (), (b"AGGREGATE", b"MIN"), (b"AGGREGATE", b"MAX"), (b"WEIGHTS", b"2", b"-1")]),
-) | st.builds(
-    joined,
-    st.sampled_from([b"ZUNION", b"ZINTER", b"ZDIFF"]),
-    st.lists(keys, min_size=1, max_size=3).map(numbered),
-    st.sampled_from([(), b"WITHSCORES"]),
-)
-commands = st.one_of(
-    plain_adds, adds, plain_adds, by_member, by_key, pops, multiple_pops, by_rank, by_score, increments, stores, algebra
-)
-
-
-@settings(max_examples=examples(200))
-@given(st.lists(commands, min_size=5, max_size=40), st.sampled_from([2, 3]))
-def test_random_sorted_set_commands_agree_with_redis(oracle: Peer, sequence: list[list[bytes]], resp: int) -> None:
-    ending = [[b"ZRANGE", key, b"0", b"-1", b"WITHSCORES"] for key in (b"k1", b"k2", b"k3")]
-    oracle.compare(sequence + ending, resp=resp)
-
-
-lex_adds = st.builds(
-    lambda key, found: [b"ZADD", key, *joined([(b"0", member) for member in found])],
-    keys,
-    st.lists(members, min_size=1, max_size=4),
-)
-by_lex = st.builds(
-    with_limit,
-    st.builds(joined, st.sampled_from([b"ZRANGEBYLEX", b"ZREVRANGEBYLEX"]), keys, lex_bounds, lex_bounds),
-    limits,
-) | st.builds(joined, st.sampled_from([b"ZLEXCOUNT", b"ZREMRANGEBYLEX"]), keys, lex_bounds, lex_bounds)
-
-
-@settings(max_examples=examples(120))
-@given(st.lists(lex_adds | by_lex | by_member, min_size=5, max_size=30))
-def test_random_commands_with_equal_scores_agree_with_redis(oracle: Peer, sequence: list[list[bytes]]) -> None:
-    oracle.compare(sequence)
+def test_random_commands_with_equal_scores_agree_with_redis(redis8_oracle: Peer) -> None:
+    Templates(BY_LEX + BY_MEMBER, **POOLS).check(120, redis8_oracle.compare)

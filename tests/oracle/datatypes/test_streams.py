@@ -6,12 +6,9 @@ import re
 from random import Random
 
 import pytest
-from hypothesis import HealthCheck, given, settings
-from hypothesis import strategies as st
-
-from budget import examples
 
 from oracle.comparison import Peer
+from oracle.templates import Templates
 from oracle.wire import Command
 
 IDS = [
@@ -120,28 +117,6 @@ def test_numbers_of_every_form_in_stream_commands_agree_with_redis(redis8_oracle
     )  # fmt: skip
 
 
-@pytest.mark.parametrize("resp", [2, 3])
-def test_xadd_agrees_with_redis(redis8_oracle: Peer, resp: int) -> None:
-    redis8_oracle.compare(
-        [
-            "XADD k 1-1 a b", "XADD k 1-1 a b", "XADD k 1-0 a b", "XADD k 0-5 a b", "XADD k 1-* a b",
-            "XADD k 1-* c d e f",
-            "XADD k 2 a b", "XADD k 1-* a b", "XADD k NOMKSTREAM 3-1 a b", "XADD none NOMKSTREAM 3-1 a b",
-            "EXISTS none",
-            "XADD k 4-1 a", "XADD k 4-1 a b c", "XADD k 4-1", "XADD k * a", "XADD k nomkstream maxlen = 3 5-1 a b",
-            "XLEN k",
-            "XADD k MAXLEN 2 MINID 5 6-1 a b", "XADD k MAXLEN ~ 2 LIMIT 5 6-1 a b", "XADD k MAXLEN 2 LIMIT 5 7-1 a b",
-            "XADD k LIMIT 5 7-1 a b", "XADD k MINID = 6 8-1 a b", "XADD k MINID ~ 6 9-1 a b",
-            "XADD k MAXLEN -1 10-1 a b",
-            "XADD k MAXLEN ~ = 10-1 a b", "XADD k MAXLEN 0 11-1 a b", "XLEN k", "XADD k 11-2 a b",
-            "XADD k 18446744073709551615-18446744073709551615 z z", "XADD k * a b", "XADD k 5-* a b", "XRANGE k - +",
-            "XADD k MAXLEN", "XADD k MAXLEN 5 a b", "XADD k 0-* a b", "XADD new 0-* a b", "XADD new 0-* a b",
-            "XLEN none",
-        ],
-        resp=resp,
-    )  # fmt: skip
-
-
 def test_xadd_with_generated_ids_agrees_with_redis(redis8_oracle: Peer) -> None:
     # It is random which of them are added in the same millisecond.
     redis8_oracle.compare(
@@ -177,99 +152,6 @@ def test_xrange_xdel_and_xtrim_agree_with_redis(redis8_oracle: Peer, resp: int) 
     redis8_oracle.compare(commands, resp=resp, normalise=TIMELESS)
 
 
-def test_xread_plus_agrees_with_redis(redis8_oracle: Peer) -> None:
-    redis8_oracle.compare(
-        [
-            "XADD k 1-1 a b", "XADD k 2-0 c d", "XREAD STREAMS k +", "XREAD COUNT 5 STREAMS k k + 0", "XDEL k 2-0",
-            "XREAD STREAMS k +", "XREAD STREAMS none +", "XGROUP CREATE k g 0", "XREADGROUP GROUP g c STREAMS k +",
-            "XDEL k 1-1", "XREAD STREAMS k +",
-        ]
-    )  # fmt: skip
-
-
-@pytest.mark.parametrize("resp", [2, 3])
-def test_xgroup_agrees_with_redis(redis8_oracle: Peer, resp: int) -> None:
-    redis8_oracle.compare(
-        [
-            "XGROUP CREATE k g $", "XGROUP CREATE k g $ MKSTREAM", "XGROUP CREATE k g $ MKSTREAM",
-            "XGROUP CREATE k g 0",
-            "XINFO STREAM k", "XGROUP CREATE k h 0 ENTRIESREAD 5 MKSTREAM", "XGROUP CREATE k i 0 ENTRIESREAD -2",
-            "XGROUP CREATE k i 0 BAD", "XGROUP CREATE k i", "XGROUP CREATE k i x", "XGROUP SETID k g 0",
-            "XGROUP SETID k none 0", "XGROUP SETID none g 0", "XGROUP SETID k g 0 MKSTREAM",
-            "XGROUP SETID k g 0 ENTRIESREAD",
-            "XGROUP SETID k g - ENTRIESREAD 3", "XGROUP SETID k g $", "XGROUP CREATECONSUMER k g c",
-            "XGROUP CREATECONSUMER k g c", "XGROUP CREATECONSUMER k none c", "XGROUP CREATECONSUMER none g c",
-            "XGROUP DELCONSUMER k g c", "XGROUP DELCONSUMER k g c", "XGROUP DELCONSUMER k none c", "XINFO GROUPS k",
-            "XGROUP DESTROY k h", "XGROUP DESTROY k h", "XGROUP DESTROY none h", "XGROUP BAD k g", "XGROUP",
-            "XGROUP CREATE k", "XINFO CONSUMERS k g", "XINFO CONSUMERS k none", "XINFO CONSUMERS none g",
-            "XINFO GROUPS none",
-            "XINFO STREAM none", "XINFO STREAM k BAD", "XINFO STREAM k FULL COUNT", "XINFO STREAM k FULL BAD 1",
-            "XINFO BAD k",
-            "XINFO STREAM", "XINFO GROUPS k x", "XINFO STREAM k FULL COUNT 1 2", "SET s v", "XINFO STREAM s",
-        ],
-        resp=resp,
-        normalise=TIMELESS,
-    )  # fmt: skip
-
-
-@pytest.mark.parametrize("resp", [2, 3])
-def test_xreadgroup_agrees_with_redis(redis8_oracle: Peer, resp: int) -> None:
-    redis8_oracle.compare(
-        [
-            *[f"XADD k {ms}-1 f {ms}" for ms in range(1, 10)],
-            "XGROUP CREATE k g 0", "XGROUP CREATE k h 5-1", "XREADGROUP GROUP g alice COUNT 2 STREAMS k >",
-            "XREADGROUP GROUP g bob COUNT 3 STREAMS k >", "XREADGROUP GROUP h carol STREAMS k >",
-            "XREADGROUP GROUP h carol STREAMS k >", "XREADGROUP GROUP g alice STREAMS k 0",
-            "XREADGROUP GROUP g alice COUNT 1 STREAMS k 1-1", "XREADGROUP GROUP g nobody STREAMS k 0", "XPENDING k g",
-            "XPENDING k g - + 10", "XPENDING k g - + 10 bob", "XPENDING k g - + 10 none", "XPENDING k g (1-1 (4-1 10",
-            "XPENDING k g IDLE 100000 - + 10", "XPENDING k g IDLE 0 - + 2", "XPENDING k g IDLE 1", "XPENDING k g - +",
-            "XPENDING k g IDLE 0 - + 1 bob", "XPENDING k none", "XPENDING none g", "XPENDING k g - + 10 bob x",
-            "XINFO GROUPS k", "XINFO STREAM k FULL", "XACK k g 1-1 2-1 99-1 1-1", "XACK k none 1-1", "XACK none g 1-1",
-            "XACK k g x", "XACK none g x", "XPENDING k g", "XDEL k 3-1", "XREADGROUP GROUP g bob STREAMS k 0",
-            "XREADGROUP GROUP g bob NOACK STREAMS k >", "XPENDING k g", "XINFO GROUPS k",
-            "XREADGROUP GROUP g bob STREAMS k $", "XREADGROUP GROUP g bob STREAMS none >",
-            "XREADGROUP GROUP x bob STREAMS k >",
-            "XREADGROUP COUNT 5 NOACK STREAMS k none > >", "XREADGROUP GROUP g bob STREAMS k",
-            "XREADGROUP GROUP g bob COUNT 1",
-            "XREADGROUP GROUP g bob COUNT 1 NOACK BAD", "XREADGROUP STREAMS k > GROUP g bob", "XGROUP SETID k g 0",
-            "XREADGROUP GROUP g dave COUNT 4 STREAMS k >", "XPENDING k g - + 10", "XPENDING k g", "XINFO GROUPS k",
-            "XGROUP DELCONSUMER k g dave", "XGROUP DELCONSUMER k g bob", "XPENDING k g", "XINFO STREAM k FULL COUNT 1",
-            "XINFO STREAM k FULL COUNT 0", "XINFO STREAM k FULL COUNT -3", "XTRIM k MAXLEN 0",
-            "XREADGROUP GROUP h carol STREAMS k 0", "XINFO STREAM k FULL", "XINFO GROUPS k",
-        ],
-        resp=resp,
-        normalise=TIMELESS,
-    )  # fmt: skip
-
-
-@pytest.mark.parametrize("resp", [2, 3])
-def test_xclaim_and_xautoclaim_agree_with_redis(redis8_oracle: Peer, resp: int) -> None:
-    redis8_oracle.compare(
-        [
-            *[f"XADD k {ms}-1 f {ms}" for ms in range(1, 10)],
-            "XGROUP CREATE k g 0", "XREADGROUP GROUP g alice COUNT 6 STREAMS k >", "XCLAIM k g bob 0 1-1 2-1",
-            "XCLAIM k g bob 100000 3-1", "XCLAIM k g bob 0 3-1 JUSTID", "XCLAIM k g bob 0 8-1",
-            "XCLAIM k g bob 0 8-1 FORCE",
-            "XCLAIM k g bob 0 9-1 FORCE JUSTID", "XCLAIM k g bob 0 99-1 FORCE", "XCLAIM k g bob 0 1-1 RETRYCOUNT 7",
-            "XCLAIM k g bob 0 1-1 IDLE 5000 JUSTID", "XPENDING k g IDLE 4000 - + 10",
-            "XCLAIM k g carol 4000 1-1 2-1 TIME 1",
-            "XCLAIM k g bob 0 2-1 LASTID 50-1", "XINFO GROUPS k", "XCLAIM k g bob 0 2-1 BAD", "XCLAIM k g bob 0",
-            "XCLAIM k g bob x 1-1", "XCLAIM k none bob 0 1-1", "XCLAIM none g bob 0 1-1",
-            "XCLAIM k g bob -5 4-1 justid",
-            "XCLAIM k g bob 0 4-1 IDLE", "XCLAIM k g bob 0 LASTID 1-1", "XDEL k 5-1 6-1", "XCLAIM k g bob 0 5-1 6-1",
-            "XPENDING k g - + 20", "XAUTOCLAIM k g dave 0 - COUNT 2", "XAUTOCLAIM k g dave 0 3-1 COUNT 1 JUSTID",
-            "XDEL k 3-1", "XAUTOCLAIM k g dave 0 0", "XAUTOCLAIM k g dave 100000 0",
-            "XAUTOCLAIM k g dave 0 (3-1 JUSTID",
-            "XAUTOCLAIM k g dave 0 0 COUNT 0", "XAUTOCLAIM k g dave 0 0 COUNT", "XAUTOCLAIM k g dave 0 0 BAD",
-            "XAUTOCLAIM none g dave 0 0", "XAUTOCLAIM k none dave 0 0", "XAUTOCLAIM k g dave x 0",
-            "XPENDING k g - + 20",
-            "XINFO STREAM k FULL", "XINFO GROUPS k",
-        ],
-        resp=resp,
-        normalise=TIMELESS,
-    )  # fmt: skip
-
-
 def test_xinfo_consumers_agrees_with_valkey(valkey_oracle: Peer) -> None:
     """In Valkey's format, which shows since when a consumer is inactive."""
     valkey_oracle.compare(
@@ -287,33 +169,81 @@ def test_xinfo_consumers_agrees_with_valkey(valkey_oracle: Peer) -> None:
     )  # fmt: skip
 
 
-def test_xsetid_agrees_with_redis(redis8_oracle: Peer) -> None:
-    redis8_oracle.compare(
-        [
-            "XSETID k 5-1", "XADD k 1-1 a b", "XADD k 5-1 a b", "XSETID k 4-1", "XSETID k 6-1",
-            "XSETID k 6-1 ENTRIESADDED 1",
-            "XSETID k 6-1 ENTRIESADDED 9 MAXDELETEDID 7-1", "XSETID k 6-1 ENTRIESADDED 9 MAXDELETEDID 2-1",
-            "XINFO STREAM k",
-            "XSETID k 6-1 BAD 5", "XSETID k 6-1 ENTRIESADDED", "XDEL k 5-1", "XSETID k 4-1", "XSETID k 5-1",
-            "XINFO STREAM k",
-        ],
-        normalise=TIMELESS,
-    )  # fmt: skip
+WITH_TIMES = {
+    "xgroup": [
+        "XGROUP CREATE k g $", "XGROUP CREATE k g $ MKSTREAM", "XGROUP CREATE k g $ MKSTREAM",
+        "XGROUP CREATE k g 0",
+        "XINFO STREAM k", "XGROUP CREATE k h 0 ENTRIESREAD 5 MKSTREAM", "XGROUP CREATE k i 0 ENTRIESREAD -2",
+        "XGROUP CREATE k i 0 BAD", "XGROUP CREATE k i", "XGROUP CREATE k i x", "XGROUP SETID k g 0",
+        "XGROUP SETID k none 0", "XGROUP SETID none g 0", "XGROUP SETID k g 0 MKSTREAM",
+        "XGROUP SETID k g 0 ENTRIESREAD",
+        "XGROUP SETID k g - ENTRIESREAD 3", "XGROUP SETID k g $", "XGROUP CREATECONSUMER k g c",
+        "XGROUP CREATECONSUMER k g c", "XGROUP CREATECONSUMER k none c", "XGROUP CREATECONSUMER none g c",
+        "XGROUP DELCONSUMER k g c", "XGROUP DELCONSUMER k g c", "XGROUP DELCONSUMER k none c", "XINFO GROUPS k",
+        "XGROUP DESTROY k h", "XGROUP DESTROY k h", "XGROUP DESTROY none h", "XGROUP BAD k g", "XGROUP",
+        "XGROUP CREATE k", "XINFO CONSUMERS k g", "XINFO CONSUMERS k none", "XINFO CONSUMERS none g",
+        "XINFO GROUPS none",
+        "XINFO STREAM none", "XINFO STREAM k BAD", "XINFO STREAM k FULL COUNT", "XINFO STREAM k FULL BAD 1",
+        "XINFO BAD k",
+        "XINFO STREAM", "XINFO GROUPS k x", "XINFO STREAM k FULL COUNT 1 2", "SET s v", "XINFO STREAM s",
+    ],
+    "xreadgroup": [
+        *[f"XADD k {ms}-1 f {ms}" for ms in range(1, 10)],
+        "XGROUP CREATE k g 0", "XGROUP CREATE k h 5-1", "XREADGROUP GROUP g alice COUNT 2 STREAMS k >",
+        "XREADGROUP GROUP g bob COUNT 3 STREAMS k >", "XREADGROUP GROUP h carol STREAMS k >",
+        "XREADGROUP GROUP h carol STREAMS k >", "XREADGROUP GROUP g alice STREAMS k 0",
+        "XREADGROUP GROUP g alice COUNT 1 STREAMS k 1-1", "XREADGROUP GROUP g nobody STREAMS k 0", "XPENDING k g",
+        "XPENDING k g - + 10", "XPENDING k g - + 10 bob", "XPENDING k g - + 10 none", "XPENDING k g (1-1 (4-1 10",
+        "XPENDING k g IDLE 100000 - + 10", "XPENDING k g IDLE 0 - + 2", "XPENDING k g IDLE 1", "XPENDING k g - +",
+        "XPENDING k g IDLE 0 - + 1 bob", "XPENDING k none", "XPENDING none g", "XPENDING k g - + 10 bob x",
+        "XINFO GROUPS k", "XINFO STREAM k FULL", "XACK k g 1-1 2-1 99-1 1-1", "XACK k none 1-1", "XACK none g 1-1",
+        "XACK k g x", "XACK none g x", "XPENDING k g", "XDEL k 3-1", "XREADGROUP GROUP g bob STREAMS k 0",
+        "XREADGROUP GROUP g bob NOACK STREAMS k >", "XPENDING k g", "XINFO GROUPS k",
+        "XREADGROUP GROUP g bob STREAMS k $", "XREADGROUP GROUP g bob STREAMS none >",
+        "XREADGROUP GROUP x bob STREAMS k >",
+        "XREADGROUP COUNT 5 NOACK STREAMS k none > >", "XREADGROUP GROUP g bob STREAMS k",
+        "XREADGROUP GROUP g bob COUNT 1",
+        "XREADGROUP GROUP g bob COUNT 1 NOACK BAD", "XREADGROUP STREAMS k > GROUP g bob", "XGROUP SETID k g 0",
+        "XREADGROUP GROUP g dave COUNT 4 STREAMS k >", "XPENDING k g - + 10", "XPENDING k g", "XINFO GROUPS k",
+        "XGROUP DELCONSUMER k g dave", "XGROUP DELCONSUMER k g bob", "XPENDING k g", "XINFO STREAM k FULL COUNT 1",
+        "XINFO STREAM k FULL COUNT 0", "XINFO STREAM k FULL COUNT -3", "XTRIM k MAXLEN 0",
+        "XREADGROUP GROUP h carol STREAMS k 0", "XINFO STREAM k FULL", "XINFO GROUPS k",
+    ],
+    "xclaim and xautoclaim": [
+        *[f"XADD k {ms}-1 f {ms}" for ms in range(1, 10)],
+        "XGROUP CREATE k g 0", "XREADGROUP GROUP g alice COUNT 6 STREAMS k >", "XCLAIM k g bob 0 1-1 2-1",
+        "XCLAIM k g bob 100000 3-1", "XCLAIM k g bob 0 3-1 JUSTID", "XCLAIM k g bob 0 8-1",
+        "XCLAIM k g bob 0 8-1 FORCE",
+        "XCLAIM k g bob 0 9-1 FORCE JUSTID", "XCLAIM k g bob 0 99-1 FORCE", "XCLAIM k g bob 0 1-1 RETRYCOUNT 7",
+        "XCLAIM k g bob 0 1-1 IDLE 5000 JUSTID", "XPENDING k g IDLE 4000 - + 10",
+        "XCLAIM k g carol 4000 1-1 2-1 TIME 1",
+        "XCLAIM k g bob 0 2-1 LASTID 50-1", "XINFO GROUPS k", "XCLAIM k g bob 0 2-1 BAD", "XCLAIM k g bob 0",
+        "XCLAIM k g bob x 1-1", "XCLAIM k none bob 0 1-1", "XCLAIM none g bob 0 1-1",
+        "XCLAIM k g bob -5 4-1 justid",
+        "XCLAIM k g bob 0 4-1 IDLE", "XCLAIM k g bob 0 LASTID 1-1", "XDEL k 5-1 6-1", "XCLAIM k g bob 0 5-1 6-1",
+        "XPENDING k g - + 20", "XAUTOCLAIM k g dave 0 - COUNT 2", "XAUTOCLAIM k g dave 0 3-1 COUNT 1 JUSTID",
+        "XDEL k 3-1", "XAUTOCLAIM k g dave 0 0", "XAUTOCLAIM k g dave 100000 0",
+        "XAUTOCLAIM k g dave 0 (3-1 JUSTID",
+        "XAUTOCLAIM k g dave 0 0 COUNT 0", "XAUTOCLAIM k g dave 0 0 COUNT", "XAUTOCLAIM k g dave 0 0 BAD",
+        "XAUTOCLAIM none g dave 0 0", "XAUTOCLAIM k none dave 0 0", "XAUTOCLAIM k g dave x 0",
+        "XPENDING k g - + 20",
+        "XINFO STREAM k FULL", "XINFO GROUPS k",
+    ],
+    "xsetid": [
+        "XSETID k 5-1", "XADD k 1-1 a b", "XADD k 5-1 a b", "XSETID k 4-1", "XSETID k 6-1",
+        "XSETID k 6-1 ENTRIESADDED 1",
+        "XSETID k 6-1 ENTRIESADDED 9 MAXDELETEDID 7-1", "XSETID k 6-1 ENTRIESADDED 9 MAXDELETEDID 2-1",
+        "XINFO STREAM k",
+        "XSETID k 6-1 BAD 5", "XSETID k 6-1 ENTRIESADDED", "XDEL k 5-1", "XSETID k 4-1", "XSETID k 5-1",
+        "XINFO STREAM k",
+    ],
+}  # fmt: skip
 
 
-def test_stream_commands_on_another_type_agree_with_redis(redis8_oracle: Peer) -> None:
-    redis8_oracle.compare(
-        [
-            "SET s v", "XADD s * a b", "XADD s 0-0 a b", "XADD s * a", "XLEN s", "XRANGE s - +", "XRANGE s x +",
-            "XREVRANGE s + -",
-            "XDEL s 1-1", "XDEL s x", "XTRIM s MAXLEN 1", "XTRIM s BAD 1", "XREAD STREAMS s 0", "XREAD STREAMS s x",
-            "XREADGROUP GROUP g c STREAMS s >", "XGROUP CREATE s g 0", "XGROUP CREATE s g x", "XGROUP SETID s g 0",
-            "XGROUP DESTROY s g", "XGROUP CREATECONSUMER s g c", "XGROUP DELCONSUMER s g c", "XACK s g 1-1",
-            "XPENDING s g",
-            "XCLAIM s g c 0 1-1", "XAUTOCLAIM s g c 0 0", "XSETID s 1-1", "XINFO STREAM s", "XINFO GROUPS s",
-            "XINFO CONSUMERS s g", "RPUSH l a", "XADD l * a b",
-        ]
-    )  # fmt: skip
+@pytest.mark.parametrize("resp", [2, 3])
+@pytest.mark.parametrize("name", WITH_TIMES)
+def test_stream_commands_whose_replies_have_times_agree_with_redis(redis8_oracle: Peer, name: str, resp: int) -> None:
+    redis8_oracle.compare(WITH_TIMES[name], resp=resp, normalise=TIMELESS)
 
 
 @pytest.mark.parametrize("resp", [2, 3])
@@ -395,40 +325,20 @@ def test_events_of_stream_commands_agree_with_redis(redis8_oracle: Peer) -> None
     redis8_oracle.compare_clients(steps)
 
 
-MS = st.integers(0, 12)
-ENTRY_IDS = st.tuples(MS, st.integers(0, 3)).map(lambda pair: b"%d-%d" % pair)
-ANY_IDS = st.one_of(ENTRY_IDS, st.sampled_from([b"-", b"+", b"(3-1"]))
-FIELDS = st.sampled_from([b"f", b"g", b"12"])
-COUNTS = st.sampled_from([b"1", b"2", b"5"])
-NAMES = st.sampled_from([b"alice", b"bob"])
-COMMANDS = st.one_of(
-    st.tuples(st.just(b"XADD"), st.just(b"k"), ENTRY_IDS, FIELDS, FIELDS),
-    st.tuples(st.just(b"XADD"), st.just(b"k"), MS.map(lambda ms: b"%d-*" % ms), FIELDS, FIELDS),
-    st.tuples(st.just(b"XADD"), st.just(b"k"), st.just(b"MAXLEN"), COUNTS, MS.map(lambda ms: b"%d-*" % ms), FIELDS,
-    FIELDS),
-    st.tuples(st.just(b"XDEL"), st.just(b"k"), ENTRY_IDS, ENTRY_IDS),
-    st.tuples(st.just(b"XTRIM"), st.just(b"k"), st.just(b"MINID"), ENTRY_IDS),
-    st.tuples(st.sampled_from([b"XRANGE", b"XREVRANGE"]), st.just(b"k"), ANY_IDS, ANY_IDS, st.just(b"COUNT"), COUNTS),
-    st.tuples(
-        st.just(b"XREADGROUP"), st.just(b"GROUP"), st.just(b"g"), NAMES, st.just(b"COUNT"), COUNTS, st.just(b"STREAMS"),
-        st.just(b"k"), st.sampled_from([b">", b">", b"0"]),
-    ),
-    st.tuples(st.just(b"XACK"), st.just(b"k"), st.just(b"g"), ENTRY_IDS, ENTRY_IDS),
-    st.tuples(st.just(b"XCLAIM"), st.just(b"k"), st.just(b"g"), NAMES, st.just(b"0"), ENTRY_IDS, st.just(b"FORCE")),
-    st.tuples(st.just(b"XAUTOCLAIM"), st.just(b"k"), st.just(b"g"), NAMES, st.just(b"0"), ENTRY_IDS,
-    st.just(b"COUNT"), COUNTS),
-    st.tuples(st.just(b"XGROUP"), st.just(b"SETID"), st.just(b"k"), st.just(b"g"), ENTRY_IDS),
-    st.just((b"XINFO", b"GROUPS", b"k")),
-)  # fmt: skip
+COMMANDS = """
+    XADD k <id> <f> <f>|XADD k <ms>-* <f> <f>|XADD k MAXLEN <n> <ms>-* <f> <f>|XDEL k <id> <id>|XTRIM k MINID <id>
+    {XRANGE,XREVRANGE} k <bound> <bound> COUNT <n>|XREADGROUP GROUP g <who> COUNT <n> STREAMS k {>,>,0}
+    XACK k g <id> <id>|XCLAIM k g <who> 0 <id> FORCE|XAUTOCLAIM k g <who> 0 <id> COUNT <n>|XGROUP SETID k g <id>
+    XINFO GROUPS k
+"""
+POOLS = {"ms": range(13), "id": "<ms>-{0,1,1,2,3}", "bound": "<id> {-,+,(3-1}", "f": "f g 12", "n": "1 2 5"}
+POOLS |= {"who": "alice bob", "references": "KEEPREF DELREF ACKED"}
 
 
-@settings(max_examples=examples(40), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-@given(st.lists(COMMANDS, min_size=15, max_size=60))
-def test_random_stream_commands_agree_with_redis(redis8_oracle: Peer, commands: list[tuple[bytes, ...]]) -> None:
-    sequence: list[str | Command] = [list(command) for command in commands]
-    redis8_oracle.compare(
-        ["XGROUP CREATE k g 0 MKSTREAM", *sequence, "XRANGE k - +", "XPENDING k g - + 100", "XINFO STREAM k"],
-        normalise=TIMELESS,
+def test_random_stream_commands_agree_with_redis(redis8_oracle: Peer) -> None:
+    first, last = ["XGROUP CREATE k g 0 MKSTREAM"], ["XRANGE k - +", "XPENDING k g - + 100", "XINFO STREAM k"]
+    Templates(COMMANDS, **POOLS).check(
+        40, lambda drawn: redis8_oracle.compare(first + drawn + last, normalise=TIMELESS)
     )
 
 
@@ -472,46 +382,65 @@ def test_deletion_of_entries_that_groups_refer_to_agrees_with_redis(redis8_oracl
     redis8_oracle.compare(references(word), normalise=TIMELESS)
 
 
-def test_errors_of_xdelex_and_xackdel_agree_with_redis(redis8_oracle: Peer) -> None:
-    redis8_oracle.compare(
-        [
-            "XDELEX none IDS 2 1-1 x", "XDELEX none IDS 1 1-1 1-2", "XADD k 1-1 a b", "XGROUP CREATE k g 0",
-            "XDELEX k IDS 0 1-1", "XDELEX k IDS x 1-1", "XDELEX k IDS 2 1-1", "XDELEX k IDS -1 1-1", "XDELEX k 1 1-1 a",
-            "XDELEX k ACKED KEEPREF IDS 1 1-1", "XDELEX k ACKED DELREF KEEPREF", "XDELEX k IDS 1 x",
-            "XDELEX k IDS 1 1-1 ACKED", "XDELEX k IDS 1 1-1 IDS 1 2-1", "XDELEX k IDS 9223372036854775808 1-1",
-            "XACKDEL k g IDS 1 1-1 a", "XACKDEL k none IDS 1 x", "XACKDEL k g IDS 1 x", "XACKDEL none g IDS 1 1-1",
-            "XACKDEL k g ACKED ACKED IDS 1 1-1", "XACKDEL k g ACKED KEEPREF 1", "XADD k KEEPREF DELREF 5-1 a b",
-            "XADD k KEEPREF", "XADD k ACKED *", "XADD k ACKED MAXLEN 5 * a", "XTRIM k ACKED", "XTRIM k ACKED MAXLEN",
-            "XTRIM k MAXLEN 1 ACKED DELREF", "XTRIM k MAXLEN 1 KEEPREF LIMIT 5", "SET s v", "XDELEX s IDS 1 1-1",
-            "XACKDEL s g IDS 1 1-1", "XDELEX s BAD 1 1-1", "XRANGE k - +",
-        ]
-    )  # fmt: skip
+SEQUENCES = {
+    "xadd": [
+        "XADD k 1-1 a b", "XADD k 1-1 a b", "XADD k 1-0 a b", "XADD k 0-5 a b", "XADD k 1-* a b",
+        "XADD k 1-* c d e f",
+        "XADD k 2 a b", "XADD k 1-* a b", "XADD k NOMKSTREAM 3-1 a b", "XADD none NOMKSTREAM 3-1 a b",
+        "EXISTS none",
+        "XADD k 4-1 a", "XADD k 4-1 a b c", "XADD k 4-1", "XADD k * a", "XADD k nomkstream maxlen = 3 5-1 a b",
+        "XLEN k",
+        "XADD k MAXLEN 2 MINID 5 6-1 a b", "XADD k MAXLEN ~ 2 LIMIT 5 6-1 a b", "XADD k MAXLEN 2 LIMIT 5 7-1 a b",
+        "XADD k LIMIT 5 7-1 a b", "XADD k MINID = 6 8-1 a b", "XADD k MINID ~ 6 9-1 a b",
+        "XADD k MAXLEN -1 10-1 a b",
+        "XADD k MAXLEN ~ = 10-1 a b", "XADD k MAXLEN 0 11-1 a b", "XLEN k", "XADD k 11-2 a b",
+        "XADD k 18446744073709551615-18446744073709551615 z z", "XADD k * a b", "XADD k 5-* a b", "XRANGE k - +",
+        "XADD k MAXLEN", "XADD k MAXLEN 5 a b", "XADD k 0-* a b", "XADD new 0-* a b", "XADD new 0-* a b",
+        "XLEN none",
+    ],
+    "xread plus": [
+        "XADD k 1-1 a b", "XADD k 2-0 c d", "XREAD STREAMS k +", "XREAD COUNT 5 STREAMS k k + 0", "XDEL k 2-0",
+        "XREAD STREAMS k +", "XREAD STREAMS none +", "XGROUP CREATE k g 0", "XREADGROUP GROUP g c STREAMS k +",
+        "XDEL k 1-1", "XREAD STREAMS k +",
+    ],
+    "stream commands on another type": [
+        "SET s v", "XADD s * a b", "XADD s 0-0 a b", "XADD s * a", "XLEN s", "XRANGE s - +", "XRANGE s x +",
+        "XREVRANGE s + -",
+        "XDEL s 1-1", "XDEL s x", "XTRIM s MAXLEN 1", "XTRIM s BAD 1", "XREAD STREAMS s 0", "XREAD STREAMS s x",
+        "XREADGROUP GROUP g c STREAMS s >", "XGROUP CREATE s g 0", "XGROUP CREATE s g x", "XGROUP SETID s g 0",
+        "XGROUP DESTROY s g", "XGROUP CREATECONSUMER s g c", "XGROUP DELCONSUMER s g c", "XACK s g 1-1",
+        "XPENDING s g",
+        "XCLAIM s g c 0 1-1", "XAUTOCLAIM s g c 0 0", "XSETID s 1-1", "XINFO STREAM s", "XINFO GROUPS s",
+        "XINFO CONSUMERS s g", "RPUSH l a", "XADD l * a b",
+    ],
+    "errors of xdelex and xackdel": [
+        "XDELEX none IDS 2 1-1 x", "XDELEX none IDS 1 1-1 1-2", "XADD k 1-1 a b", "XGROUP CREATE k g 0",
+        "XDELEX k IDS 0 1-1", "XDELEX k IDS x 1-1", "XDELEX k IDS 2 1-1", "XDELEX k IDS -1 1-1", "XDELEX k 1 1-1 a",
+        "XDELEX k ACKED KEEPREF IDS 1 1-1", "XDELEX k ACKED DELREF KEEPREF", "XDELEX k IDS 1 x",
+        "XDELEX k IDS 1 1-1 ACKED", "XDELEX k IDS 1 1-1 IDS 1 2-1", "XDELEX k IDS 9223372036854775808 1-1",
+        "XACKDEL k g IDS 1 1-1 a", "XACKDEL k none IDS 1 x", "XACKDEL k g IDS 1 x", "XACKDEL none g IDS 1 1-1",
+        "XACKDEL k g ACKED ACKED IDS 1 1-1", "XACKDEL k g ACKED KEEPREF 1", "XADD k KEEPREF DELREF 5-1 a b",
+        "XADD k KEEPREF", "XADD k ACKED *", "XADD k ACKED MAXLEN 5 * a", "XTRIM k ACKED", "XTRIM k ACKED MAXLEN",
+        "XTRIM k MAXLEN 1 ACKED DELREF", "XTRIM k MAXLEN 1 KEEPREF LIMIT 5", "SET s v", "XDELEX s IDS 1 1-1",
+        "XACKDEL s g IDS 1 1-1", "XDELEX s BAD 1 1-1", "XRANGE k - +",
+    ],
+}  # fmt: skip
 
 
-REFERENCES = st.sampled_from([b"KEEPREF", b"DELREF", b"ACKED"])
-DELETIONS = st.one_of(
-    st.tuples(st.just(b"XDELEX"), st.just(b"k"), REFERENCES, st.just(b"IDS"), st.just(b"2"), ENTRY_IDS, ENTRY_IDS),
-    st.tuples(
-        st.just(b"XACKDEL"), st.just(b"k"), st.sampled_from([b"g", b"h"]), REFERENCES, st.just(b"IDS"), st.just(b"2"),
-        ENTRY_IDS, ENTRY_IDS,
-    ),
-    st.tuples(st.just(b"XTRIM"), st.just(b"k"), st.just(b"MINID"), ENTRY_IDS, REFERENCES),
-    st.tuples(st.just(b"XTRIM"), st.just(b"k"), st.just(b"MAXLEN"), COUNTS, REFERENCES),
-    st.tuples(
-        st.just(b"XREADGROUP"), st.just(b"GROUP"), st.just(b"h"), NAMES, st.just(b"COUNT"), COUNTS, st.just(b"STREAMS"),
-        st.just(b"k"), st.just(b">"),
-    ),
-)  # fmt: skip
+@pytest.mark.parametrize("resp", [2, 3])
+@pytest.mark.parametrize("name", SEQUENCES)
+def test_stream_commands_agree_with_redis(redis8_oracle: Peer, name: str, resp: int) -> None:
+    redis8_oracle.compare(SEQUENCES[name], resp=resp)
 
 
-@settings(max_examples=examples(40), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-@given(st.lists(st.one_of(COMMANDS, DELETIONS), min_size=15, max_size=60))
-def test_random_stream_deletions_agree_with_redis(redis8_oracle: Peer, commands: list[tuple[bytes, ...]]) -> None:
-    sequence: list[str | Command] = [list(command) for command in commands]
-    redis8_oracle.compare(
-        [
-            *[f"XADD k {ms}-1 f v" for ms in range(1, 7)], "XGROUP CREATE k g 0", "XGROUP CREATE k h 0", *sequence,
-            "XRANGE k - +", "XPENDING k g - + 100", "XPENDING k h - + 100", "XINFO STREAM k", "XINFO GROUPS k",
-        ],
-        normalise=TIMELESS,
-    )  # fmt: skip
+DELETIONS = """
+    XDELEX k <references> IDS <#id+>|XACKDEL k {g,h} <references> IDS <#id+>|XTRIM k MINID <id> <references>
+    XTRIM k MAXLEN <n> <references>|XREADGROUP GROUP h <who> COUNT <n> STREAMS k >
+"""
+
+
+def test_random_stream_deletions_agree_with_redis(redis8_oracle: Peer) -> None:
+    first = [*[f"XADD k {ms}-1 f v" for ms in range(1, 7)], "XGROUP CREATE k g 0", "XGROUP CREATE k h 0"]
+    last = ["XRANGE k - +", "XPENDING k g - + 100", "XPENDING k h - + 100", "XINFO STREAM k", "XINFO GROUPS k"]
+    templates = Templates(COMMANDS + DELETIONS, **POOLS)
+    templates.check(40, lambda drawn: redis8_oracle.compare(first + drawn + last, normalise=TIMELESS))

@@ -10,107 +10,77 @@ from budget import examples
 
 from oracle.comparison import Peer
 from oracle.normalise import within
+from oracle.templates import Templates
 from oracle.wire import script
-
-
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
 
 LEAST = b"-9223372036854775808"
 GREATEST = b"9223372036854775807"
 
 
-def test_set_options_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        script(
-            """
-            SET k v|SET k v NX|SET k v XX GET
-            SET k v NX XX|SET k v NX GET|SET k v EX 100|TTL k|SET k v KEEPTTL|TTL k|SET k v|TTL k
-            SET k v EX 0|SET k v EX -1
-            SET k v EX x|SET k v EX|SET k v EX 9223372036854775807|SET k v PX 9223372036854775807
-            SET k v PXAT 9223372036854775807|PEXPIRETIME k|SET k v EXAT 9223372036854775|PEXPIRETIME k
-            SET k v EXAT 1|GET k
-            SET k v EX 10 PX 10|SET k v EX 10 EX 20|TTL k|SET k v EX 10 KEEPTTL|SET k v KEEPTTL EX 10|SET k v PERSIST
-            SET k v FOO|SET k v GET GET|SET k v NX NX|SET k v KEEPTTL KEEPTTL|set k V xx get px 100000|GET k|RPUSH l 1
-            SET l w GET|SET l w NX GET|SET l w NX|SET l w|GET l|SET n v XX|GET n|SET k|SET n w get nx|GET n|SET o w GET
-            GET o
-            """
-        )
-    )
+OF_VALKEY = {
+    "set ifeq": """
+        SET k v IFEQ v|SET k v|SET k w IFEQ v|SET k x IFEQ v|GET k|SET k w IFEQ v GET|SET k w IFEQ w GET|GET k
+        SET k w IFEQ w NX|SET k w NX IFEQ w|SET k w XX IFEQ w|SET k w IFEQ|SET k w IFEQ w IFEQ w
+        SET k2 w IFEQ w GET|SET k z IFEQ w EX 100|TTL k|SET k y IFEQ z KEEPTTL|TTL k|RPUSH l 1|SET l w IFEQ w
+        SET l w IFEQ w GET|APPEND k abc|SET k q IFEQ yabc|GET k
+    """,
+    "delifeq": """
+        DELIFEQ k v|SET k v|DELIFEQ k w|DELIFEQ k v|GET k|RPUSH l 1|DELIFEQ l 1|DELIFEQ k|APPEND k v|APPEND k w
+        DELIFEQ k vw|EXISTS k
+    """,
+    "msetex": """
+        MSETEX 2 a 1 b 2 EX 100|MGET a b|TTL a|TTL b|MSETEX 2 a 1 b 2|TTL a|MSETEX 2 a 3 c 4 NX|MGET a b c
+        MSETEX 2 c 3 d 4 NX|MSETEX 2 a 5 e 6 XX|MSETEX 2 a 5 b 6 XX EX 50|MSETEX 2 a 7 b 8 KEEPTTL|TTL a
+        MGET a b|MSETEX 0 a 1|MSETEX x a 1|MSETEX -1 a 1|MSETEX 3 a 1 b 2|MSETEX 1 a 1 FOO|MSETEX 1 a 1 EX 0
+        MSETEX 1 a 1 EX x|MSETEX 1 a 1 EXAT 1|EXISTS a|MSETEX 1 a 1 NX XX|MSETEX 1 a 1 EX 1 PX 1|MSETEX 1 a 1 EX
+        MSETEX 1 a 1 GET|MSETEX 1 a 1 PERSIST|MSETEX 1 a 1 IFEQ 1|MSETEX 9223372036854775807 a 1
+        MSETEX 1073741824 a 1|MSETEX 1 a|MSETEX 2147483648 a 1|MSETEX 1 l 1 NX PXAT 99999999999999|PEXPIRETIME l
+    """,
+}
 
 
-def test_set_ifeq_agrees_with_valkey(valkey_oracle: Peer) -> None:
-    valkey_oracle.compare(
-        script(
-            """
-            SET k v IFEQ v|SET k v|SET k w IFEQ v|SET k x IFEQ v|GET k|SET k w IFEQ v GET|SET k w IFEQ w GET|GET k
-            SET k w IFEQ w NX|SET k w NX IFEQ w|SET k w XX IFEQ w|SET k w IFEQ|SET k w IFEQ w IFEQ w
-            SET k2 w IFEQ w GET|SET k z IFEQ w EX 100|TTL k|SET k y IFEQ z KEEPTTL|TTL k|RPUSH l 1|SET l w IFEQ w
-            SET l w IFEQ w GET|APPEND k abc|SET k q IFEQ yabc|GET k
-            """
-        )
-    )
+@pytest.mark.parametrize("name", OF_VALKEY)
+def test_string_commands_agree_with_valkey(valkey_oracle: Peer, name: str) -> None:
+    valkey_oracle.compare(script(OF_VALKEY[name]))
 
 
-def test_delifeq_agrees_with_valkey(valkey_oracle: Peer) -> None:
-    valkey_oracle.compare(
-        script(
-            """
-            DELIFEQ k v|SET k v|DELIFEQ k w|DELIFEQ k v|GET k|RPUSH l 1|DELIFEQ l 1|DELIFEQ k|APPEND k v|APPEND k w
-            DELIFEQ k vw|EXISTS k
-            """
-        )
-    )
+SEQUENCES = {
+    "set options": """
+        SET k v|SET k v NX|SET k v XX GET
+        SET k v NX XX|SET k v NX GET|SET k v EX 100|TTL k|SET k v KEEPTTL|TTL k|SET k v|TTL k
+        SET k v EX 0|SET k v EX -1
+        SET k v EX x|SET k v EX|SET k v EX 9223372036854775807|SET k v PX 9223372036854775807
+        SET k v PXAT 9223372036854775807|PEXPIRETIME k|SET k v EXAT 9223372036854775|PEXPIRETIME k
+        SET k v EXAT 1|GET k
+        SET k v EX 10 PX 10|SET k v EX 10 EX 20|TTL k|SET k v EX 10 KEEPTTL|SET k v KEEPTTL EX 10|SET k v PERSIST
+        SET k v FOO|SET k v GET GET|SET k v NX NX|SET k v KEEPTTL KEEPTTL|set k V xx get px 100000|GET k|RPUSH l 1
+        SET l w GET|SET l w NX GET|SET l w NX|SET l w|GET l|SET n v XX|GET n|SET k|SET n w get nx|GET n|SET o w GET
+        GET o
+    """,
+    "getex getdel and getset": """
+        GETEX k|SET k v|GETEX k|GETEX k EX 100|TTL k|GETEX k|TTL k|GETEX k PERSIST|TTL k|GETEX k PERSIST
+        GETEX k KEEPTTL|GETEX k NX|GETEX k EXAT 1|EXISTS k|GETEX k EX 0|SET k v|GETEX k EX 0|GETEX k EX x
+        GETEX n EX 0|GETEX n FOO|RPUSH l 1|GETEX l EX x|GETEX l|GETEX k PX 100 PERSIST|GETEX k PERSIST EX 10
+        GETEX k PXAT 99999999999999|PEXPIRETIME k|GETEX k EX 10 EX 20|GETEX k EX|GETDEL k|GETDEL k|GETDEL l
+        GETSET k v|GETSET k w|GET k|GETSET l w|EXPIRE k 100|GETSET k z|TTL k|SETNX k v|SETNX kk v|SETNX l v
+        SETEX k 10 v|TTL k|SETEX k 0 v|SETEX k x v|PSETEX k 100000 w|TTL k|PSETEX k -5 v
+        SETEX k 9223372036854775807 v|GET k
+    """,
+    "mset mget and msetnx": """
+        MSET a 1 b 2|MGET a b c|MSET a 1 b|MSET a 1 a 2|GET a|MSETNX a 1 c 2|EXISTS c|MSETNX c 1 d 2
+        MSETNX e 1 e 2|GET e|MSETNX a|MSETNX e 1 f|RPUSH l 1|MGET l a|MSET l x|GET l|APPEND a z|MGET a
+        EXPIRE a 100|MSET a 1|TTL a|MGET|MSET
+    """,
+}
 
 
-def test_msetex_agrees_with_valkey(valkey_oracle: Peer) -> None:
-    valkey_oracle.compare(
-        script(
-            """
-            MSETEX 2 a 1 b 2 EX 100|MGET a b|TTL a|TTL b|MSETEX 2 a 1 b 2|TTL a|MSETEX 2 a 3 c 4 NX|MGET a b c
-            MSETEX 2 c 3 d 4 NX|MSETEX 2 a 5 e 6 XX|MSETEX 2 a 5 b 6 XX EX 50|MSETEX 2 a 7 b 8 KEEPTTL|TTL a
-            MGET a b|MSETEX 0 a 1|MSETEX x a 1|MSETEX -1 a 1|MSETEX 3 a 1 b 2|MSETEX 1 a 1 FOO|MSETEX 1 a 1 EX 0
-            MSETEX 1 a 1 EX x|MSETEX 1 a 1 EXAT 1|EXISTS a|MSETEX 1 a 1 NX XX|MSETEX 1 a 1 EX 1 PX 1|MSETEX 1 a 1 EX
-            MSETEX 1 a 1 GET|MSETEX 1 a 1 PERSIST|MSETEX 1 a 1 IFEQ 1|MSETEX 9223372036854775807 a 1
-            MSETEX 1073741824 a 1|MSETEX 1 a|MSETEX 2147483648 a 1|MSETEX 1 l 1 NX PXAT 99999999999999|PEXPIRETIME l
-            """
-        )
-    )
+@pytest.mark.parametrize("name", SEQUENCES)
+def test_string_commands_agree_with_redis(redis8_oracle: Peer, name: str) -> None:
+    redis8_oracle.compare(script(SEQUENCES[name]))
 
 
-def test_getex_getdel_and_getset_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        script(
-            """
-            GETEX k|SET k v|GETEX k|GETEX k EX 100|TTL k|GETEX k|TTL k|GETEX k PERSIST|TTL k|GETEX k PERSIST
-            GETEX k KEEPTTL|GETEX k NX|GETEX k EXAT 1|EXISTS k|GETEX k EX 0|SET k v|GETEX k EX 0|GETEX k EX x
-            GETEX n EX 0|GETEX n FOO|RPUSH l 1|GETEX l EX x|GETEX l|GETEX k PX 100 PERSIST|GETEX k PERSIST EX 10
-            GETEX k PXAT 99999999999999|PEXPIRETIME k|GETEX k EX 10 EX 20|GETEX k EX|GETDEL k|GETDEL k|GETDEL l
-            GETSET k v|GETSET k w|GET k|GETSET l w|EXPIRE k 100|GETSET k z|TTL k|SETNX k v|SETNX kk v|SETNX l v
-            SETEX k 10 v|TTL k|SETEX k 0 v|SETEX k x v|PSETEX k 100000 w|TTL k|PSETEX k -5 v
-            SETEX k 9223372036854775807 v|GET k
-            """
-        )
-    )
-
-
-def test_mset_mget_and_msetnx_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
-        script(
-            """
-            MSET a 1 b 2|MGET a b c|MSET a 1 b|MSET a 1 a 2|GET a|MSETNX a 1 c 2|EXISTS c|MSETNX c 1 d 2
-            MSETNX e 1 e 2|GET e|MSETNX a|MSETNX e 1 f|RPUSH l 1|MGET l a|MSET l x|GET l|APPEND a z|MGET a
-            EXPIRE a 100|MSET a 1|TTL a|MGET|MSET
-            """
-        )
-    )
-
-
-def test_getrange_and_setrange_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_getrange_and_setrange_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         [
             *script(
                 """
@@ -133,8 +103,8 @@ def test_getrange_and_setrange_agree_with_redis(oracle: Peer) -> None:
     )
 
 
-def test_append_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_append_agrees_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         [
             *script("APPEND k abc|APPEND k def|GET k|RPUSH l 1|APPEND l a|STRLEN k"),
             [b"APPEND", b"k", b""],
@@ -148,7 +118,7 @@ def test_append_agrees_with_redis(oracle: Peer) -> None:
     )
 
 
-def test_incr_and_decr_agree_with_redis(oracle: Peer) -> None:
+def test_incr_and_decr_agree_with_redis(redis8_oracle: Peer) -> None:
     numbers = ["0", "-0", "+1", " 1", "1 ", "01", "0x1", "1_0", "1.0", "1e1", "-", "x", "1" * 4301, "-5", ""]
     numbers += [LEAST.decode(), GREATEST.decode(), "9223372036854775808", "-9223372036854775809"]
     commands: list[list[bytes]] = []
@@ -161,7 +131,7 @@ def test_incr_and_decr_agree_with_redis(oracle: Peer) -> None:
             [b"INCR", b"m"],
             [b"GET", b"n"],
         ]
-    oracle.compare(
+    redis8_oracle.compare(
         [
             *script(
                 """
@@ -179,7 +149,7 @@ def test_incr_and_decr_agree_with_redis(oracle: Peer) -> None:
     )
 
 
-def test_incrbyfloat_agrees_with_redis(oracle: Peer) -> None:
+def test_incrbyfloat_agrees_with_redis(redis8_oracle: Peer) -> None:
     commands: list[list[bytes]] = []
     for number in (
         b"0 -0 1 +1 1. .5 1e3 1E-3 0x10 0X1p3 inf -inf Infinity nan 1_0 1e400 1e-400 1e5000 1e-5000 . 5e 0x x 3.0e3 "
@@ -195,7 +165,7 @@ def test_incrbyfloat_agrees_with_redis(oracle: Peer) -> None:
             [b"INCRBYFLOAT", b"g", b"-1"],
             [b"GET", b"g"],
         ]
-    oracle.compare(
+    redis8_oracle.compare(
         [
             *commands,
             [b"INCRBYFLOAT", b"f", b" 1"],
@@ -221,11 +191,11 @@ def test_incrbyfloat_agrees_with_redis(oracle: Peer) -> None:
         max_size=12,
     )
 )
-def test_incrbyfloat_of_random_numbers_agrees_with_redis(oracle: Peer, numbers: list[bytes]) -> None:
-    oracle.compare([[b"INCRBYFLOAT", b"f", number] for number in numbers])
+def test_incrbyfloat_of_random_numbers_agrees_with_redis(redis8_oracle: Peer, numbers: list[bytes]) -> None:
+    redis8_oracle.compare([[b"INCRBYFLOAT", b"f", number] for number in numbers])
 
 
-def test_lcs_agrees_with_redis(oracle: Peer) -> None:
+def test_lcs_agrees_with_redis(redis8_oracle: Peer) -> None:
     options = [
         "",
         "LEN",
@@ -237,7 +207,7 @@ def test_lcs_agrees_with_redis(oracle: Peer) -> None:
     ]
     options += ["IDX LEN", "MINMATCHLEN x", "MINMATCHLEN -1 IDX", "MINMATCHLEN", "FOO", "idx minmatchlen 2"]
     for protocol in (2, 3):
-        oracle.compare(
+        redis8_oracle.compare(
             [
                 "MSET a ohmytext b mynewtext",
                 *[f"LCS a b {option}" for option in options],
@@ -255,8 +225,8 @@ def test_lcs_agrees_with_redis(oracle: Peer) -> None:
 
 @settings(max_examples=examples(100))
 @given(st.text("ab", max_size=25), st.text("abc", max_size=25))
-def test_lcs_of_random_strings_agrees_with_redis(oracle: Peer, a: str, b: str) -> None:
-    oracle.compare(
+def test_lcs_of_random_strings_agrees_with_redis(redis8_oracle: Peer, a: str, b: str) -> None:
+    redis8_oracle.compare(
         [
             [b"SET", b"a", a.encode()],
             [b"SET", b"b", b.encode()],
@@ -268,34 +238,20 @@ def test_lcs_of_random_strings_agrees_with_redis(oracle: Peer, a: str, b: str) -
     )
 
 
-KEYS = st.sampled_from([b"a", b"b", b"list"])
-VALUES = st.one_of(
-    st.sampled_from([b"", b"1", b"-7", b"007", b"1.5", b"abc", b"9223372036854775807", b"x" * 50]),
-    st.binary(max_size=8),
-)
-NUMBERS = st.one_of(st.integers(-12, 12).map(lambda n: b"%d" % n), st.sampled_from([b"x", b"1.5", LEAST, GREATEST]))
-LIFETIMES = st.sampled_from(
-    [[], [b"KEEPTTL"], [b"EX", b"100"], [b"PX", b"100000"], [b"EXAT", b"4102444800"], [b"EX", b"0"], [b"PX", b"x"]]
-)
-CONDITIONS = st.sampled_from([[], [b"NX"], [b"XX"], [b"GET"], [b"XX", b"GET"], [b"GET", b"NX"]])
-COMMANDS = st.one_of(
-    st.tuples(st.just(b"SET"), KEYS, VALUES).map(list),
-    st.builds(lambda k, v, c, t: [b"SET", k, v, *c, *t], KEYS, VALUES, CONDITIONS, LIFETIMES),
-    st.tuples(st.sampled_from([b"GET", b"STRLEN", b"INCR", b"DECR", b"GETDEL", b"GETEX", b"EXPIRETIME"]), KEYS).map(
-        list
-    ),
-    st.tuples(st.sampled_from([b"APPEND", b"GETSET", b"SETNX"]), KEYS, VALUES).map(list),
-    st.tuples(st.sampled_from([b"INCRBY", b"DECRBY", b"INCRBYFLOAT"]), KEYS, NUMBERS).map(list),
-    st.tuples(st.just(b"GETRANGE"), KEYS, NUMBERS, NUMBERS).map(list),
-    st.tuples(st.just(b"SETRANGE"), KEYS, st.integers(-1, 40).map(lambda n: b"%d" % n), VALUES).map(list),
-    st.builds(lambda k, t: [b"GETEX", k, *t], KEYS, LIFETIMES),
-    st.builds(lambda n, a, b, v: [n, a, v, b, v], st.sampled_from([b"MSET", b"MSETNX"]), KEYS, KEYS, VALUES),
-    st.tuples(st.just(b"MGET"), KEYS, KEYS).map(list),
-    st.tuples(st.sampled_from([b"OBJECT"]), st.just(b"ENCODING"), st.sampled_from([b"a", b"b"])).map(list),
+COMMANDS = Templates(
+    """
+    SET <k> <v>|SET <k> <v> {,NX,XX,GET,XX GET,GET NX} <lifetime>|{GET,STRLEN,INCR,DECR,GETDEL,GETEX,EXPIRETIME} <k>
+    {APPEND,GETSET,SETNX} <k> <v>|{INCRBY,DECRBY,INCRBYFLOAT} <k> <n>|GETRANGE <k> <n> <n>|SETRANGE <k> <offset> <v>
+    GETEX <k> <lifetime>|{MSET,MSETNX} <k> <v> <k> <v>|MGET <k> <k>|OBJECT ENCODING {a,b}
+    """,
+    k="a b list",
+    v='"" 1 -7 007 1.5 abc 9223372036854775807 \0 \xff\1a ' + "x" * 50,
+    n=[*range(-12, 13), *["x", "1.5", LEAST.decode(), GREATEST.decode()] * 3],
+    offset=range(-1, 41),
+    lifetime=["", "KEEPTTL", "EX 100", "PX 100000", "EXAT 4102444800", "EX 0", "PX x"],
 )
 
 
-@settings(max_examples=examples(80))
-@given(st.lists(COMMANDS, max_size=40))
-def test_random_string_commands_agree_with_redis(oracle: Peer, commands: list[list[bytes]]) -> None:
-    oracle.compare([[b"RPUSH", b"list", b"1"], *commands], normalise={b"EXPIRETIME": within(1000)})
+def test_random_string_commands_agree_with_redis(redis8_oracle: Peer) -> None:
+    normalise = {b"EXPIRETIME": within(1000)}
+    COMMANDS.check(80, lambda commands: redis8_oracle.compare(["RPUSH list 1", *commands], normalise=normalise))

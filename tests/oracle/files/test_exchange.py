@@ -6,18 +6,17 @@ Field expiries are included where the other server supports them.
 from __future__ import annotations
 
 import shutil
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 
-from miniredis.resp.reply_parser import ReplyParser
 from persistence.harness import DiskServer
-from released.test_released_files import interpreted
 
+from commands.replies import parsed
 from oracle.files.test_payloads import data_set
-from oracle.servers import PLAIN_OPTIONS, ServerProcess, redis_server, reference_server, valkey_server
+from oracle.ours import our_server
+from oracle.servers import ServerProcess, redis_server, reference_server, until, valkey_server
 from oracle.wire import Connection
 
 FIELD_EXPIRY = ["HSET mixed f 1 g 2", "HPEXPIREAT mixed 4102444800000 FIELDS 1 f", "HSET all f 1"]
@@ -46,9 +45,7 @@ def digest(call: Connection) -> list[bytes]:
     found = []
     for key in keys:
         if call(b"TYPE", key) == b"+zset\r\n":
-            parser = ReplyParser()
-            parser.feed(call(b"ZRANGE", key, b"0", b"-1", b"WITHSCORES"))
-            items = parser.next()
+            items = parsed(call(b"ZRANGE", key, b"0", b"-1", b"WITHSCORES"))
             found.append(b"%r" % [*items[::2], *map(float, items[1::2])])
         elif key not in (b"mixed", b"all"):
             found.append(key + call(b"DEBUG", b"DIGEST-VALUE", key))
@@ -59,19 +56,9 @@ def digest(call: Connection) -> list[bytes]:
 
 @pytest.fixture(params=list(SERVERS))
 def theirs(request: pytest.FixtureRequest) -> Iterator[tuple[ServerProcess, str, bool]]:
-    start, form, has_field_expiry = SERVERS[request.param]
-    server = start()
-    yield server, form, has_field_expiry
-    server.remove()
-
-
-@pytest.fixture
-def ours() -> Iterator[ServerProcess]:
-    """A separate process, because MIGRATE connects to it."""
-    server = ServerProcess([*interpreted("miniredis-server"), *PLAIN_OPTIONS, "--enable-debug-command", "yes"])
-    server.wait_ready()
-    yield server
-    server.remove()
+    make, form, has_field_expiry = SERVERS[request.param]
+    with make() as server:
+        yield server, form, has_field_expiry
 
 
 def test_rdb_files_are_loaded_in_both_directions(theirs: tuple[ServerProcess, str, bool], tmp_path: Path):
@@ -84,14 +71,9 @@ def test_rdb_files_are_loaded_in_both_directions(theirs: tuple[ServerProcess, st
     own = DiskServer(tmp_path, None, rdb_format=form).load()
     assert digest(own.connect().call) == wanted
     assert own.client().run("SAVE") == b"+OK\r\n"
-    call.close()
-    server.stop()
-    shutil.copy(tmp_path / "dump.rdb", server.folder / "dump.rdb")
-    server.start_again()
+    server.load(tmp_path)
     server.wait_ready()
-    call = server.connect()
-    assert digest(call) == wanted
-    call.close()
+    assert digest(server.connect()) == wanted
 
 
 def test_dump_payloads_are_restored_in_both_directions(theirs: tuple[ServerProcess, str, bool], tmp_path: Path):
@@ -114,8 +96,9 @@ def test_dump_payloads_are_restored_in_both_directions(theirs: tuple[ServerProce
     call.close()
 
 
-def test_migrate_moves_keys_in_both_directions(theirs: tuple[ServerProcess, str, bool], ours: ServerProcess):
+def test_migrate_moves_keys_in_both_directions(theirs: tuple[ServerProcess, str, bool], start):
     """miniredis asks the target for its version to choose the format."""
+    ours = start(our_server, "--enable-debug-command", "yes")
     server, _, has_field_expiry = theirs
     there, here = server.connect(), ours.connect()
     fill(here, has_field_expiry)
@@ -137,52 +120,37 @@ def test_migrate_moves_keys_in_both_directions(theirs: tuple[ServerProcess, str,
     here.close()
 
 
-def until(holds: Callable[[], bool]) -> None:
-    end = time.monotonic() + 30
-    while not holds():
-        assert time.monotonic() < end
-        time.sleep(0.05)
-
-
-def test_a_replica_of_redis_reports_a_command_it_cannot_run(ours: ServerProcess):
-    server = reference_server("redis8", "--repl-diskless-sync-delay", "0")
+def test_a_replica_of_redis_reports_a_command_it_cannot_run(start):
+    server, ours = start(reference_server, "redis8", "--repl-diskless-sync-delay", "0"), start(our_server)
     there, here = server.connect(), ours.connect()
-    try:
-        there(b"SET", b"a", b"1")
-        here(b"SET", b"own", b"1")
-        assert here(b"REPLICAOF", b"127.0.0.1", b"%d" % server.port) == b"+OK\r\n"
-        until(lambda: b"master_link_status:up" in here(b"INFO", b"replication"))
-        assert here(b"MGET", b"own", b"a") == b"*2\r\n$-1\r\n$1\r\n1\r\n"
-        # A command that no version of miniredis will have, sent as the primary would replicate it.
-        until(lambda: b"state=online" in there(b"INFO", b"replication"))
-        there(b"DEBUG", b"REPLICATE", b"NOSUCHCOMMAND", b"x")
-        there(b"SET", b"later", b"1")
-        until(lambda: b"master_link_status:down" in here(b"INFO", b"replication"))
-        fields = here(b"INFO", b"replication")
-        assert b"master_link_problem:the primary's command 'NOSUCHCOMMAND' fails here: ERR unknown command" in fields
-        assert b"slave_priority:0" in fields
-        assert here(b"EXISTS", b"later") == b":0\r\n"
-        assert "Not following MASTER" in ours.output
-        here(b"REPLICAOF", b"127.0.0.1", b"%d" % server.port)
-        until(lambda: here(b"EXISTS", b"later") == b":1\r\n")
-        assert b"master_link_problem" not in here(b"INFO", b"replication")
-    finally:
-        there.close()
-        here.close()
-        server.remove()
+    there(b"SET", b"a", b"1")
+    here(b"SET", b"own", b"1")
+    assert here(b"REPLICAOF", b"127.0.0.1", b"%d" % server.port) == b"+OK\r\n"
+    until(lambda: b"master_link_status:up" in here(b"INFO", b"replication"))
+    assert here(b"MGET", b"own", b"a") == b"*2\r\n$-1\r\n$1\r\n1\r\n"
+    # A command that no version of miniredis will have, sent as the primary would replicate it.
+    until(lambda: b"state=online" in there(b"INFO", b"replication"))
+    there(b"DEBUG", b"REPLICATE", b"NOSUCHCOMMAND", b"x")
+    there(b"SET", b"later", b"1")
+    until(lambda: b"master_link_status:down" in here(b"INFO", b"replication"))
+    fields = here(b"INFO", b"replication")
+    assert b"master_link_problem:the primary's command 'NOSUCHCOMMAND' fails here: ERR unknown command" in fields
+    assert b"slave_priority:0" in fields
+    assert here(b"EXISTS", b"later") == b":0\r\n"
+    assert "Not following MASTER" in ours.output
+    here(b"REPLICAOF", b"127.0.0.1", b"%d" % server.port)
+    until(lambda: here(b"EXISTS", b"later") == b":1\r\n")
+    assert b"master_link_problem" not in here(b"INFO", b"replication")
 
 
 def test_a_file_with_a_search_index_is_loaded_with_it_or_refused(tmp_path: Path):
-    server = reference_server("search")
-    try:
+    with reference_server("search") as server:
         call = server.connect()
         assert call(b"FT.CREATE", b"idx", b"SCHEMA", b"title", b"TEXT") == b"+OK\r\n"
         call(b"HSET", b"doc", b"title", b"hello")
         assert call(b"SAVE") == b"+OK\r\n"
         call.close()
         shutil.copy(server.folder / "dump.rdb", tmp_path / "dump.rdb")
-    finally:
-        server.remove()
     own = DiskServer(tmp_path)
     registry = own.engine.keyspace.values
     if registry.aux_of("scdtype00") is None:

@@ -9,6 +9,7 @@ import pytest
 from miniredis.formats.crc64 import crc64
 
 from oracle.comparison import Peer
+from oracle.wire import steps
 
 
 @pytest.fixture
@@ -16,15 +17,6 @@ def importing(valkey_oracle: Peer) -> Iterator[Peer]:
     valkey_oracle.compare(["CONFIG SET import-mode yes"])
     yield valkey_oracle
     valkey_oracle.compare(["CONFIG SET import-mode no maxmemory 0 maxmemory-policy noeviction"])
-
-
-def steps(text: str) -> list[tuple[int, str]]:
-    """`0: A|B` on each line: commands of a client."""
-    found: list[tuple[int, str]] = []
-    for line in text.strip().splitlines():
-        client, _, commands = line.strip().partition(": ")
-        found += [(int(client), command) for command in commands.split("|")]
-    return found
 
 
 def test_only_import_sources_see_expired_keys_as_in_valkey(importing: Peer) -> None:

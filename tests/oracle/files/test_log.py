@@ -60,8 +60,7 @@ def logged_commands(folder: Path) -> list[bytes]:
 
 
 def run_on_theirs(steps: Steps, start: Callable[..., ServerProcess] = redis_server) -> list[bytes]:
-    server = start("--appendonly", "yes", "--appendfsync", "always")
-    try:
+    with start("--appendonly", "yes", "--appendfsync", "always") as server:
         clients = {number: server.connect() for number in {0} | {client for client, _ in steps}}
         for number, command in steps:
             if number == 0:
@@ -74,8 +73,6 @@ def run_on_theirs(steps: Steps, start: Callable[..., ServerProcess] = redis_serv
         for client in clients.values():
             client.close()
         return logged_commands(server.folder)
-    finally:
-        server.remove()
 
 
 def run_on_ours(steps: Steps, folder: Path) -> tuple[list[bytes], bytes, bytes]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 import subprocess
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -13,7 +12,7 @@ import pytest
 from persistence.harness import DiskServer
 
 from oracle.files.test_payloads import data_set
-from oracle.servers import ServerProcess, redis8_server, valkey_server
+from oracle.servers import ServerProcess, redis8_server, until, valkey_server
 from oracle.wire import Connection
 
 
@@ -29,11 +28,9 @@ def text_of(reply: bytes) -> bytes:
     return reply.strip().lstrip(b"+")
 
 
-def wait_for(connection: Connection, field: bytes) -> None:
-    deadline = time.monotonic() + 20
-    while field not in connection(b"INFO", b"persistence"):
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
+def rewrite_log(connection: Connection) -> None:
+    connection(b"BGREWRITEAOF")
+    until(lambda: b"aof_rewrite_in_progress:0" in connection(b"INFO", b"persistence"))
 
 
 def stop_and_load(server: ServerProcess, folder: Path, **options: str) -> DiskServer:
@@ -45,13 +42,11 @@ def stop_and_load(server: ServerProcess, folder: Path, **options: str) -> DiskSe
 
 @pytest.mark.parametrize("log", [False, True])
 def test_files_written_by_redis_are_loaded(log: bool, tmp_path: Path) -> None:
-    server = redis8_server("--appendonly", "yes" if log else "no")
-    try:
+    with redis8_server("--appendonly", "yes" if log else "no") as server:
         connection = server.connect()
         fill(connection, 12)
         if log:
-            connection(b"BGREWRITEAOF")
-            wait_for(connection, b"aof_rewrite_in_progress:0")
+            rewrite_log(connection)
             connection(b"SET", b"after", b"the rewrite")
         else:
             connection(b"SAVE")
@@ -59,13 +54,10 @@ def test_files_written_by_redis_are_loaded(log: bool, tmp_path: Path) -> None:
         connection.close()
         ours = stop_and_load(server, tmp_path / "copy", appendonly="yes" if log else "no")
         assert text_of(ours.digest()) == digest
-    finally:
-        server.remove()
 
 
 def test_files_written_by_valkey_are_loaded(tmp_path: Path) -> None:
-    server = valkey_server()
-    try:
+    with valkey_server() as server:
         connection = server.connect()
         fill(connection, 13)
         for size in (1, 5, 100, 600):  # the digests of scores differ
@@ -77,8 +69,6 @@ def test_files_written_by_valkey_are_loaded(tmp_path: Path) -> None:
         connection.close()
         ours = stop_and_load(server, tmp_path / "copy")
         assert text_of(ours.digest()) == digest
-    finally:
-        server.remove()
 
 
 @pytest.mark.parametrize("log", [False, True])
@@ -102,13 +92,10 @@ def test_redis_loads_files_written_by_miniredis(log: bool, preamble: str, tmp_pa
         assert client.call(b"SAVE") == b"+OK\r\n"
     digest = text_of(ours.digest())
     ours.persistence.stop(False)
-    server = redis8_server("--dir", str(folder), "--appendonly", "yes" if log else "no")
-    try:
+    with redis8_server("--dir", str(folder), "--appendonly", "yes" if log else "no") as server:
         connection = server.connect()
         assert text_of(connection(b"DEBUG", b"DIGEST")) == digest
         connection.close()
-    finally:
-        server.remove()
 
 
 @pytest.mark.parametrize("seed", [21, 22, 23])
@@ -141,19 +128,15 @@ def test_a_log_can_be_continued_by_redis_and_then_by_miniredis(preamble: str, tm
     ours.connect().call(b"INCR", b"rounds")
     ours.persistence.stop(False)
     for rewrites in (False, True):
-        theirs = redis8_server("--dir", str(tmp_path), "--appendonly", "yes", "--aof-timestamp-enabled", "yes")
-        try:
+        with redis8_server("--dir", str(tmp_path), "--appendonly", "yes", "--aof-timestamp-enabled", "yes") as theirs:
             connection = theirs.connect()
             assert text_of(connection(b"DEBUG", b"DIGEST")) == text_of(ours.digest())
             connection(b"INCR", b"rounds")
             if rewrites:
-                connection(b"BGREWRITEAOF")
-                wait_for(connection, b"aof_rewrite_in_progress:0")
+                rewrite_log(connection)
                 connection(b"INCR", b"rounds")
             digest = text_of(connection(b"DEBUG", b"DIGEST"))
             connection.close()
-        finally:
-            theirs.remove()
         ours = DiskServer(tmp_path, None, **options).load()
         assert text_of(ours.digest()) == digest
         ours.connect().call(b"INCR", b"rounds")
@@ -163,12 +146,10 @@ def test_a_log_can_be_continued_by_redis_and_then_by_miniredis(preamble: str, tm
 
 def test_a_single_log_file_in_the_form_of_redis_6_is_loaded(tmp_path: Path) -> None:
     """An RDB preamble followed by commands, in `dir` itself; both parts come from a real server."""
-    theirs = redis8_server("--appendonly", "yes")
-    try:
+    with redis8_server("--appendonly", "yes") as theirs:
         connection = theirs.connect()
         fill(connection, 41)
-        connection(b"BGREWRITEAOF")
-        wait_for(connection, b"aof_rewrite_in_progress:0")
+        rewrite_log(connection)
         connection(b"INCR", b"later")
         digest = text_of(connection(b"DEBUG", b"DIGEST"))
         connection.close()
@@ -176,18 +157,13 @@ def test_a_single_log_file_in_the_form_of_redis_6_is_loaded(tmp_path: Path) -> N
         folder = theirs.folder / "appendonlydir"
         base, increment = sorted(folder.glob("*.base.rdb"))[-1], sorted(folder.glob("*.incr.aof"))[-1]
         (tmp_path / "appendonly.aof").write_bytes(base.read_bytes() + increment.read_bytes())
-    finally:
-        theirs.remove()
     ours = DiskServer(tmp_path, None, appendonly="yes").load()
     assert text_of(ours.digest()) == digest
     ours.persistence.stop(False)
-    theirs = redis8_server("--dir", str(tmp_path), "--appendonly", "yes")
-    try:
+    with redis8_server("--dir", str(tmp_path), "--appendonly", "yes") as theirs:
         connection = theirs.connect()
         assert text_of(connection(b"DEBUG", b"DIGEST")) == digest
         connection.close()
-    finally:
-        theirs.remove()
 
 
 def test_config_set_dir_agrees_with_redis(tmp_path: Path) -> None:

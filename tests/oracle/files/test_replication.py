@@ -135,9 +135,8 @@ def lines(text: str, port: int) -> list[list[bytes]]:
 
 @pytest.fixture(scope="module", params=[redis8_server, valkey_server], ids=["redis", "valkey"])
 def theirs(request: pytest.FixtureRequest) -> Iterator[ServerProcess]:
-    server: ServerProcess = request.param("--repl-diskless-sync-delay", "0")
-    yield server
-    server.remove()
+    with request.param("--repl-diskless-sync-delay", "0") as server:
+        yield server
 
 
 @pytest.fixture

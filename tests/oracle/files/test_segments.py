@@ -1,6 +1,5 @@
 """Redis and Valkey load a folder of checkpoints, and the snapshot that is copied from it."""
 
-import shutil
 from functools import partial
 
 import pytest
@@ -18,11 +17,20 @@ ROUNDS = [
 ]
 
 
+@pytest.fixture
+def disk_server(tmp_path, request):
+    def load(**options):
+        server = DiskServer(tmp_path, appendonly="yes", **options).load()
+        request.addfinalizer(server.persistence.close)
+        return server
+
+    return load
+
+
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
-@pytest.mark.parametrize("start", [redis_server, redis8_server, valkey_server])
-def test_a_real_server_has_the_same_data(tmp_path, request, start, appendonly):
-    ours = DiskServer(tmp_path, appendonly="yes", maxdisk="1gb").load()
-    request.addfinalizer(ours.persistence.close)
+@pytest.mark.parametrize("make", [redis_server, redis8_server, valkey_server])
+def test_a_real_server_has_the_same_data(tmp_path, disk_server, start, make, appendonly):
+    ours = disk_server(maxdisk="1gb")
     ours.client().call(b"FUNCTION", b"LOAD", LIBRARY)
     for lines in ROUNDS:
         client = ours.client()
@@ -31,12 +39,8 @@ def test_a_real_server_has_the_same_data(tmp_path, request, start, appendonly):
     assert [client.run(line) for line in ("SET tail 1", "SAVE")] == [b"+OK\r\n"] * 2
     assert len(list(tmp_path.glob("appendonlydir/*.swap.aof"))) == 1
 
-    server = start("--appendonly", appendonly, "--enable-debug-command", "yes")
-    request.addfinalizer(server.remove)
-    server.stop()
-    shutil.rmtree(server.folder / "appendonlydir", ignore_errors=True)
-    shutil.copytree(tmp_path, server.folder, dirs_exist_ok=True)
-    server.start_again()
+    server = start(make, "--appendonly", appendonly, "--enable-debug-command", "yes")
+    server.load(tmp_path)
     server.wait_ready()
     theirs = server.connect()
     assert theirs(b"DEBUG", b"DIGEST") == ours.digest()
@@ -67,19 +71,14 @@ EXPIRING = "HSETEX {} EX 9999 FIELDS 1 field value"
         ("BF.ADD k item; CMS.INITBYDIM sketch 5 5", "search", "8"),
     ],
 )
-def test_a_real_server_loads_all_keys_or_refuses_the_folder(tmp_path, request, lines, loading, refusing):
-    ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb").load()
-    request.addfinalizer(ours.persistence.close)
+def test_a_real_server_loads_all_keys_or_refuses_the_folder(tmp_path, disk_server, start, lines, loading, refusing):
+    ours = disk_server(hot_memory="1gb")
     for line in lines.split(";"):
         assert not ours.client().run(line).startswith(b"-")
         ours.checkpoint()
     for name in f"{loading} {refusing}".split():
-        server = SERVERS[name]("--appendonly", "yes")
-        request.addfinalizer(server.remove)
-        server.stop()
-        shutil.rmtree(server.folder / "appendonlydir")
-        shutil.copytree(tmp_path, server.folder, dirs_exist_ok=True)
-        server.start_again()
+        server = start(SERVERS[name], "--appendonly", "yes")
+        server.load(tmp_path)
         if name in refusing.split():
             assert server.process.wait(20) == 1, name
         else:
@@ -110,12 +109,11 @@ PAGED_ROUNDS = [
 ]
 
 
-@pytest.mark.parametrize("start", [redis8_server, valkey_server])
-def test_a_real_server_makes_values_of_pages(tmp_path, request, monkeypatch, start):
+@pytest.mark.parametrize("make", [redis8_server, valkey_server])
+def test_a_real_server_makes_values_of_pages(tmp_path, disk_server, start, monkeypatch, make):
     monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 200)
     blocks = {"list_max_listpack_size": "8", "stream_node_max_entries": "4"}
-    ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb", rdbcompression="no", **blocks).load()
-    request.addfinalizer(ours.persistence.close)
+    ours = disk_server(hot_memory="1gb", rdbcompression="no", **blocks)
     client = ours.client()
     for lines in PAGED_ROUNDS:
         assert not any(client.run(line).startswith(b"-") for line in lines)
@@ -124,12 +122,8 @@ def test_a_real_server_makes_values_of_pages(tmp_path, request, monkeypatch, sta
     assert {word[0] for head in heads for word in head.split()} == set(b"vsqpxc")
     client.run("LPOP list")
 
-    server = start("--appendonly", "yes", "--enable-debug-command", "yes", "--busy-reply-threshold", "1")
-    request.addfinalizer(server.remove)
-    server.stop()
-    shutil.rmtree(server.folder / "appendonlydir")
-    shutil.copytree(tmp_path, server.folder, dirs_exist_ok=True)
-    server.start_again()
+    server = start(make, "--appendonly", "yes", "--enable-debug-command", "yes", "--busy-reply-threshold", "1")
+    server.load(tmp_path)
     server.wait_ready()
     theirs = server.connect()
     for line in (
@@ -152,25 +146,20 @@ PENDING_ROUNDS = [
 ]
 
 
-@pytest.mark.parametrize("start", [redis8_server, valkey_server])
-def test_a_real_server_joins_the_pages_of_pending_entries(tmp_path, request, monkeypatch, start):
+@pytest.mark.parametrize("make", [redis8_server, valkey_server])
+def test_a_real_server_joins_the_pages_of_pending_entries(tmp_path, disk_server, start, monkeypatch, make):
     monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 200)
     monkeypatch.setattr("miniredis.datatypes.streams.pending_pages.PAGE_ROWS", 20)
-    ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb").load()
-    request.addfinalizer(ours.persistence.close)
+    ours = disk_server(hot_memory="1gb")
     client = ours.client()
-    releases = [f"XNACK k 70000 FAIL IDS 1 {2**63 + 990}-10"] if start is redis8_server else []
+    releases = [f"XNACK k 70000 FAIL IDS 1 {2**63 + 990}-10"] if make is redis8_server else []
     for lines in [*PENDING_ROUNDS, releases]:
         assert not any(client.run(line).startswith(b"-") for line in lines)
         ours.checkpoint()
         ours.poll(1)
     assert b"pending-pages" in next(tmp_path.glob("*/*.manifest")).read_bytes()
-    server = start("--appendonly", "yes")
-    request.addfinalizer(server.remove)
-    server.stop()
-    shutil.rmtree(server.folder / "appendonlydir")
-    shutil.copytree(tmp_path, server.folder, dirs_exist_ok=True)
-    server.start_again()
+    server = start(make, "--appendonly", "yes")
+    server.load(tmp_path)
     server.wait_ready()
     theirs, line = server.connect(), "XINFO STREAM k FULL COUNT 0"
     assert theirs(b"DBSIZE") == b":1\r\n"
@@ -180,10 +169,9 @@ def test_a_real_server_joins_the_pages_of_pending_entries(tmp_path, request, mon
     assert client.run(line).partition(b"groups")[2] == expected
 
 
-def test_redis_keeps_a_field_whose_old_expiry_has_passed(tmp_path, request, monkeypatch):
+def test_redis_keeps_a_field_whose_old_expiry_has_passed(tmp_path, disk_server, start, monkeypatch):
     monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 200)
-    ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb").load()
-    request.addfinalizer(ours.persistence.close)
+    ours = disk_server(hot_memory="1gb")
     ours.set_wall_ms(1_000_000)
     for line in (
         f"HSET k {MANY} long {'x' * 9999}",
@@ -194,37 +182,28 @@ def test_redis_keeps_a_field_whose_old_expiry_has_passed(tmp_path, request, monk
         ours.client().run(line)
         ours.checkpoint()
     assert len(ours.engine.keyspace.databases[0].table.backing.paged.recorded(b"k").patches) == 2
-    server = redis8_server("--appendonly", "yes")
-    request.addfinalizer(server.remove)
-    server.stop()
-    shutil.rmtree(server.folder / "appendonlydir")
-    shutil.copytree(tmp_path, server.folder, dirs_exist_ok=True)
-    server.start_again()
+    server = start(redis8_server, "--appendonly", "yes")
+    server.load(tmp_path)
     server.wait_ready()
     assert server.connect()(*b"HEXPIRETIME k FIELDS 2 0 2".split()) == b"*2\r\n:-1\r\n:9000000000\r\n"
 
 
 @pytest.mark.parametrize(
-    ("start", "hindrance"),
+    ("make", "hindrance"),
     [
         (redis8_server, "--user default off"),
         (valkey_server, "--min-replicas-to-write 1"),
         (valkey_server, "--user default on nopass ~* +@all -rpush"),
     ],
 )
-def test_a_real_server_that_cannot_join_pages_keeps_them(tmp_path, request, monkeypatch, start, hindrance):
+def test_a_real_server_that_cannot_join_pages_keeps_them(tmp_path, disk_server, start, monkeypatch, make, hindrance):
     monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.PAGED_BYTES", 200)
-    ours = DiskServer(tmp_path, appendonly="yes", hot_memory="1gb", list_max_listpack_size="8").load()
-    request.addfinalizer(ours.persistence.close)
+    ours = disk_server(hot_memory="1gb", list_max_listpack_size="8")
     ours.client().call(b"RPUSH", b"list", *[b"%0300d" % number for number in range(40)])
     ours.checkpoint()
-    server = start("--appendonly", "yes")
-    request.addfinalizer(server.remove)
-    server.stop()
-    shutil.rmtree(server.folder / "appendonlydir")
-    shutil.copytree(tmp_path, server.folder, dirs_exist_ok=True)
+    server = start(make, "--appendonly", "yes")
     server.command += ["--user", "app", "on", ">secret", "~*", "+@all", *hindrance.split()]
-    server.start_again()
+    server.load(tmp_path)
     server.wait_ready()
     theirs = server.connect()
     theirs(b"AUTH", b"app", b"secret")

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from budget import nightly_except
 from miniredis.modules.json.path import Path
 from miniredis.resp.errors import ReplyError
 from miniredis.testing.memory import MemoryClient, MemoryServer
@@ -138,7 +139,7 @@ def is_mended(client: MemoryClient, command: list[bytes]) -> bool:
 
 
 @pytest.mark.parametrize("resp", [2, 3])
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", nightly_except(range(40), *range(8)))
 def test_random_json_commands_agree_with_redisjson(search_oracle: Peer, seed: int, resp: int) -> None:
     maker = WordMaker(SYNTAX, Random(seed * 2 + resp), VALUES)
     rehearsal = MemoryServer().connect()

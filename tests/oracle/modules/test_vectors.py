@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 import re
-import time
 from functools import partial
 
 import pytest
@@ -13,7 +12,7 @@ from miniredis.testing import MiniRedis
 
 from oracle.comparison import Peer
 from oracle.normalise import elements, unordered
-from oracle.servers import reference_server
+from oracle.servers import reference_server, until
 from oracle.wire import Connection, SocketConnection
 
 SETUP = [
@@ -410,25 +409,22 @@ def test_vector_sets_are_replicated_in_both_directions() -> None:
         commands.append([b"VSETATTR", b"k", b"e%d" % (first + 30), b"x"])
         connection.pipeline(commands)
 
-    theirs = reference_server("redis8")
-    try:
-        with MiniRedis("thread", enable_debug_command="yes") as ours:
-            sides = [theirs.connect(), SocketConnection(("127.0.0.1", ours.port))]
-            ports = [theirs.port, ours.port]
-            for primary, replica in ((0, 1), (1, 0)):
-                change(sides[primary], 100 * primary)
-                sides[replica](b"REPLICAOF", b"127.0.0.1", b"%d" % ports[primary])
-                change(sides[primary], 100 * primary + 1000)
-                if primary == 1:
-                    sides[primary](b"VADD", b"k", b"VALUES", b"4", b"1", b"2", b"3", b"4", b"e150")
-                deadline = time.monotonic() + 30
-                while b"master_link_status:up" not in sides[replica](b"INFO", b"replication"):
-                    assert time.monotonic() < deadline
-                assert sides[primary](b"WAIT", b"1", b"30000") == b":1\r\n"
-                digests = [side(b"DEBUG", b"DIGEST-VALUE", b"k") for side in sides]
-                assert digests[0] == digests[1]
-                sides[replica](b"REPLICAOF", b"NO", b"ONE")
-            for side in sides:
-                side.close()
-    finally:
-        theirs.remove()
+    with (
+        reference_server("redis8", "--repl-diskless-sync-delay", "0") as theirs,
+        MiniRedis("thread", enable_debug_command="yes", repl_diskless_sync_delay="0") as ours,
+    ):
+        sides = [theirs.connect(), SocketConnection(("127.0.0.1", ours.port))]
+        ports = [theirs.port, ours.port]
+        for primary, replica in ((0, 1), (1, 0)):
+            change(sides[primary], 100 * primary)
+            sides[replica](b"REPLICAOF", b"127.0.0.1", b"%d" % ports[primary])
+            change(sides[primary], 100 * primary + 1000)
+            if primary == 1:
+                sides[primary](b"VADD", b"k", b"VALUES", b"4", b"1", b"2", b"3", b"4", b"e150")
+            until(lambda side=sides[replica]: b"master_link_status:up" in side(b"INFO", b"replication"))
+            assert sides[primary](b"WAIT", b"1", b"30000") == b":1\r\n"
+            digests = [side(b"DEBUG", b"DIGEST-VALUE", b"k") for side in sides]
+            assert digests[0] == digests[1]
+            sides[replica](b"REPLICAOF", b"NO", b"ONE")
+        for side in sides:
+            side.close()

@@ -13,9 +13,9 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.drawn import shortened
 from oracle.module_words import WordMaker
 from oracle.normalise import shape
+from oracle.templates import shortened
 
 SYNTAX: Final = """
 VADD {key} ?[REDUCE {size}] VALUES 3 {n} {n} {n} {item} ?[CAS] ?[{form}] ?[EF {count}] ?[SETATTR {json}] ?[M {links}]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from random import Random
 
 import pytest
@@ -10,7 +9,6 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.search_peer import searching_like
 
 WORDS = ["king", "Queen", "rook", "Pawn", "10", "2.5", "a,b", "x", "café"]
 NUMBERS = ["1", "2", "2.5", "10", "-3", "0", "1e3", "0.125", "19.99", "10.0"]
@@ -180,11 +178,6 @@ class Generator:
     def commands(self) -> list[list[bytes]]:
         found = [self.schema(), *[self.document(number) for number in range(self.random.randint(1, 60))]]
         return found + [self.aggregation() for _ in range(60)]
-
-
-@pytest.fixture(scope="module")
-def search_peer(search_oracle: Peer) -> Iterator[Peer]:
-    yield from searching_like(search_oracle)
 
 
 @pytest.mark.parametrize("seed", range(examples(12)))

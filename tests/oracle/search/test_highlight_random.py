@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from random import Random
 
 import pytest
@@ -11,7 +10,6 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.search_peer import searching_like
 
 WORDS = [
     "running",
@@ -78,11 +76,6 @@ LAST = re.compile(rb"[ ,.-]*(?:\.\.\. |\||$)")
 def without_last_blanks(reply: bytes) -> bytes:
     """RediSearch 2.10 leaves a space or a mark at the end of some fragments."""
     return BULK.sub(lambda found: b"<%s>" % LAST.sub(b"|", found.group(1)), reply)
-
-
-@pytest.fixture(scope="module")
-def search_peer(search_oracle: Peer) -> Iterator[Peer]:
-    yield from searching_like(search_oracle)
 
 
 @pytest.mark.parametrize("seed", range(examples(6)))

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
 
 import pytest
 
 from oracle.comparison import Peer
-from oracle.search_peer import searching_like
 
 VECTOR = "FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"
 CREATION = f"""
@@ -244,11 +242,6 @@ SCRIPTS = {
     "expanded": EXPANDED,
     "loaded": LOADED,
 }
-
-
-@pytest.fixture(scope="module")
-def search_peer(search_oracle: Peer) -> Iterator[Peer]:
-    yield from searching_like(search_oracle)
 
 
 @pytest.mark.parametrize("resp", [2, 3])

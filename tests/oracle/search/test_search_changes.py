@@ -5,7 +5,6 @@ module.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
 from itertools import groupby
 from random import Random
 
@@ -14,7 +13,7 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.search_peer import apply_changes, order_ties_like_ours, searching_like
+from oracle.search_peer import apply_changes, order_ties_like_ours
 
 WORDS = ["sea", "ship", "queen", "run", "running", "storm", "light"]
 SORTABLE = ["", "SORTABLE"]
@@ -129,11 +128,6 @@ class Generator:
             lines += self.searches()
         # `~` is a space within a query.
         return [[word.replace("~", " ").encode() for word in line.split()] for line in lines]
-
-
-@pytest.fixture(scope="module")
-def search_peer(search_oracle: Peer) -> Iterator[Peer]:
-    yield from searching_like(search_oracle)
 
 
 @pytest.mark.parametrize("seed", range(examples(8)))

@@ -57,9 +57,8 @@ def answers(call: Call) -> list[bytes]:
 
 @pytest.fixture
 def theirs() -> Iterator[ServerProcess]:
-    server = reference_server("search")
-    yield server
-    server.remove()
+    with reference_server("search") as server:
+        yield server
 
 
 def test_search_indexes_in_rdb_files_are_loaded_in_both_directions(theirs: ServerProcess, tmp_path: Path) -> None:
@@ -72,14 +71,9 @@ def test_search_indexes_in_rdb_files_are_loaded_in_both_directions(theirs: Serve
     own = DiskServer(tmp_path, None, rdb_format="redis-7.0").load()
     assert answers(own.connect().call) == wanted
     assert own.client().run("SAVE") == b"+OK\r\n"
-    call.close()
-    theirs.stop()
-    shutil.copy(tmp_path / "dump.rdb", theirs.folder / "dump.rdb")
-    theirs.start_again()
+    theirs.load(tmp_path)
     theirs.wait_ready()
-    call = theirs.connect()
-    assert answers(call) == wanted
-    call.close()
+    assert answers(theirs.connect()) == wanted
 
 
 def test_redisearch_2_loads_an_index_with_sq8_as_one_without(theirs: ServerProcess, tmp_path: Path) -> None:
@@ -87,9 +81,7 @@ def test_redisearch_2_loads_an_index_with_sq8_as_one_without(theirs: ServerProce
     own.run("FT.CREATE i SCHEMA v VECTOR HNSW 8 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2 COMPRESSION SQ8")
     own.run("HSET a v 1234")
     assert own.run("SAVE") == b"+OK\r\n"
-    theirs.stop()
-    shutil.copy(tmp_path / "dump.rdb", theirs.folder / "dump.rdb")
-    theirs.start_again()
+    theirs.load(tmp_path)
     theirs.wait_ready()
     call = theirs.connect()
     found = call(*b"FT.SEARCH i *=>[KNN\t1\t@v\t$q] PARAMS 2 q 1234 NOCONTENT DIALECT 2".split(b" "))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
 from random import Random
 
 import pytest
@@ -12,7 +11,6 @@ from budget import examples
 
 from oracle.comparison import Peer
 from oracle.search.test_search_random import rounded
-from oracle.search_peer import searching_like
 
 WORDS = ["king", "queen", "running", "runs", "hello", "world", "x9", "2024", "the", "naïve", "Straße", "foo_bar"]
 #: Latin-1, and UTF-8 that was cut short.
@@ -153,11 +151,6 @@ class Generator:
     def commands(self) -> list[str | list[bytes]]:
         documents = [self.document(number) for number in range(self.random.randint(3, 25))]
         return [self.schema(), *documents, *[self.query() for _ in range(60)]]
-
-
-@pytest.fixture(scope="module")
-def search_peer(search_oracle: Peer) -> Iterator[Peer]:
-    yield from searching_like(search_oracle)
 
 
 @pytest.mark.parametrize("seed", range(examples(12)))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from random import Random
 
 import pytest
@@ -11,7 +10,7 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.search_peer import apply_changes, searching_like
+from oracle.search_peer import apply_changes
 
 WORDS = ["king", "queen", "rook", "pawn", "running", "runs", "runner", "castle", "castles", "moving", "moved", "move"]
 WORDS += ["check", "checks", "hello", "kings", "x9", "café", "ладья"]
@@ -21,7 +20,6 @@ TAGS = ["red", "green", "blue", "dark red", "light-blue", "Green"]
 CITIES = [(13.361389, 38.115556), (15.087269, 37.502669), (13.583333, 37.316667), (2.3522, 48.8566)]
 #: Without BM25STD: RediSearch 2.10 uses another constant than Redis 8.
 SCORERS = ["TFIDF", "TFIDF.DOCNORM", "BM25", "DISMAX", "DOCSCORE"]
-PUNCTUATION = " -.,@{}()|'\"/"
 
 
 class Generator:
@@ -181,11 +179,6 @@ LONG_NUMBER = re.compile(rb"\$\d+\r\n(\d+\.\d{12,})\r\n|,(\d+\.\d{12,})\r\n")
 def rounded(reply: bytes) -> bytes:
     """Scores rounded to 12 digits: the last ones depend on the compiler."""
     return LONG_NUMBER.sub(lambda found: b"%.12g" % float(found.group(1) or found.group(2)), reply)
-
-
-@pytest.fixture(scope="module")
-def search_peer(search_oracle: Peer) -> Iterator[Peer]:
-    yield from searching_like(search_oracle)
 
 
 @pytest.mark.parametrize("seed", range(examples(12)))

@@ -6,7 +6,6 @@ The same questions are asked again after updates and after DEBUG RELOAD.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from functools import partial
 from random import Random
 
@@ -16,16 +15,11 @@ from budget import examples
 
 from oracle.comparison import Peer
 from oracle.search_documents import Documents
-from oracle.search_peer import order_ties_like_ours, searching_like
+from oracle.search_peer import order_ties_like_ours
 from oracle.search_questions import Question
 
 QUESTIONS = 40
 UPDATES = 6
-
-
-@pytest.fixture(scope="module")
-def search_peer(search_oracle: Peer) -> Iterator[Peer]:
-    yield from searching_like(search_oracle)
 
 
 def in_dialect_3(command: list[bytes]) -> list[bytes]:

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Iterator
 from random import Random
 
 import pytest
 
 from oracle.comparison import Peer
-from oracle.search_peer import searching_like
 
 CODES = {"FLOAT32": "f", "FLOAT64": "d"}
 NUMBER = re.compile(rb"\$\d+\r\n(-?\d+(?:\.\d+)?(?:e-\d+)?)\r\n")
@@ -19,11 +17,6 @@ NUMBER = re.compile(rb"\$\d+\r\n(-?\d+(?:\.\d+)?(?:e-\d+)?)\r\n")
 def rounded(reply: bytes) -> bytes:
     """Distances rounded to 4 decimals, because the order of their sums differs."""
     return NUMBER.sub(lambda found: b"%.4f " % float(found.group(1)), reply)
-
-
-@pytest.fixture(scope="module")
-def search_peer(search_oracle: Peer) -> Iterator[Peer]:
-    yield from searching_like(search_oracle)
 
 
 @pytest.mark.parametrize("metric", ["L2", "IP", "COSINE"])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from random import Random
 
 import pytest
@@ -10,7 +9,6 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.search_peer import searching_like
 
 LETTERS = "abcd"
 
@@ -51,11 +49,6 @@ class Generator:
             )
         found.append(["FT.SUGLEN", "s"])
         return [[word.encode() for word in command] for command in found]
-
-
-@pytest.fixture(scope="module")
-def search_peer(search_oracle: Peer) -> Iterator[Peer]:
-    yield from searching_like(search_oracle)
 
 
 @pytest.mark.parametrize("seed", range(examples(6)))

@@ -15,9 +15,7 @@ from miniredis.testing.memory import MemoryServer
 from oracle.comparison import Peer
 from oracle.normalise import users_in_order
 from oracle.servers import redis8_server
-from oracle.wire import Command, frame_end, script
-
-Step = tuple[int, str | Command]
+from oracle.wire import Command, Step, frame_end, script, steps
 
 
 @pytest.fixture(autouse=True)
@@ -29,15 +27,6 @@ def _no_users(redis8_oracle: Peer, valkey_oracle: Peer) -> Iterator[None]:
             connection(b"ACL", b"DELUSER", name)
         connection(b"ACL", b"LOG", b"RESET")
         connection.close()
-
-
-def steps(text: str) -> list[Step]:
-    """Lines of `client: command`; `|` separates several commands of a client."""
-    found: list[Step] = []
-    for line in text.strip().split("\n"):
-        client, _, commands = line.strip().partition(": ")
-        found += [(int(client), command) for command in script(commands)]
-    return found
 
 
 def rules(*words: str) -> list[Step]:

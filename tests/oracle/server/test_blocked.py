@@ -15,7 +15,7 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.normalise import Normaliser
+from oracle.templates import Templates
 from oracle.wire import Command, encode
 
 POOLS: Final = {
@@ -44,16 +44,6 @@ OTHERS: Final = """
 """
 
 
-def parsed(templates: str) -> list[list[str]]:
-    return [each.split() for each in re.split(r"[|\n]", templates) if each.strip()]
-
-
-def command(random: Random, templates: str) -> list[bytes]:
-    """A call of one of the templates with words from the pools."""
-    words = random.choice(parsed(templates))
-    return [(random.choice(POOLS[word[1:-1]].split()) if word[:1] == "<" else word).encode() for word in words]
-
-
 def without_times(reply: bytes) -> bytes:
     """The reply without the times in entry IDs, and without the idle time of an entry that CLAIM returned."""
     reply = re.sub(rb"\d{13}-\d+", b"ID", reply)
@@ -63,13 +53,14 @@ def without_times(reply: bytes) -> bytes:
 @pytest.mark.timeout(7200)
 def test_random_blocked_clients_are_served_as_in_redis(redis8_oracle: Peer) -> None:
     """Two clients mostly block, and two mostly change the keys."""
-    normalise: dict[bytes, Normaliser] = {words[0].encode(): without_times for words in parsed(BLOCKING + OTHERS)}
+    blocking, others = Templates(BLOCKING, **POOLS), Templates(OTHERS, **POOLS)
+    normalise = {line.split()[0].encode(): without_times for line in blocking.lines + others.lines}
     for seed in range(examples(60)):
         random = Random(seed)
         steps: list[tuple[int, str | Command]] = []
         for _ in range(random.choice((10, 25, 40))):
             client = random.randrange(4)
-            steps.append((client, command(random, BLOCKING if client < 2 and random.random() < 0.7 else OTHERS)))
+            steps.append((client, (blocking if client < 2 and random.random() < 0.7 else others).command(random)))
         redis8_oracle.compare_clients(
             steps, resp={client: random.choice((2, 3)) for client in range(4)}, normalise=normalise
         )

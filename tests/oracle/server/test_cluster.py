@@ -6,13 +6,11 @@ Each node is alone and serves all slots.  Node ids, ports and times differ and a
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
 
 import pytest
 
-from cluster.harness import MemoryNode, alone, quick_config
-from oracle.servers import ServerProcess, free_port, redis_server, valkey_server
-from oracle.wire import SocketConnection
+from cluster.harness import alone, quick_config
+from oracle.servers import free_port, redis_server, until, valkey_server
 
 MASKS = (
     (re.compile(rb"\$\d+\r\n([0-9a-f]{40} )"), rb"$<length>\r\n\1"),
@@ -180,65 +178,24 @@ def masked(reply: bytes) -> bytes:
     return reply
 
 
-def cluster_server(start: Callable[..., ServerProcess]) -> Iterator[SocketConnection]:
-    server = start("--cluster-enabled", "yes", "--bind", "127.0.0.1", "--cluster-port", str(free_port()))
-    try:
-        connection = server.connect()
-        assert connection(b"CLUSTER", b"ADDSLOTSRANGE", b"0", b"16383") == b"+OK\r\n"
-        while b"cluster_state:ok" not in connection(b"CLUSTER", b"INFO"):
-            pass
-        yield connection
-        connection.close()
-    finally:
-        server.remove()
-
-
-@pytest.fixture(scope="module")
-def redis_node() -> Iterator[SocketConnection]:
-    yield from cluster_server(redis_server)
-
-
-@pytest.fixture(scope="module")
-def valkey_node() -> Iterator[SocketConnection]:
-    yield from cluster_server(valkey_server)
-
-
-@pytest.fixture(scope="module")
-def node() -> MemoryNode:
-    return alone(quick_config())
-
-
-def test_a_cluster_node_agrees_with_redis(redis_node: SocketConnection, node: MemoryNode) -> None:
-    differences = []
-    for request in REQUESTS:
-        argv = request.encode().split(b" ")
-        theirs, ours = masked(redis_node(*argv)), masked(node.client.call(*argv))
-        if theirs != ours:
-            differences.append((request, theirs, ours))
-    assert differences == []
-
-
-def test_scripts_and_transactions_of_a_cluster_node_agree_with_redis(redis_node: SocketConnection) -> None:
-    node = alone(quick_config())
-    if b"cluster_slots_assigned:0" in redis_node(b"CLUSTER", b"INFO"):
-        redis_node(b"CLUSTER", b"ADDSLOTSRANGE", b"0", b"16383")
-    while b"cluster_state:ok" not in redis_node(b"CLUSTER", b"INFO"):
-        pass
-    differences = []
-    for request in SCRIPTS:
+@pytest.mark.parametrize(
+    ("make", "requests", "comparable"),
+    [
+        pytest.param(redis_server, [*map(str.split, REQUESTS)], masked, id="redis"),
+        pytest.param(redis_server, SCRIPTS, bytes, id="scripts and transactions"),
+        pytest.param(
+            valkey_server, [*map(str.split, VALKEY_REQUESTS)], lambda reply: masked(reply).lower(), id="valkey"
+        ),
+    ],
+)
+def test_a_cluster_node_agrees_with_a_real_one(start, make, requests, comparable) -> None:
+    real = start(make, "--cluster-enabled", "yes", "--cluster-port", str(free_port())).connect()
+    assert real(b"CLUSTER", b"ADDSLOTSRANGE", b"0", b"16383") == b"+OK\r\n"
+    node, differences = alone(quick_config()), []
+    until(lambda: b"cluster_state:ok" in real(b"CLUSTER", b"INFO"))
+    for request in requests:
         argv = [word.encode() for word in request]
-        theirs, ours = redis_node(*argv), node.client.call(*argv)
+        theirs, ours = comparable(real(*argv)), comparable(node.client.call(*argv))
         if theirs != ours:
-            differences.append((request, theirs, ours))
-    assert differences == []
-
-
-def test_a_cluster_node_agrees_with_valkey(valkey_node: SocketConnection) -> None:
-    node = alone(quick_config())
-    differences = []
-    for request in VALKEY_REQUESTS:
-        argv = request.encode().split(b" ")
-        theirs, ours = masked(valkey_node(*argv)), masked(node.client.call(*argv))
-        if theirs.lower() != ours.lower():
             differences.append((request, theirs, ours))
     assert differences == []

@@ -9,13 +9,6 @@ from miniredis.config.directives import all_directives
 
 from oracle.comparison import Peer
 
-
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
-
 #: Not set here: these would close the connection, affect the machine, or need files that do not exist.
 LEFT_ALONE = {
     "activedefrag",  # not supported by Debian's build
@@ -105,8 +98,8 @@ def compare_settings(peer: Peer, directive: Directive) -> None:
 
 
 @pytest.mark.parametrize("directive", settable("redis"), ids=lambda directive: directive.name)
-def test_config_set_and_get_agree_with_redis(oracle: Peer, directive: Directive) -> None:
-    compare_settings(oracle, directive)
+def test_config_set_and_get_agree_with_redis(redis8_oracle: Peer, directive: Directive) -> None:
+    compare_settings(redis8_oracle, directive)
 
 
 @pytest.mark.parametrize("directive", settable("valkey"), ids=lambda directive: directive.name)
@@ -116,17 +109,17 @@ def test_config_set_and_get_agree_with_valkey(valkey_oracle: Peer, directive: Di
 
 @pytest.mark.parametrize("directive", [each for each in all_directives() if each.fixed], ids=lambda each: each.name)
 def test_refusals_of_config_set_agree_with_real_servers(
-    oracle: Peer, valkey_oracle: Peer, directive: Directive
+    redis8_oracle: Peer, valkey_oracle: Peer, directive: Directive
 ) -> None:
     # io-threads-do-reads is no directive of Redis 8 any more.
     if directive.origin == "miniredis" or "_" in directive.name or directive.is_recent or "-do-reads" in directive.name:
         return
-    peer = valkey_oracle if directive.origin == "valkey" or directive.name.endswith("-cpulist") else oracle
+    peer = valkey_oracle if directive.origin == "valkey" or directive.name.endswith("-cpulist") else redis8_oracle
     peer.compare([[b"CONFIG", b"SET", directive.name.encode(), b"1"]])
 
 
-def test_config_set_of_several_directives_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_config_set_of_several_directives_agrees_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         [
             "CONFIG SET timeout 7 hz x",
             "CONFIG GET timeout",
@@ -154,8 +147,8 @@ def test_config_set_of_several_directives_agrees_with_redis(oracle: Peer) -> Non
     )
 
 
-def test_config_get_and_resetstat_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_config_get_and_resetstat_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         [
             "CONFIG",
             "CONFIG NOSUCH",
@@ -170,14 +163,14 @@ def test_config_get_and_resetstat_agree_with_redis(oracle: Peer) -> None:
             "CONFIG REWRITE",
         ]
     )
-    oracle.compare(["CONFIG GET maxmemory save"], resp=3)
+    redis8_oracle.compare(["CONFIG GET maxmemory save"], resp=3)
 
 
-def test_every_directive_of_redis_and_valkey_is_known(oracle: Peer, valkey_oracle: Peer) -> None:
-    ours = oracle.ours.connect()
+def test_every_directive_of_redis_and_valkey_is_known(redis8_oracle: Peer, valkey_oracle: Peer) -> None:
+    ours = redis8_oracle.ours.connect()
     known = set(names(ours(b"CONFIG", b"GET", b"*")))
     ours.close()
-    for peer in (oracle, valkey_oracle):
+    for peer in (redis8_oracle, valkey_oracle):
         assert set(names(peer(b"CONFIG", b"GET", b"*"))) - known == set()
 
 

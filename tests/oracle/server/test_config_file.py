@@ -135,15 +135,12 @@ def test_a_configuration_file_and_arguments_give_the_values_of_redis(tmp_path: P
     path = tmp_path / "redis.conf"
     path.write_text(RIGHT)
     config = our_config([str(path), *words], RIGHT)
-    server = ServerProcess([DEBIANS_SERVER, str(path), *words, "--port", "{port}", "--bind", "127.0.0.1"])
-    try:
+    with ServerProcess([DEBIANS_SERVER, str(path), *words, "--port", "{port}", "--bind", "127.0.0.1"]) as server:
         server.wait_ready()
         client = server.connect()
         client(b"AUTH", config.text("requirepass"))
         parts = client(b"CONFIG", b"GET", b"*").split(b"\r\n")
         client.close()
-    finally:
-        server.remove()
     # The text of a password could contain line breaks, but none of these values does.
     theirs = dict(zip(parts[2::4], parts[4::4], strict=False))
     theirs = {name: value for name, value in theirs.items() if name.decode() not in ("port", "dir", "bind", "tls-port")}

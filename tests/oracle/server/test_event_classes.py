@@ -5,9 +5,7 @@ from __future__ import annotations
 import pytest
 
 from oracle.comparison import Peer
-from oracle.wire import Command, script
-
-Step = tuple[int, str | Command]
+from oracle.wire import Command, Step, script
 
 #: Commands that cause events of every class, in an order that excludes random results.
 EVERYTHING = script(

@@ -25,9 +25,8 @@ LOADS: Final = {"reads": 0.0, "mixed": 0.5, "overwrites": 1.0}
 
 @pytest.fixture(scope="module")
 def redis() -> Iterator[ServerProcess]:
-    server = redis8_server()
-    yield server
-    server.remove()
+    with redis8_server() as server:
+        yield server
 
 
 def measure(

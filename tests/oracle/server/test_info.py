@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-import os
 import re
-import sys
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 import pytest
 
-import miniredis
-
 from oracle.gaps import ABSENT_FIELDS, OWN_FIELDS, OWN_REPLICA_FIELDS, REDIS_8_FIELDS
-from oracle.servers import PLAIN_OPTIONS, ServerProcess, free_port, redis8_server, valkey_server
+from oracle.ours import our_server
+from oracle.servers import ServerProcess, free_port, redis8_server, valkey_server
 from oracle.wire import Connection
 
 Start = Callable[..., ServerProcess]
@@ -29,26 +25,11 @@ STATES: dict[str, Callable[[], list[str]]] = {
 }
 
 
-def our_server(*options: str) -> ServerProcess:
-    """A miniredis process, which has all subsystems."""
-    script = "from miniredis.app.main import server; server()"
-    where = {**os.environ, "PYTHONPATH": str(Path(miniredis.__file__).parent.parent)}
-    server = ServerProcess([sys.executable, "-c", script, *PLAIN_OPTIONS, *options], env=where)
-    server.wait_ready()
-    return server
-
-
-@pytest.fixture
-def start() -> Iterator[Start]:
-    running: list[ServerProcess] = []
-
-    def start_one(make: Start, *options: str) -> ServerProcess:
-        running.append(make(*options))
-        return running[-1]
-
-    yield start_one
-    for server in running:
-        server.remove()
+@pytest.fixture(scope="module")
+def clients() -> Iterator[list[Connection]]:
+    """Of Redis, Valkey and miniredis."""
+    with redis8_server() as redis, valkey_server() as valkey, our_server() as ours:
+        yield [server.connect() for server in (redis, valkey, ours)]
 
 
 def fields_of(client: Connection, section: str = "everything") -> dict[str, dict[str, str]]:
@@ -83,10 +64,9 @@ def test_info_has_the_fields_of_the_real_servers(start: Start, state: str) -> No
         assert there - theirs <= {*OWN_FIELDS, *OWN_REPLICA_FIELDS, *REDIS_8_FIELDS}, (section, there - theirs)
 
 
-def test_info_lacks_exactly_the_fields_listed_as_absent(start: Start) -> None:
-    theirs = [names_of(start(make).connect()) for make in (redis8_server, valkey_server)]
+def test_info_lacks_exactly_the_fields_listed_as_absent(clients: list[Connection]) -> None:
+    *theirs, ours = map(names_of, clients)
     found = {name for sections in theirs for fields in sections.values() for name in fields}
-    ours = names_of(start(our_server).connect())
     there = {name for fields in ours.values() for name in fields}
     assert found >= ABSENT_FIELDS.keys()
     assert not there & ABSENT_FIELDS.keys()
@@ -98,8 +78,7 @@ OF_VALKEY = {"TLS", "Cluster Info", "Scripting Engines"}
 OF_REDIS = {"Threads", "Hotkeys", "Keysizes"}
 
 
-def test_info_shows_sections_in_the_same_cases_as_the_real_servers(start: Start) -> None:
-    clients = [start(make).connect() for make in (redis8_server, valkey_server, our_server)]
+def test_info_shows_sections_in_the_same_cases_as_the_real_servers(clients: list[Connection]) -> None:
     for words in ("", "default", "all", "everything", "tls clients", "scriptingengines", "keysizes"):
         shown = [client(b"INFO", *words.encode().split()).decode() for client in clients]
         redis, valkey, ours = (re.findall(r"(?m)^# (.*)\r$", each) for each in shown)
@@ -109,10 +88,9 @@ def test_info_shows_sections_in_the_same_cases_as_the_real_servers(start: Start)
         assert [name for name in ours if name not in OF_REDIS] == valkey, words
 
 
-def test_info_counts_sizes_of_keys_as_redis_does(start: Start) -> None:
+def test_info_counts_sizes_of_keys_as_redis_does(clients: list[Connection]) -> None:
     shown = []
-    for make in (redis8_server, our_server):
-        client = start(make).connect()
+    for client in clients[::2]:
         for size in (0, 1, 2, 3, 1023, 1024, 2047, 2048, 1 << 20):
             client(b"SET", b"s%d" % size, b"x" * size)
         for size in (1, 5, 700):
@@ -125,6 +103,7 @@ def test_info_counts_sizes_of_keys_as_redis_does(start: Start) -> None:
         client(b"SELECT", b"3")
         client(b"SET", b"n", b"12345")
         shown.append(client(b"INFO", b"keysizes"))
+        client(b"FLUSHALL")
     assert shown[0] == shown[1]
 
 
@@ -179,8 +158,8 @@ def test_info_counters_agree_with_valkey(start: Start) -> None:
     assert counted[0] == counted[1]
 
 
-def test_info_counts_forks(start: Start) -> None:
-    client = start(our_server).connect()
+def test_info_counts_forks(clients: list[Connection]) -> None:
+    client = clients[-1]
     before = fields_of(client)["Stats"]
     assert (before["total_forks"], before["latest_fork_usec"]) == ("0", "0")
     client(b"BGSAVE")

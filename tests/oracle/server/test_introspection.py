@@ -10,13 +10,7 @@ from oracle.comparison import Peer
 from oracle.wire import Command, script
 
 
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
-
-def test_refusals_of_client_commands_agree_with_redis(oracle: Peer) -> None:
+def test_refusals_of_client_commands_agree_with_redis(redis8_oracle: Peer) -> None:
     words: list[str | Command] = [
         *script(
             """
@@ -30,7 +24,7 @@ def test_refusals_of_client_commands_agree_with_redis(oracle: Peer) -> None:
         ),
         [b"CLIENT", b"SETNAME", b"a b"],
     ]
-    oracle.compare(words)
+    redis8_oracle.compare(words)
 
 
 def test_client_list_filters_agree_with_valkey(valkey_oracle: Peer) -> None:
@@ -52,8 +46,8 @@ def test_client_list_filters_agree_with_valkey(valkey_oracle: Peer) -> None:
     valkey_oracle.compare(["CLIENT SETNAME me", *words], normalise={b"CLIENT": left})
 
 
-def test_latency_memory_and_slowlog_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_latency_memory_and_slowlog_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         script(
             """
             LATENCY FOO|LATENCY RESET|LATENCY LATEST|LATENCY HISTORY foo|LATENCY GRAPH foo|LATENCY RESET foo
@@ -63,14 +57,14 @@ def test_latency_memory_and_slowlog_agree_with_redis(oracle: Peer) -> None:
             """
         )
     )
-    oracle.compare(
+    redis8_oracle.compare(
         ["SET k v", "MEMORY STATS"], normalise={b"MEMORY": lambda reply: b"" if reply[:1] == b"*" else reply}
     )
 
 
-def test_the_fields_of_memory_stats_agree_with_redis(oracle: Peer) -> None:
+def test_the_fields_of_memory_stats_agree_with_redis(redis8_oracle: Peer) -> None:
     names = []
-    for backend in (oracle.theirs, oracle.ours):
+    for backend in (redis8_oracle.theirs, redis8_oracle.ours):
         connection = backend.connect()
         connection.pipeline([[b"FLUSHALL"], [b"SET", b"k", b"v"]])
         names.append(re.findall(rb"\$\d+\r\n([a-z][^\r]*)\r\n", connection(b"MEMORY", b"STATS")))
@@ -78,12 +72,12 @@ def test_the_fields_of_memory_stats_agree_with_redis(oracle: Peer) -> None:
     assert names[0] == names[1]
 
 
-def test_a_latency_spike_is_reported_as_in_redis(oracle: Peer) -> None:
+def test_a_latency_spike_is_reported_as_in_redis(redis8_oracle: Peer) -> None:
     def without_times(reply: bytes) -> bytes:
         """Both servers slept as long as requested, with a difference of a few milliseconds."""
         return re.sub(rb"\d+", b"0", reply)
 
-    oracle.compare(
+    redis8_oracle.compare(
         script(
             """
             LATENCY RESET|CONFIG SET latency-monitor-threshold 20|DEBUG SLEEP 0.03|LATENCY LATEST|LATENCY HISTORY command
@@ -113,7 +107,7 @@ def test_commandlog_agrees_with_valkey(valkey_oracle: Peer) -> None:
     )
 
 
-@pytest.mark.parametrize("which", ["oracle", "valkey_oracle"])
+@pytest.mark.parametrize("which", ["redis8_oracle", "valkey_oracle"])
 def test_command_and_error_statistics_agree_with_real_servers(which: str, request: pytest.FixtureRequest) -> None:
     peer: Peer = request.getfixturevalue(which)
     found = []
@@ -183,8 +177,8 @@ FLAGS: list[tuple[list[str], bytes]] = [
 
 
 @pytest.mark.parametrize(("commands", "letters"), FLAGS, ids=[letters.decode() for _, letters in FLAGS])
-def test_the_flags_of_a_client_agree_with_redis(oracle: Peer, commands: list[str], letters: bytes) -> None:
-    for backend in (oracle.theirs, oracle.ours):
+def test_the_flags_of_a_client_agree_with_redis(redis8_oracle: Peer, commands: list[str], letters: bytes) -> None:
+    for backend in (redis8_oracle.theirs, redis8_oracle.ours):
         client, other = backend.connect(), backend.connect()
         number = client(b"CLIENT", b"ID")[1:-2]
         for command in commands:

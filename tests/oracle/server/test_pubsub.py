@@ -2,38 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from oracle.comparison import Peer
 from oracle.normalise import unordered, unordered_pairs
-from oracle.wire import Command, script
-
-
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
-
-Step = tuple[int, str | Command]
-
-
-@pytest.fixture(params=["redis", "valkey"])
-def peer(request: pytest.FixtureRequest) -> Peer:
-    fixture: Peer = request.getfixturevalue("oracle" if request.param == "redis" else "valkey_oracle")
-    return fixture
-
-
-def steps(text: str) -> list[Step]:
-    """Lines of `client: command`; `|` separates several commands of a client."""
-    found: list[Step] = []
-    for line in text.strip().split("\n"):
-        client, _, commands = line.strip().partition(": ")
-        found += [(int(client), command) for command in script(commands)]
-    return found
-
+from oracle.templates import Templates
+from oracle.wire import Step, steps
 
 ORDER_OPEN = {b"PUBSUB": lambda reply: min(unordered(reply), unordered_pairs(reply))}
 
@@ -62,8 +38,8 @@ def test_subscriptions_and_messages_agree_with_real_servers(peer: Peer, resp: in
     )
 
 
-def test_commands_of_a_resp2_subscriber_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare_clients(
+def test_commands_of_a_resp2_subscriber_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare_clients(
         steps(
             """
             0: SUBSCRIBE a|GET k|SET k v|PING|PING x|PING x y|ECHO x|PUBLISH a x|CLIENT ID|HELLO 3|AUTH x|SELECT 1|MULTI|EXEC
@@ -75,8 +51,8 @@ def test_commands_of_a_resp2_subscriber_agree_with_redis(oracle: Peer) -> None:
     )
 
 
-def test_commands_of_a_resp3_subscriber_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare_clients(
+def test_commands_of_a_resp3_subscriber_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare_clients(
         steps(
             """
             0: SUBSCRIBE a|GET k|SET k v|PING|PING x|PUBLISH b x|CLIENT GETNAME|MULTI|GET k|EXEC|RESET|PING|HELLO 3
@@ -91,41 +67,28 @@ def test_commands_of_a_resp3_subscriber_agree_with_redis(oracle: Peer) -> None:
     )
 
 
-@pytest.mark.parametrize("resp", [2, 3])
-def test_subscriptions_after_client_reply_off_agree_with_real_servers(peer: Peer, resp: int) -> None:
-    peer.compare_clients(
-        steps(
-            """
-            0: CLIENT REPLY OFF|SUBSCRIBE a b|PING|UNSUBSCRIBE a|PSUBSCRIBE p*|SSUBSCRIBE s|SUBSCRIBE|SUNSUBSCRIBE s
-            1: PUBLISH b m
-            0: UNSUBSCRIBE b|PUNSUBSCRIBE|UNSUBSCRIBE|MULTI|SUBSCRIBE a|PING|UNSUBSCRIBE|EXEC|PING|CLIENT REPLY ON
-            0: CLIENT REPLY SKIP|SUBSCRIBE a|PING|CLIENT REPLY SKIP|UNSUBSCRIBE a|PING
-            """
-        ),
-        resp=resp,
-    )
-
-
-def test_blocking_after_client_reply_off_agrees_with_real_servers(peer: Peer) -> None:
-    peer.compare_clients(
-        steps(
-            """
-            0: CLIENT REPLY SKIP|BLPOP k 0
-            1: RPUSH k v
-            0: PING|CLIENT REPLY OFF|BLPOP k 0
-            1: RPUSH k v
-            0: PING|CLIENT REPLY ON|PING
-            """
-        )
-    )
+DIALOGUES = {
+    "subscriptions after client reply off": """
+        0: CLIENT REPLY OFF|SUBSCRIBE a b|PING|UNSUBSCRIBE a|PSUBSCRIBE p*|SSUBSCRIBE s|SUBSCRIBE|SUNSUBSCRIBE s
+        1: PUBLISH b m
+        0: UNSUBSCRIBE b|PUNSUBSCRIBE|UNSUBSCRIBE|MULTI|SUBSCRIBE a|PING|UNSUBSCRIBE|EXEC|PING|CLIENT REPLY ON
+        0: CLIENT REPLY SKIP|SUBSCRIBE a|PING|CLIENT REPLY SKIP|UNSUBSCRIBE a|PING
+    """,
+    "blocking after client reply off": """
+        0: CLIENT REPLY SKIP|BLPOP k 0
+        1: RPUSH k v
+        0: PING|CLIENT REPLY OFF|BLPOP k 0
+        1: RPUSH k v
+        0: PING|CLIENT REPLY ON|PING
+    """,
+    "subscriptions within a transaction": "0: MULTI|SUBSCRIBE a|PSUBSCRIBE b|SSUBSCRIBE c|SUNSUBSCRIBE|UNSUBSCRIBE|EXEC|PUNSUBSCRIBE|PING",
+}
 
 
 @pytest.mark.parametrize("resp", [2, 3])
-def test_subscriptions_within_a_transaction_agree_with_real_servers(peer: Peer, resp: int) -> None:
-    peer.compare_clients(
-        steps("0: MULTI|SUBSCRIBE a|PSUBSCRIBE b|SSUBSCRIBE c|SUNSUBSCRIBE|UNSUBSCRIBE|EXEC|PUNSUBSCRIBE|PING"),
-        resp=resp,
-    )
+@pytest.mark.parametrize("name", DIALOGUES)
+def test_subscribers_and_silent_clients_agree_with_real_servers(peer: Peer, name: str, resp: int) -> None:
+    peer.compare_clients(steps(DIALOGUES[name]), resp=resp)
 
 
 def test_messages_to_oneself_agree_with_real_servers(peer: Peer) -> None:
@@ -149,40 +112,32 @@ def test_the_order_of_unsubscriptions_agrees_with_real_servers(peer: Peer) -> No
     )
 
 
-COMMANDS = st.one_of(
-    st.sampled_from(
-        ["SUBSCRIBE a", "SUBSCRIBE a b", "UNSUBSCRIBE a", "UNSUBSCRIBE b c", "PSUBSCRIBE a?", "PSUBSCRIBE a b"]
-    ),
-    st.sampled_from(
-        ["PUNSUBSCRIBE a?", "PUNSUBSCRIBE b", "SSUBSCRIBE a", "SUNSUBSCRIBE a", "RESET", "PING", "PING x", "GET k"]
-    ),
-    st.sampled_from(
-        ["PUBLISH a 1", "PUBLISH b 2", "PUBLISH ab 3", "SPUBLISH a 4", "PUBSUB NUMSUB a b", "PUBSUB NUMPAT"]
-    ),
-    st.sampled_from(
-        ["PUBSUB SHARDNUMSUB a b", "MULTI", "EXEC", "SET k v", "HELLO 3", "HELLO 2", "BLPOP q 0", "RPUSH q v"]
-    ),
-    st.sampled_from(["CLIENT REPLY SKIP", "CLIENT REPLY ON", "CLIENT REPLY OFF"]),
+COMMANDS = Templates(
+    """
+    {SUBSCRIBE a,SUBSCRIBE a b,UNSUBSCRIBE a,UNSUBSCRIBE b c,PSUBSCRIBE a?,PSUBSCRIBE a b}
+    {PUNSUBSCRIBE a?,PUNSUBSCRIBE b,SSUBSCRIBE a,SUNSUBSCRIBE a,RESET,PING,PING x,GET k}
+    {PUBLISH a 1,PUBLISH b 2,PUBLISH ab 3,SPUBLISH a 4,PUBSUB NUMSUB a b,PUBSUB NUMPAT}
+    {PUBSUB SHARDNUMSUB a b,MULTI,EXEC,SET k v,HELLO 3,HELLO 2,BLPOP q 0,RPUSH q v}|CLIENT REPLY {SKIP,ON,OFF}
+    """
 )
 
 
-def without_replies_in_transactions(sequence: list[tuple[int, str]]) -> list[tuple[int, str]]:
+def without_replies_in_transactions(sequence: list[Step]) -> list[Step]:
     """Newer servers and miniredis refuse CLIENT REPLY in a transaction."""
     within: set[int] = set()
-    found: list[tuple[int, str]] = []
+    found: list[Step] = []
     for client, command in sequence:
-        if command == "MULTI":
+        if command[0] == b"MULTI":
             within.add(client)
-        elif command in ("EXEC", "RESET"):
+        elif command[0] in (b"EXEC", b"RESET"):
             within.discard(client)
-        if client not in within or not command.startswith("CLIENT REPLY"):
+        if client not in within or command[0] != b"CLIENT":
             found.append((client, command))
     return found
 
 
-@settings(max_examples=200)
-@given(st.lists(st.tuples(st.integers(0, 2), COMMANDS), min_size=4, max_size=30).map(without_replies_in_transactions))
-def test_random_pubsub_commands_of_three_clients_agree_with_redis(
-    oracle: Peer, sequence: list[tuple[int, str]]
-) -> None:
-    oracle.compare_clients(sequence, normalise={b"HELLO": lambda reply: reply[:1]})
+def test_random_pubsub_commands_of_three_clients_agree_with_redis(redis8_oracle: Peer) -> None:
+    # HELLO describes the server.  A blocked client gets that reply after the RPUSH that wakes it.
+    normalise = dict.fromkeys((b"HELLO", b"RPUSH", b"EXEC"), lambda reply: reply[:1] if b"proto" in reply else reply)
+    compare = partial(redis8_oracle.compare_clients, normalise=normalise)
+    COMMANDS.check(100, lambda sequence: compare(without_replies_in_transactions(sequence)), length=20, clients=3)

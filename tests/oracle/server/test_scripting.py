@@ -5,7 +5,6 @@ The whole reply of a script is compared, so errors have the same text, line and 
 
 from __future__ import annotations
 
-import json
 import math
 import struct
 from random import Random
@@ -15,18 +14,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from miniredis.formats.crc64 import crc64
+from modules import json_samples
 from scripting import library_samples
 
 from oracle.comparison import Peer
 from oracle.normalise import elements
 from oracle.wire import Command
-
-
-@pytest.fixture(scope="module")
-def oracle(redis8_oracle: Peer) -> Peer:
-    """Redis 8.8 is the reference of this file."""
-    return redis8_oracle
-
 
 EXAMPLES = 150
 
@@ -235,22 +228,22 @@ API = lines(
 
 
 @pytest.mark.parametrize("resp", [2, 3])
-def test_return_values_of_scripts_agree_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(evals(RESULTS), resp=resp)
+def test_return_values_of_scripts_agree_with_redis(redis8_oracle: Peer, resp: int) -> None:
+    redis8_oracle.compare(evals(RESULTS), resp=resp)
 
 
-def test_errors_of_scripts_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(evals(ERRORS))
+def test_errors_of_scripts_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(evals(ERRORS))
 
 
 @pytest.mark.parametrize("resp", [2, 3])
-def test_the_redis_table_in_scripts_agrees_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(evals(API), resp=resp)
+def test_the_redis_table_in_scripts_agrees_with_redis(redis8_oracle: Peer, resp: int) -> None:
+    redis8_oracle.compare(evals(API), resp=resp)
 
 
-def test_eval_evalsha_and_script_exists_agree_with_redis(oracle: Peer) -> None:
+def test_eval_evalsha_and_script_exists_agree_with_redis(redis8_oracle: Peer) -> None:
     sha = b"e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
-    oracle.compare(
+    redis8_oracle.compare(
         [
             "SCRIPT FLUSH",
             [b"EVAL", b"return 1", b"x"],
@@ -281,7 +274,7 @@ def test_eval_evalsha_and_script_exists_agree_with_redis(oracle: Peer) -> None:
     )
 
 
-def test_the_first_line_of_a_script_agrees_with_redis(oracle: Peer) -> None:
+def test_the_first_line_of_a_script_agrees_with_redis(redis8_oracle: Peer) -> None:
     texts = (
         "#!lua\nreturn 1",
         "#!lua\nreturn redis.call('foo')",
@@ -304,12 +297,12 @@ def test_the_first_line_of_a_script_agrees_with_redis(oracle: Peer) -> None:
         "#!lua flags=no-writes flags=no-writes\nreturn redis.call('set','x',1)",
         "#!lua flags=no-writes\nreturn redis.call('set','x',1)",
     )
-    oracle.compare(evals(list(texts)))
-    oracle.compare([[b"EVAL_RO", text.encode(), b"0"] for text in texts])
+    redis8_oracle.compare(evals(list(texts)))
+    redis8_oracle.compare([[b"EVAL_RO", text.encode(), b"0"] for text in texts])
 
 
-def test_scripts_within_a_transaction_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare(
+def test_scripts_within_a_transaction_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(
         [
             "MULTI",
             "SET k 1",
@@ -378,7 +371,7 @@ BODIES = lines(
 )
 
 
-def test_function_load_agrees_with_redis(oracle: Peer) -> None:
+def test_function_load_agrees_with_redis(redis8_oracle: Peer) -> None:
     commands: list[str | Command] = ["FUNCTION FLUSH"]
     for first in (
         "return 1",
@@ -403,7 +396,7 @@ def test_function_load_agrees_with_redis(oracle: Peer) -> None:
         "FUNCTION FLUSH SYNC x",
         "FUNCTION FLUSH",
     ]
-    oracle.compare(commands)
+    redis8_oracle.compare(commands)
 
 
 def functions_in_order(reply: bytes) -> bytes:
@@ -413,8 +406,8 @@ def functions_in_order(reply: bytes) -> bytes:
 
 
 @pytest.mark.parametrize("resp", [2, 3])
-def test_fcall_agrees_with_redis(oracle: Peer, resp: int) -> None:
-    oracle.compare(
+def test_fcall_agrees_with_redis(redis8_oracle: Peer, resp: int) -> None:
+    redis8_oracle.compare(
         [
             "FUNCTION FLUSH",
             [b"FUNCTION", b"LOAD", b"#!lua name=a\n" + FUNCTIONS],
@@ -460,10 +453,10 @@ def test_fcall_agrees_with_redis(oracle: Peer, resp: int) -> None:
     )
 
 
-def test_function_dump_and_restore_work_in_both_directions(oracle: Peer) -> None:
-    oracle.compare(["FUNCTION FLUSH", [b"FUNCTION", b"LOAD", b"#!lua name=a\n" + FUNCTIONS]])
-    payload = oracle(b"FUNCTION", b"DUMP").split(b"\r\n", 1)[1][:-2]
-    oracle.compare(
+def test_function_dump_and_restore_work_in_both_directions(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(["FUNCTION FLUSH", [b"FUNCTION", b"LOAD", b"#!lua name=a\n" + FUNCTIONS]])
+    payload = redis8_oracle(b"FUNCTION", b"DUMP").split(b"\r\n", 1)[1][:-2]
+    redis8_oracle.compare(
         [
             "FUNCTION FLUSH",
             [b"FUNCTION", b"RESTORE", payload],
@@ -496,7 +489,7 @@ def test_function_dump_and_restore_work_in_both_directions(oracle: Peer) -> None
         b"\0\1a",
         b"",
     )
-    oracle.compare(
+    redis8_oracle.compare(
         [
             [b"FUNCTION", b"RESTORE", payload[:-8] + bytes(8)],
             *[
@@ -586,11 +579,11 @@ JSON_CALLS = lines(
 SHOW = "return {type(v), type(v)=='table' and cjson.encode(v) or tostring(v)}"
 
 
-def test_cjson_agrees_with_redis(oracle: Peer) -> None:
-    oracle.compare(evals([f"return cjson.encode({value})" for line in ENCODED for value in line.split("|")]))
+def test_cjson_agrees_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(evals([f"return cjson.encode({value})" for line in ENCODED for value in line.split("|")]))
     texts = [text for line in JSON_TEXTS for text in (line.split("|") if line != "|" else [line])]
-    oracle.compare(evals([f"local v=cjson.decode({quoted(text.encode('latin-1'))}) {SHOW}" for text in texts]))
-    oracle.compare(evals(JSON_CALLS))
+    redis8_oracle.compare(evals([f"local v=cjson.decode({quoted(text.encode('latin-1'))}) {SHOW}" for text in texts]))
+    redis8_oracle.compare(evals(JSON_CALLS))
 
 
 PACKED = lines(
@@ -640,14 +633,18 @@ MSGPACK_CALLS = lines(
 )
 
 
-def test_cmsgpack_agrees_with_redis(oracle: Peer) -> None:
+def test_cmsgpack_agrees_with_redis(redis8_oracle: Peer) -> None:
     values = [value for line in PACKED for value in line.split("|")]
-    oracle.compare(evals([f"local p=cmsgpack.pack({value}) return redis.sha1hex(p)..p:sub(1,60)" for value in values]))
+    redis8_oracle.compare(
+        evals([f"local p=cmsgpack.pack({value}) return redis.sha1hex(p)..p:sub(1,60)" for value in values])
+    )
     shows = "return {n,type(v),type(v)=='table' and cmsgpack.pack(v) or tostring(v)}"
     for message in MESSAGES.split("|"):
         data = quoted(bytes.fromhex(message))
-        oracle.compare(evals([f"local n=select('#',cmsgpack.unpack({data})) local v=cmsgpack.unpack({data}) {shows}"]))
-    oracle.compare(evals(MSGPACK_CALLS))
+        redis8_oracle.compare(
+            evals([f"local n=select('#',cmsgpack.unpack({data})) local v=cmsgpack.unpack({data}) {shows}"])
+        )
+    redis8_oracle.compare(evals(MSGPACK_CALLS))
 
 
 STRUCT_PACKED = lines(
@@ -673,13 +670,15 @@ STRUCT_UNPACKED = lines(
 STRUCT_SIZES = "'b'|'i'|'bhi'|'!bhi'|'!4bi'|'s'|'c0'|'c10'|'c'|'i33'|'z'|''|'x'|'>d'|5||'i8i16'|'!8bd'|'b s'"
 
 
-def test_struct_agrees_with_redis(oracle: Peer) -> None:
+def test_struct_agrees_with_redis(redis8_oracle: Peer) -> None:
     def each(rows: list[str]) -> list[str]:
         return [words for row in rows for words in row.split("|")]
 
-    oracle.compare(evals([f"return struct.pack({words})" for words in each(STRUCT_PACKED)]))
-    oracle.compare(evals([f"return cjson.encode({{struct.unpack({words})}})" for words in each(STRUCT_UNPACKED)]))
-    oracle.compare(evals([f"return struct.size({words})" for words in each([STRUCT_SIZES])]))
+    redis8_oracle.compare(evals([f"return struct.pack({words})" for words in each(STRUCT_PACKED)]))
+    redis8_oracle.compare(
+        evals([f"return cjson.encode({{struct.unpack({words})}})" for words in each(STRUCT_UNPACKED)])
+    )
+    redis8_oracle.compare(evals([f"return struct.size({words})" for words in each([STRUCT_SIZES])]))
 
 
 NUMBERS = [
@@ -727,50 +726,38 @@ BIT_CALLS = [
 ]
 
 
-def test_bit_agrees_with_redis(oracle: Peer) -> None:
+def test_bit_agrees_with_redis(redis8_oracle: Peer) -> None:
     ones = [f"{name}({number})" for name in ("tobit", "bnot", "bswap", "tohex") for number in NUMBERS]
     names = ("band", "bor", "bxor", "lshift", "rshift", "arshift", "rol", "ror")
     twos = [f"{name}({pair})" for name in names for pair in PAIRS]
-    oracle.compare(evals([f"return tostring(bit.{call})" for call in ones + twos + BIT_CALLS]))
+    redis8_oracle.compare(evals([f"return tostring(bit.{call})" for call in ones + twos + BIT_CALLS]))
 
 
-JSON_VALUES = st.recursive(
-    st.none()
-    | st.booleans()
-    | st.integers(-(2**53), 2**53)
-    | st.floats(allow_nan=False, allow_infinity=False)
-    | st.text(st.characters(codec="utf-8"), max_size=8),
-    lambda inner: st.lists(inner, max_size=5) | st.dictionaries(st.text('abc"\\/\x01é', max_size=3), inner, max_size=4),
-    max_leaves=20,
-)
-
-
-@settings(max_examples=EXAMPLES, deadline=None)
-@given(JSON_VALUES, st.booleans())
-def test_random_json_round_trips_agree_with_redis(oracle: Peer, value: object, ascii_only: bool) -> None:
-    text = quoted(json.dumps(value, ensure_ascii=ascii_only).encode())
-    oracle.compare(
-        evals(
-            [
-                f"return cjson.encode(cjson.decode({text}))",
-                f"local p=cmsgpack.pack(cjson.decode({text})) return redis.sha1hex(p)..cjson.encode({{cmsgpack.unpack(p)}})",
-            ]
-        )
-    )
+def test_random_json_round_trips_agree_with_redis(redis8_oracle: Peer) -> None:
+    random, scripts = Random(1), []
+    for _ in range(EXAMPLES):
+        text = quoted(json_samples.written(random, json_samples.document(random)))
+        scripts += [
+            f"return cjson.encode(cjson.decode({text}))",
+            f"local p=cmsgpack.pack(cjson.decode({text})) return redis.sha1hex(p)..cjson.encode({{cmsgpack.unpack(p)}})",
+        ]
+    redis8_oracle.compare(evals(scripts))
 
 
 @settings(max_examples=EXAMPLES, deadline=None)
 @given(st.binary(max_size=24))
-def test_random_bytes_unpacked_by_cmsgpack_agree_with_redis(oracle: Peer, data: bytes) -> None:
+def test_random_bytes_unpacked_by_cmsgpack_agree_with_redis(redis8_oracle: Peer, data: bytes) -> None:
     # A map whose key is nil or not a number causes an error without a line number in redis-server.
     script = f"local ok, v = pcall(cmsgpack.unpack, {quoted(data)}) if not ok and v:find('index is') then v = '' end"
-    oracle.compare(evals([script + " return {ok, type(v), type(v) == 'table' and cmsgpack.pack(v) or tostring(v)}"]))
+    redis8_oracle.compare(
+        evals([script + " return {ok, type(v), type(v) == 'table' and cmsgpack.pack(v) or tostring(v)}"])
+    )
 
 
 @settings(max_examples=EXAMPLES, deadline=None)
 @given(st.text('{}[]":,truefalsn0123456789.eE+-\\u \t', max_size=16))
-def test_random_text_decoded_by_cjson_agrees_with_redis(oracle: Peer, text: str) -> None:
-    oracle.compare(evals([f"local v=cjson.decode({quoted(text.encode())}) {SHOW}"]))
+def test_random_text_decoded_by_cjson_agrees_with_redis(redis8_oracle: Peer, text: str) -> None:
+    redis8_oracle.compare(evals([f"local v=cjson.decode({quoted(text.encode())}) {SHOW}"]))
 
 
 @settings(max_examples=EXAMPLES, deadline=None)
@@ -783,11 +770,11 @@ def test_random_text_decoded_by_cjson_agrees_with_redis(oracle: Peer, text: str)
     st.binary(max_size=40),
 )
 def test_random_struct_formats_agree_with_redis(
-    oracle: Peer, options: list[str], numbers: list[int], data: bytes
+    redis8_oracle: Peer, options: list[str], numbers: list[int], data: bytes
 ) -> None:
     form = "'" + "".join(options) + "'"
     values = ",".join(map(str, numbers))
-    oracle.compare(
+    redis8_oracle.compare(
         evals(
             [
                 f"return struct.pack({form},{values})",
@@ -801,17 +788,17 @@ def test_random_struct_formats_agree_with_redis(
 
 @settings(max_examples=EXAMPLES, deadline=None)
 @given(st.floats(allow_nan=False), st.integers(-(2**51), 2**51), st.integers(-100, 100))
-def test_random_bit_operations_agree_with_redis(oracle: Peer, number: float, whole: int, count: int) -> None:
+def test_random_bit_operations_agree_with_redis(redis8_oracle: Peer, number: float, whole: int, count: int) -> None:
     literal = f"(struct.unpack('d',{quoted(struct.pack('<d', number))}))"
     calls = [f"bit.{name}({whole},{count})" for name in ("band", "bxor", "lshift", "arshift", "rshift", "rol", "ror")]
     calls.append(f"bit.tohex({whole},{count})")
     if math.isfinite(number):
         calls.append(f"bit.tobit({literal})")
-    oracle.compare(evals([f"return tostring({call})" for call in calls]))
+    redis8_oracle.compare(evals([f"return tostring({call})" for call in calls]))
 
 
-def test_seeded_calls_of_the_libraries_agree_with_redis(oracle: Peer) -> None:
-    oracle.compare([[b"EVAL", script, b"0", *argv] for script, argv in library_samples.calls(Random(2), 300)])
+def test_seeded_calls_of_the_libraries_agree_with_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare([[b"EVAL", script, b"0", *argv] for script, argv in library_samples.calls(Random(2), 300)])
 
 
 def test_newer_scripting_features_agree_with_valkey(valkey_oracle: Peer) -> None:
@@ -836,9 +823,9 @@ def test_newer_scripting_features_agree_with_valkey(valkey_oracle: Peer) -> None
     )
 
 
-def test_known_differences_of_scripts_are_listed(oracle: Peer) -> None:
+def test_known_differences_of_scripts_are_listed(redis8_oracle: Peer) -> None:
     """tests/oracle/differences.py lists each of them."""
-    oracle.compare(
+    redis8_oracle.compare(
         [
             "EVAL return(redis.call('blpop','none',0)) 0",
             "EVAL return(server.sha1hex('')) 0",
@@ -846,7 +833,7 @@ def test_known_differences_of_scripts_are_listed(oracle: Peer) -> None:
             "EVAL redis.call('set','k',-0)return(redis.call('get','k')) 0",
         ]
     )
-    oracle.compare_clients([(0, "SCRIPT DEBUG YES"), (0, "SCRIPT DEBUG NO")])
+    redis8_oracle.compare_clients([(0, "SCRIPT DEBUG YES"), (0, "SCRIPT DEBUG NO")])
 
 
 SEEDS = ["0", "1", "42", "-1", "-5.9", "1.7", "'3'", "123456789", "2^31", "2^32+1", "2^53", "1e300", "0/0"]
@@ -874,12 +861,12 @@ DRAWS = [
 ]
 
 
-def test_math_random_with_a_seed_agrees_with_redis(oracle: Peer) -> None:
+def test_math_random_with_a_seed_agrees_with_redis(redis8_oracle: Peer) -> None:
     opening = "local drawn = {} for number = 1, 30 do drawn[number] = tostring(math.random()) end"
     scripts = [f"math.randomseed({seed}) {opening} return table.concat(drawn, ' ')" for seed in SEEDS]
     scripts += [f"math.randomseed({number}) return tostring(math.random({draw}))" for number, draw in enumerate(DRAWS)]
     scripts += ["return math.random(1000)", "math.randomseed()", "math.randomseed(nil)", "math.randomseed({})"]
-    oracle.compare(evals(scripts))
+    redis8_oracle.compare(evals(scripts))
 
 
 WRONG_CALLS = [
@@ -894,5 +881,5 @@ WRONG_CALLS = [
 ]
 
 
-def test_errors_name_the_called_function_as_in_redis(oracle: Peer) -> None:
-    oracle.compare(evals(WRONG_CALLS))
+def test_errors_name_the_called_function_as_in_redis(redis8_oracle: Peer) -> None:
+    redis8_oracle.compare(evals(WRONG_CALLS))

@@ -13,7 +13,7 @@ from budget import examples
 from oracle import drawn
 from oracle.comparison import Peer
 from oracle.drawn import Drawer
-from oracle.grammar import LEFT_OUT, Tree, parse, text
+from oracle.grammar import LEFT_OUT, documentation, text
 from oracle.normalise import elements
 from oracle.wire import Connection
 
@@ -37,16 +37,6 @@ def comparable(reply: bytes) -> object:
     return header, sorted(found)
 
 
-def documentation(peer: Peer) -> dict[bytes, Tree]:
-    """COMMAND DOCS of Redis."""
-    connection = peer.theirs.connect()
-    connection(b"HELLO", b"3")
-    docs = parse(connection(b"COMMAND", b"DOCS"))
-    connection.close()
-    assert isinstance(docs, dict)
-    return docs
-
-
 def call(connection: Connection, words: list[bytes]) -> bytes:
     return b"closed" if connection.closed_by_server else connection(*words)
 
@@ -56,7 +46,7 @@ def call(connection: Connection, words: list[bytes]) -> bytes:
 def test_random_server_commands_agree_with_redis(
     redis8_oracle: Peer, resp: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    docs = documentation(redis8_oracle)
+    docs = documentation(redis8_oracle.theirs.connect())
     for group in GROUPS[:6]:
         monkeypatch.setitem(drawn.OPENINGS, group, "PING")
     drawer = Drawer(docs, GROUPS, LEFT_OUT | {name.replace(b"_", b" ") for name in OTHERWISE_TESTED.split()})
@@ -81,7 +71,7 @@ def test_keys_and_permissions_of_random_calls_agree_with_redis(
     redis8_oracle: Peer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """COMMAND GETKEYSANDFLAGS and ACL DRYRUN for calls of every command, by a user with different rights to three keys."""
-    docs = documentation(redis8_oracle)
+    docs = documentation(redis8_oracle.theirs.connect())
     groups = sorted({text(tree, b"group").decode() for tree in docs.values()})
     for group in groups:
         monkeypatch.setitem(drawn.OPENINGS, group, "PING")

@@ -106,13 +106,10 @@ def error_code(reply: object) -> bytes:
 
 @pytest.fixture(scope="module")
 def servers() -> Iterator[Servers]:
-    process = redis8_server()
-    try:
+    with redis8_server() as process:
         theirs = Observer(process.connect)
         yield Servers(theirs)
         theirs.close()
-    finally:
-        process.remove()
 
 
 def calls_for(command: Command, count: int) -> list[Words]:

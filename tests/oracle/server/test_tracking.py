@@ -5,26 +5,16 @@ from __future__ import annotations
 import re
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from oracle.comparison import Peer
-from oracle.wire import Command, script
+from oracle.templates import Templates
+from oracle.wire import Command, script, steps
 
 
 @pytest.fixture(params=["redis", "valkey"])
 def peer(request: pytest.FixtureRequest) -> Peer:
     fixture: Peer = request.getfixturevalue("oracle" if request.param == "redis" else "valkey_oracle")
     return fixture
-
-
-def steps(text: str) -> list[tuple[int, str | Command]]:
-    """Lines of `client: command`; `|` separates several commands of a client."""
-    found: list[tuple[int, str | Command]] = []
-    for line in text.strip().split("\n"):
-        client, _, commands = line.strip().partition(": ")
-        found += [(int(client), command) for command in script(commands)]
-    return found
 
 
 def test_client_tracking_options_agree_with_real_servers(peer: Peer) -> None:
@@ -49,81 +39,58 @@ def test_client_tracking_options_agree_with_real_servers(peer: Peer) -> None:
     )
 
 
-def test_invalidations_for_readers_agree_with_real_servers(peer: Peer) -> None:
-    peer.compare_clients(
-        steps(
-            """
-            0: CLIENT TRACKING ON|GET k|GET k|MGET a b c
-            1: SET k 1|SET k 2|MSET a 1 b 2 d 3|DEL c|SET c 1|DEL c
-            0: GET k|SET k 3|GET k|DEL k|GET missing|HGETALL h|LRANGE l 0 -1
-            1: HSET h f v|HSET h f w|RPUSH l a|EXPIRE k 100|SET missing x|EXPIRE missing 100
-            0: TTL missing|OBJECT ENCODING missing|EXISTS k|TYPE l
-            1: PERSIST missing|SELECT 1|SET l other|SET k v
-            0: CLIENT TRACKING OFF|GET k
-            1: SELECT 0|SET k v
-            """
-        ),
-        resp=3,
-    )
+INVALIDATIONS = {
+    "invalidations for readers": """
+        0: CLIENT TRACKING ON|GET k|GET k|MGET a b c
+        1: SET k 1|SET k 2|MSET a 1 b 2 d 3|DEL c|SET c 1|DEL c
+        0: GET k|SET k 3|GET k|DEL k|GET missing|HGETALL h|LRANGE l 0 -1
+        1: HSET h f v|HSET h f w|RPUSH l a|EXPIRE k 100|SET missing x|EXPIRE missing 100
+        0: TTL missing|OBJECT ENCODING missing|EXISTS k|TYPE l
+        1: PERSIST missing|SELECT 1|SET l other|SET k v
+        0: CLIENT TRACKING OFF|GET k
+        1: SELECT 0|SET k v
+    """,
+    "invalidations of own changes": """
+        0: CLIENT TRACKING ON|GET k|SET k 1|GET k|MULTI|SET k 2|GET k|SET k 3|INCR other|EXEC|FLUSHALL
+        0: GET k|MULTI|FLUSHALL|SET k 1|GET k|EXEC
+        1: SET k 5
+        0: CLIENT TRACKING ON NOLOOP|GET k|SET k 6|FLUSHDB
+        1: SET k 7|FLUSHALL ASYNC
+        0: BLPOP l 0
+        1: RPUSH l a
+        0: LRANGE l 0 -1|BLPOP l 0
+        1: RPUSH l a
+    """,
+    "optin and optout": """
+        0: CLIENT TRACKING ON OPTIN|GET a|CLIENT CACHING YES|GET b|GET c
+        1: MSET a 1 b 1 c 1
+        0: CLIENT CACHING YES|MULTI|GET a|GET b|EXEC|GET c
+        1: MSET a 1 b 1 c 1
+        0: MULTI|GET a|CLIENT CACHING YES|GET b|EXEC|GET c
+        1: MSET a 1 b 1 c 1
+        0: CLIENT CACHING YES|CLIENT GETNAME|GET a|CLIENT CACHING YES|PING|GET b
+        1: MSET a 1 b 1 c 1
+        0: CLIENT TRACKING OFF|CLIENT TRACKING ON OPTOUT|GET a|CLIENT CACHING NO|GET b|GET c
+        1: MSET a 1 b 1 c 1
+    """,
+    "broadcasting": """
+        0: CLIENT TRACKING ON BCAST
+        2: CLIENT TRACKING ON BCAST NOLOOP PREFIX us PREFIX obj
+        1: SET k 1|SET user:1 x|SET object:1 x|SELECT 1|SET user:2 y|SELECT 0
+        1: MULTI|SET z 1|SET user:1 1|SET y 1|INCR z|SET object:9 1|SET user:0 1|EXEC
+        2: MULTI|SET z 1|SET user:1 1|SET y 1|INCR z|SET object:9 1|SET user:0 1|EXEC
+        0: SET k 1|GET k|SET k 2|FLUSHALL
+        2: FLUSHALL|SET user:1 1
+        1: FLUSHDB|SWAPDB 0 1
+        2: CLIENT TRACKING OFF
+        1: SET user:1 1
+    """,
+}
 
 
-def test_invalidations_of_own_changes_agree_with_real_servers(peer: Peer) -> None:
-    peer.compare_clients(
-        steps(
-            """
-            0: CLIENT TRACKING ON|GET k|SET k 1|GET k|MULTI|SET k 2|GET k|SET k 3|INCR other|EXEC|FLUSHALL
-            0: GET k|MULTI|FLUSHALL|SET k 1|GET k|EXEC
-            1: SET k 5
-            0: CLIENT TRACKING ON NOLOOP|GET k|SET k 6|FLUSHDB
-            1: SET k 7|FLUSHALL ASYNC
-            0: BLPOP l 0
-            1: RPUSH l a
-            0: LRANGE l 0 -1|BLPOP l 0
-            1: RPUSH l a
-            """
-        ),
-        resp=3,
-    )
-
-
-def test_optin_and_optout_agree_with_real_servers(peer: Peer) -> None:
-    peer.compare_clients(
-        steps(
-            """
-            0: CLIENT TRACKING ON OPTIN|GET a|CLIENT CACHING YES|GET b|GET c
-            1: MSET a 1 b 1 c 1
-            0: CLIENT CACHING YES|MULTI|GET a|GET b|EXEC|GET c
-            1: MSET a 1 b 1 c 1
-            0: MULTI|GET a|CLIENT CACHING YES|GET b|EXEC|GET c
-            1: MSET a 1 b 1 c 1
-            0: CLIENT CACHING YES|CLIENT GETNAME|GET a|CLIENT CACHING YES|PING|GET b
-            1: MSET a 1 b 1 c 1
-            0: CLIENT TRACKING OFF|CLIENT TRACKING ON OPTOUT|GET a|CLIENT CACHING NO|GET b|GET c
-            1: MSET a 1 b 1 c 1
-            """
-        ),
-        resp=3,
-    )
-
-
-def test_broadcasting_agrees_with_real_servers(peer: Peer) -> None:
-    peer.compare_clients(
-        steps(
-            """
-            0: CLIENT TRACKING ON BCAST
-            2: CLIENT TRACKING ON BCAST NOLOOP PREFIX us PREFIX obj
-            1: SET k 1|SET user:1 x|SET object:1 x|SELECT 1|SET user:2 y|SELECT 0
-            1: MULTI|SET z 1|SET user:1 1|SET y 1|INCR z|SET object:9 1|SET user:0 1|EXEC
-            2: MULTI|SET z 1|SET user:1 1|SET y 1|INCR z|SET object:9 1|SET user:0 1|EXEC
-            0: SET k 1|GET k|SET k 2|FLUSHALL
-            2: FLUSHALL|SET user:1 1
-            1: FLUSHDB|SWAPDB 0 1
-            2: CLIENT TRACKING OFF
-            1: SET user:1 1
-            """
-        ),
-        resp=3,
-    )
+@pytest.mark.parametrize("name", INVALIDATIONS)
+def test_invalidations_agree_with_real_servers(peer: Peer, name: str) -> None:
+    peer.compare_clients(steps(INVALIDATIONS[name]), resp=3)
 
 
 def test_redirection_to_a_subscriber_agrees_with_real_servers(peer: Peer) -> None:
@@ -176,37 +143,22 @@ def test_flushall_sends_the_same_messages_as_redis8_in_another_order(redis8_orac
     assert found[0] == [*reversed(found[1])]
 
 
-KEYS = ["a", "b", "ab", "c"]
-COMMANDS = st.one_of(
-    st.sampled_from(
-        ["MULTI", "EXEC", "DISCARD", "FLUSHALL", "MGET a b c", "MSET a 1 ab 2", "SELECT 0", "SELECT 1", "PING"]
-    ),
-    st.sampled_from(["CLIENT CACHING YES", "CLIENT CACHING NO", "CLIENT TRACKINGINFO", "CLIENT TRACKING OFF"]),
-    st.sampled_from(
-        [
-            "CLIENT TRACKING ON",
-            "CLIENT TRACKING ON NOLOOP",
-            "CLIENT TRACKING ON OPTIN",
-            "CLIENT TRACKING ON OPTOUT",
-            "CLIENT TRACKING ON BCAST",
-            "CLIENT TRACKING ON BCAST PREFIX a",
-            "CLIENT TRACKING ON BCAST NOLOOP PREFIX a PREFIX b",
-        ]
-    ),
-    st.tuples(
-        st.sampled_from(["GET {}", "SET {} 1", "DEL {}", "APPEND {} x", "LPUSH {} a", "STRLEN {}", "PEXPIREAT {} 1"]),
-        st.sampled_from(KEYS),
-    ).map(lambda pair: pair[0].format(pair[1])),
+COMMANDS = Templates(
+    """
+    {MULTI,EXEC,DISCARD,FLUSHALL,MGET a b c,MSET a 1 ab 2,SELECT 0,SELECT 1,PING}
+    CLIENT {CACHING YES,CACHING NO,TRACKINGINFO,TRACKING OFF}
+    CLIENT TRACKING ON {,NOLOOP,OPTIN,OPTOUT,BCAST,BCAST PREFIX a,BCAST NOLOOP PREFIX a PREFIX b}
+    {GET <k>,SET <k> 1,DEL <k>,APPEND <k> x,LPUSH <k> a,STRLEN <k>,PEXPIREAT <k> 1}
+    """,
+    k="a b ab c",
 )
 
 
-@settings(max_examples=150)
-@given(st.lists(st.tuples(st.integers(0, 2), COMMANDS), min_size=4, max_size=40))
-def test_invalidations_after_random_commands_agree_with_redis(oracle: Peer, sequence: list[tuple[int, str]]) -> None:
+def test_invalidations_after_random_commands_agree_with_redis(oracle: Peer) -> None:
     """Two RESP3 clients and one RESP2 client receive the same messages as in Redis after every step.
 
     A fourth client tracks all the time: miniredis forgets all readers when the last tracking client leaves, Redis does
     not.
     """
     opening: list[tuple[int, str | Command]] = [(0, "DEBUG SET-ACTIVE-EXPIRE 0"), (3, "CLIENT TRACKING ON")]
-    oracle.compare_clients([*opening, *sequence], resp={0: 3, 1: 3})
+    COMMANDS.check(75, lambda drawn: oracle.compare_clients(opening + drawn, resp={0: 3, 1: 3}), length=20, clients=3)

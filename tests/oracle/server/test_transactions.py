@@ -2,30 +2,9 @@
 
 from __future__ import annotations
 
-import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
-
 from oracle.comparison import Peer
-from oracle.wire import Command, script
-
-Step = tuple[int, str | Command]
-
-
-@pytest.fixture(params=["redis", "valkey"])
-def peer(request: pytest.FixtureRequest) -> Peer:
-    fixture: Peer = request.getfixturevalue("redis8_oracle" if request.param == "redis" else "valkey_oracle")
-    return fixture
-
-
-def steps(text: str) -> list[Step]:
-    """Lines of `client: command`; `|` separates several commands of a client."""
-    found: list[Step] = []
-    for line in text.strip().split("\n"):
-        client, _, commands = line.strip().partition(": ")
-        found += [(int(client), command) for command in script(commands)]
-    return found
-
+from oracle.templates import Templates
+from oracle.wire import Step, script, steps
 
 #: The moment when active expiry finds an expired key is random.
 QUIET: list[Step] = [(0, "DEBUG SET-ACTIVE-EXPIRE 0")]
@@ -149,17 +128,15 @@ def test_unblocking_after_a_transaction_agrees_with_real_servers(peer: Peer) -> 
     )
 
 
-COMMANDS = st.one_of(
-    st.sampled_from(["MULTI", "EXEC", "DISCARD", "WATCH a", "WATCH b", "UNWATCH", "WATCH a b", "EXEC", "MULTI"]),
-    st.sampled_from(["SET a 1", "SET b 1", "DEL a", "INCR b", "GET a", "GET b", "APPEND a x", "SET a 1 PXAT 1", "LPUSH b x"]),
-    st.sampled_from(["FLUSHALL", "FLUSHDB", "SWAPDB 0 1", "SELECT 0", "SELECT 1", "RENAME a b", "COPY a b", "EXPIRE a 100", "MOVE a 1"]),
-    st.sampled_from(["GET", "NOSUCH", "PING", "RESET", "EXEC x", "TTL a", "PERSIST a", "CLIENT GETNAME", "EXISTS a b"]),
-)  # fmt: skip
+COMMANDS = Templates(
+    """
+    {MULTI,EXEC,DISCARD,WATCH a,WATCH b,UNWATCH,WATCH a b,EXEC,MULTI}
+    {SET a 1,SET b 1,DEL a,INCR b,GET a,GET b,APPEND a x,SET a 1 PXAT 1,LPUSH b x}
+    {FLUSHALL,FLUSHDB,SWAPDB 0 1,SELECT 0,SELECT 1,RENAME a b,COPY a b,EXPIRE a 100,MOVE a 1}
+    {GET,NOSUCH,PING,RESET,EXEC x,TTL a,PERSIST a,CLIENT GETNAME,EXISTS a b}
+    """
+)
 
 
-@settings(max_examples=200)
-@given(st.lists(st.tuples(st.integers(0, 1), COMMANDS), min_size=4, max_size=30))
-def test_random_transactions_of_two_clients_agree_with_redis(
-    redis8_oracle: Peer, sequence: list[tuple[int, str]]
-) -> None:
-    redis8_oracle.compare_clients([*QUIET, *sequence])
+def test_random_transactions_of_two_clients_agree_with_redis(redis8_oracle: Peer) -> None:
+    COMMANDS.check(100, lambda sequence: redis8_oracle.compare_clients([*QUIET, *sequence]), length=20, clients=2)
